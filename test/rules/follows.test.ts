@@ -84,6 +84,24 @@ async function offerName(
   return { follow: { name, source: `${server.url}/ipns/${key.name}` }, key: key.name, point }
 }
 
+describe('a followed name', () => {
+  it('takes no empty version, and its replaced version can come back to the administrators', async () => {
+    const { follow, point } = await offerName('news')
+    const empty = await folderToCar({ 'issues/.keep': '' })
+    for (const block of empty.blocks) offer(block)
+    await point(inline('first issue'))
+    await poll(follow)
+    await point(empty.cid)
+    expect(await poll(follow)).toContain('is empty')
+
+    await point(inline('second issue'))
+    await poll(follow)
+    await until(async () => !(await kept(follow)).has(inline('first issue')))
+    expect(await box.run(['undelete', 'news', '--owner', 'follow:news'])).toMatchObject({ code: 0 })
+    expect((await box.run(['cat', 'news', '--owner', 'local'])).stdout).toBe('first issue')
+  })
+})
+
 describe('the owner of a follow', () => {
   it('is not the owner of an upload with the same name', async () => {
     const { follow, key, point } = await offerName('docs')

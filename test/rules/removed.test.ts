@@ -63,6 +63,8 @@ describe('a removed pin', () => {
     await run('rm backup --all')
     await add('name=backup', 'another project')
     expect(await run('undelete backup')).toMatchObject(refusal('--name'))
+    await add('name=taken&keep=9', 'a third project')
+    expect(await run('undelete backup --name taken')).toMatchObject(refusal('something else'))
   })
 
   it('becomes public only on request', async () => {

@@ -115,6 +115,10 @@ describe('an empty version', async () => {
     proxy: (name) => peer.ask('root', `POST /api/v0/add?pin-name=${name}`, emptyFile),
     car: (name) => peer.addCar('root', `name=${name}`, empty.car),
     roots: (name) => peer.addCar('root', `name=${name}`, both),
+    pin: async (name) => {
+      await peer.addCar('root', 'no-pin=true', empty.car)
+      return await peer.ask('root', `POST /pins/${empty.cid}?name=${name}`)
+    },
     command: async (name) => await peer.run(['add', await peer.writeFiles(files), '--name', name]),
     'car-command': (name) => addCarFiles({ [`${name}.car`]: empty.car }),
   }

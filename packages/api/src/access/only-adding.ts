@@ -24,21 +24,17 @@ export async function addRequest(
   request: PinRequest,
   given: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
-  const { cid, name, createdMs } = request
+  const { cid, name } = request
   const options = { ...given, onlyAdds: true }
   const { signal } = options
   checkOwner(owned, request.owner)
   await checkStaysPrivate(owned, request, options)
   for (;;) {
     const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
-    const present = newestRequest(
-      record,
-      (each) => each.name === name && each.createdMs === (createdMs ?? each.createdMs),
-    )
-    // `isNew` protects a request that somebody adds meanwhile. Only the roots of one upload come with a date, which
-    // they must keep.
+    const present = newestRequest(record, (each) => each.name === name)
+    // `isNew` protects a request that somebody adds meanwhile.
     if (record === undefined || present === undefined || options.isNew === true) {
-      return await pinOwn(owned, request, { isNew: createdMs === undefined, ...options })
+      return await pinOwn(owned, request, { isNew: true, ...options })
     }
     // A repeated call finds the request of the first one, so it needs no key.
     const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, idempotencyKey: undefined }
@@ -54,7 +50,7 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
   if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
   // Without a date, the request becomes the newest version.
-  return { ...asked, ...next, visibility: asked.visibility, pinUpdate: null, createdMs: asked.createdMs }
+  return { ...asked, ...next, visibility: asked.visibility, pinUpdate: null, createdMs: undefined }
 }
 
 /** @throws {ForbiddenError} when the request would publish a private pin of the owner. */

@@ -5,6 +5,7 @@
  * a thousand pins writes only a few rows.
  */
 import { type Extension, type SizedRequest, sizedRequestCodec } from '@pinset/consensus/internal'
+import { INTERNAL_OWNER } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Rows, Table } from '@pinset/replica'
 import * as z from 'zod'
@@ -46,7 +47,9 @@ export const REMOVED_EXTENSION: Extension<ValueOf<typeof forget>> = {
   codec: forget,
 
   onRemove(requests, context) {
-    for (const [owner, own] of Map.groupBy(requests, (request) => request.owner)) remember(context, owner, own)
+    for (const [owner, own] of Map.groupBy(requests, (request) => request.owner)) {
+      if (owner !== INTERNAL_OWNER) remember(context, owner, own)
+    }
   },
 
   apply({ owner, beforeMs }, { rows }) {

@@ -5,14 +5,16 @@ import {
   type Cluster,
   type IndexedRequest,
   messageOf,
+  type NameSettings,
   NotFoundError,
+  type OwnedName,
   type PeerId,
   type PinsetView,
   RefusedError,
   type RequestResult,
   type UndeleteOptions,
 } from '@pinset/interface'
-import { findRequests, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
+import { findRequests, isReservedOwner, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
 
 import type { ClusterComponents } from '../components.ts'
 import { HAS_BLOCKS, HAS_DAGS } from '../rpc/methods.ts'
@@ -34,7 +36,7 @@ export async function undelete(
   }
 
   const holder = await findHolder(components, removed, options)
-  const result = await writeRequest(components, { ...renew(removed, target), holders: [holder] }, options)
+  const result = await writeRequest(components, removed, { ...renew(removed, target), holders: [holder] }, options)
 
   // A garbage collection may have been faster than the pin.
   await findHolder(components, removed, options).catch((cause: unknown) => {
@@ -46,11 +48,22 @@ export async function undelete(
 
 /** Leaves out what would remove the request again, or publish it. */
 function renew(removed: SizedRequest, { name, visibility = 'private' }: UndeleteOptions): SizedRequest {
-  return { ...removed, name: name ?? removed.name, visibility, expireAtMs: null, successor: undefined, pinUpdate: null }
+  // Nobody can add a request for a feature, so the administrators get it.
+  const owner = isReservedOwner(removed.owner) ? '' : removed.owner
+  return {
+    ...removed,
+    owner,
+    name: name ?? removed.name,
+    visibility,
+    expireAtMs: null,
+    successor: undefined,
+    pinUpdate: null,
+  }
 }
 
 async function writeRequest(
   { consensus, pins }: Components,
+  old: OwnedName,
   request: SizedRequest,
   options: Options,
 ): Promise<RequestResult> {
@@ -62,9 +75,7 @@ async function writeRequest(
     return { request: toListedRequest({ ...present, settings }, present.request.version), revision: view.revision }
   }
 
-  if (settings?.visibility === 'public' && request.visibility !== 'public') {
-    throw new RefusedError(`${request.name} is public, and a removed pin comes back private; ${OTHER_NAME}`)
-  }
+  if (settings !== undefined) checkSettings(old, request, settings)
   await checkRetention(view, request, settings?.keep ?? 0, options)
   await checkNumber(view, request, options)
   await view.close()
@@ -77,6 +88,14 @@ async function writeRequest(
   return {
     request: toListedRequest({ request: outcome.request, record: outcome, settings }, request.version),
     revision,
+  }
+}
+
+/** @throws {RefusedError} when these settings were chosen for other content, or would publish the request. */
+function checkSettings(old: OwnedName, { owner, name, visibility }: SizedRequest, settings: NameSettings): void {
+  if (owner !== old.owner || name !== old.name) throw nameIsTaken(name)
+  if (settings.visibility === 'public' && visibility !== 'public') {
+    throw new RefusedError(`${name} is public, and a removed pin comes back private; ${OTHER_NAME}`)
   }
 }
 
@@ -109,9 +128,11 @@ async function checkNumber(view: PinsetView, request: SizedRequest, { signal }: 
   }
 
   const [found] = next === undefined ? [] : await findRequests(view, [next])
-  if (found !== undefined && (found.request.version || Infinity) <= version) {
-    throw new RefusedError(`${name} is now the name of something else; ${OTHER_NAME}`)
-  }
+  if (found !== undefined && (found.request.version || Infinity) <= version) throw nameIsTaken(name)
+}
+
+function nameIsTaken(name: string): RefusedError {
+  return new RefusedError(`${name} is now the name of something else; ${OTHER_NAME}`)
 }
 
 /**
