@@ -175,7 +175,8 @@ describe('domains on three peers', () => {
     for (const [number, kind = ''] of plan.entries()) {
       const peer = cluster.peer(1 + (number % 3))
       await steps[kind]?.(peer, number)
-      const served = model.find(isServable)
+      // A private version hides the older ones, also if nobody has its content.
+      const served = model.find((each) => isServable(each) || (each.page === null && !each.isPublic))
       const page = served?.isPublic === true ? served.page : null
       // A new version may wait for its copies.
       if (kind === 'add') await allServe([peer], 'site.test', page)

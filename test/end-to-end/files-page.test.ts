@@ -141,6 +141,7 @@ describe.skipIf(!hasBrowser)(`the files on the web page${hasBrowser ? '' : ' (sk
     await shows('is no longer published')
     expect(await all(client.domains())).toEqual([])
 
+    await peer.must('pin', 'set', '--private', 'blog')
     await add('blog', { '.env': 'key' })
     await open('#name=blog&version=1')
     await button('Publish on a domain').click()
