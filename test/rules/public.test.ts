@@ -87,7 +87,7 @@ describe('files such as .env', () => {
 
   it('are not searched in foreign content', async () => {
     const { cid } = await folderToCar({ '.env': 'of a stranger' })
-    expect(await run(`pin add ${cid.toString()} --public --no-status`)).toMatch(/^0 /u)
+    expect(await run(`pin add ${cid} --public --no-status`)).toMatch(/^0 /u)
   })
 })
 

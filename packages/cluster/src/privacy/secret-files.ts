@@ -102,7 +102,7 @@ export class SecretFiles {
     if (paths.length > 0) return { kind: 'found', paths: paths.slice(0, MAX_REPORTED_PATHS) }
 
     // The root comes last, so it stays longest.
-    for (const key of [...seen].slice(0, MAX_REMEMBERED_BLOCKS).reverse()) this.#harmless.set(key, true)
+    for (const key of [...seen].slice(0, MAX_REMEMBERED_BLOCKS).toReversed()) this.#harmless.set(key, true)
     return { kind: 'none' }
   }
 }

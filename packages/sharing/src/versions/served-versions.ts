@@ -214,8 +214,9 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
 
 /** @param usable - the newest version that could be served if it had copies. */
 function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
-  if (newest === undefined)
+  if (newest === undefined) {
     return 'the name has no version that was published; add one and publish it again, or unpublish it'
+  }
   if (usable !== undefined && visibilityOf(usable) === 'private') {
     return `version ${usable.version} is private; unpublish the name if the site has ended`
   }
