@@ -15,8 +15,8 @@ export const publicationMutants: readonly Mutant[] = [
   {
     id: 'content-ipns-goes-back',
     file: 'packages/sharing/src/ipns/publisher.ts',
-    find: ' || cid.toString() === publication.cid',
-    replace: '',
+    find: ' || cid.toString() === publication.cid)',
+    replace: ')',
     harm: 'A new leader without a copy of the signed version publishes an older version.',
     test,
   },
