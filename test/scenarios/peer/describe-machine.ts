@@ -116,10 +116,6 @@ export function describeRow({ table, key, value }: Row): string {
       const { head, tail, headDueMs, timeMs } = EXPIRY_QUEUE.decode(value, key)
       return `expiry-queue [${head}, ${tail})${head === tail ? '' : ` due=${describeTime(headDueMs)}`} time=${describeTime(timeMs)}`
     }
-    case 'listed-names':
-    case 'removed':
-    case 'removed-queue':
-      return `${table} (${value.length} bytes)`
     default:
       throw new Error(`unknown table ${table}`)
   }

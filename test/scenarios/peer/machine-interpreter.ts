@@ -23,12 +23,12 @@ import { MemoryDisk } from '@pinset/storage/testing'
 import { readQueue } from '../../../packages/consensus/src/machine/idempotency-table.ts'
 import { createPinsetMachine } from '../../../packages/consensus/src/machine/machine.ts'
 import { TOTALS } from '../../../packages/consensus/src/machine/totals.ts'
-import { EXTENSIONS } from '../../../packages/peer/src/extensions.ts'
 import { EntryCodec } from '../../../packages/replica/src/codec/entry-codec.ts'
 import { whyTooOld } from '../../../packages/replica/src/membership/quorum.ts'
 import { AppliedState } from '../../../packages/replica/src/state/applied-state.ts'
 import { applyEntry } from '../../../packages/replica/src/state/apply-entry.ts'
 import { SKIPPED } from '../../../packages/replica/src/state/skipped-commands.ts'
+import { DOMAIN_EXTENSION } from '../../../packages/sharing/src/domains/domain-table.ts'
 import type { Interpreter } from '../golden.ts'
 import { Command } from '../scenario-file.ts'
 import { describeEntry, describeMeta, describeRow } from './describe-machine.ts'
@@ -46,7 +46,7 @@ import { decodeNumber } from './wire-numbers.ts'
 
 /** `regroup` applies all entries again in groups of these sizes. 0: all at once. */
 const GROUPINGS = [1, 2, 3, 0]
-const MACHINE = createPinsetMachine({ extensions: EXTENSIONS })
+const MACHINE = createPinsetMachine({ extensions: [DOMAIN_EXTENSION] })
 
 export async function createMachineInterpreter(): Promise<Interpreter> {
   return new MachineInterpreter(await freshStorage())
