@@ -50,8 +50,9 @@ export function clusterVersions(components: VersionComponents): ClusterVersions 
     async changeRequest(id, change, options = {}) {
       const findWanted = (view: PinsetView): Promise<Wanted> => findChange(view, id, change, options)
       const { outcome, revision } = await writeVersion(components, findWanted, options)
-      if (outcome.kind === 'refused')
+      if (outcome.kind === 'refused') {
         throw new RefusedError(`${cidOfRequestId(id)?.toString()} was not changed: ${outcome.reason}`)
+      }
       if (outcome.kind !== 'pinned') throw noRequest(id)
       return { request: await asVersion(components, { ...outcome, record: outcome }, options), revision }
     },

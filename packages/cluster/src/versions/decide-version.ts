@@ -134,7 +134,7 @@ function placePin(read: ReadName, next: PinRequest, { isNew = false }: Options):
   const isRefused = next.mode === 'direct' && same.mode === 'recursive'
   if (isRefused || newest?.cid.equals(next.cid) === true) return replaceInPlace(request)
 
-  // Clients of IPFS Cluster may pin all CIDs of a name every day. So a plain pin only gets a new date, as it does there.
+  // Clients of IPFS Cluster may pin all CIDs of a name every day. So a plain pin only gets a new date.
   return { ...append(read, request), moved: isPlain && same.version === 0 ? same : undefined }
 }
 

@@ -163,8 +163,9 @@ export class PinWriter {
       next: this.#withIndexes(row, { ...row, requests: row.requests.map(renamed) }),
     }))
     if (changes.some(({ row, next }) => isTooLarge(row, next, { owner }))) return refused(REFUSALS.tooManyRequests)
-    if (moved.some((request) => replacedBy(renamed(request), this.get(request.cid))))
+    if (moved.some((request) => replacedBy(renamed(request), this.get(request.cid)))) {
       return refused(REFUSALS.changedMeanwhile)
+    }
 
     for (const { row, next } of changes) {
       const before = recordOfRow(row)
