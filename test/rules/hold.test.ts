@@ -2,7 +2,7 @@
 import { silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -38,13 +38,14 @@ async function findAddress(peer: TestPeer): Promise<string> {
 /** Keeps the last record of each name, whatever its sequence number is. */
 async function startRoutingServer() {
   const records = new Map<string, Buffer>()
-  const server = createServer(async (request, response) => {
+  const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const name = request.url?.split('/').at(-1) ?? ''
     if (request.method === 'PUT') records.set(name, await buffer(request))
 
     response.writeHead(records.has(name) ? 200 : 404, { 'content-type': 'application/vnd.ipfs.ipns-record' })
     response.end(records.get(name))
-  })
+  }
+  const server = createServer((request, response) => void respond(request, response).catch(() => response.destroy()))
   await once(server.listen(0, '127.0.0.1'), 'listening')
 
   return {

@@ -58,7 +58,7 @@ describe('options of pins on three peers @long', () => {
   beforeAll(async () => {
     cluster = await startCluster(3)
     peer = cluster.peers[0]
-    other = cluster.peers[1] as TestPeer
+    other = cluster.peers[1]
   })
   afterAll(() => cluster.stop())
 

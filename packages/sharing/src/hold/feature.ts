@@ -1,4 +1,4 @@
-/** Reports the hold of a restored cluster, and ends it. `docs/decisions/backups.md` lists the parts that wait for this. */
+/** Reports the hold of a restored cluster, and ends it. `docs/decisions/backups.md` lists the parts that wait. */
 import { createRoutes, doneResponse } from '@pinset/api'
 import { HOLD_EXTENSION } from '@pinset/consensus/internal'
 import { HOLD_ROUTES } from '@pinset/endpoints'
