@@ -51,6 +51,7 @@ const LONG_TEST = '@long'
 
 /** The longest files of their projects. After all others, they would leave a core without work. */
 const FIRST = [
+  'test/model/model.test.ts',
   'test/simulator/peers/{seeds-to-*,crash-points}.test.ts',
   'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.test.ts',
   'test/scenarios/peer/peers.test.ts',
@@ -83,6 +84,7 @@ const IN_PROCESS = [
     folder: `test/${name}`,
     timeoutMs: 60_000,
   })),
+  { name: 'all-features', folder: 'test/model', timeoutMs: 300_000 },
   { name: 'simulator', folder: 'test/simulator', timeoutMs: 300_000 },
 ]
 

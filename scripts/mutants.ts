@@ -8,6 +8,7 @@ import { parseArgs } from 'node:util'
 
 import {
   catchers,
+  modelCatcher,
   namedTest,
   unitTests,
   type Catcher,
@@ -16,6 +17,7 @@ import {
 } from '../test/mutants/catchers.ts'
 import { LastCatches } from '../test/mutants/last-catches.ts'
 import { mutants } from '../test/mutants/list.ts'
+import { MODEL_SEEDS } from '../test/mutants/model-seeds.ts'
 import { packageOf, type Mutant } from '../test/mutants/mutant.ts'
 import { GreenSeeds, selfCheck } from '../test/mutants/self-check.ts'
 import { markdownTable, rowText, type Row } from '../test/mutants/table.ts'
@@ -26,9 +28,10 @@ const usage = `mutants [--only ID,…] [--catcher NAME] [--every] [--out FILE] �
   --list            list the mutants, what each one breaks and what harm it does
   --only ID,…       only these; the beginning of an id selects all ids that begin with it, such as content-
   --catcher NAME    only this catcher: ${catchers.map(({ name }) => name).join(', ')}
+  --model           only the model of test/model; without --only, the mutants that have a seed for it
   --every           run all catchers, also after one has caught the mutant
   --also-unit       also run the unit tests of the package; their result does not count
-  --seeds N         seeds of a simulator (default 200)
+  --seeds N         seeds of a simulator or the model (default 200)
   --events N        events under faults of a seed (default 20000)
   --workers N       working copies, one process each (default 2)
   --skip-check      skip the first test run without a mutant
@@ -47,6 +50,7 @@ function parse() {
         list: { type: 'boolean', default: false },
         only: { type: 'string' },
         catcher: { type: 'string' },
+        model: { type: 'boolean', default: false },
         every: { type: 'boolean', default: false },
         'also-unit': { type: 'boolean', default: false },
         seeds: { type: 'string', default: '200' },
@@ -74,7 +78,7 @@ function count(name: string, text: string): number {
 }
 
 function chosenMutants(): readonly Mutant[] {
-  if (values.only === undefined) return mutants
+  if (values.only === undefined) return mutants.filter(({ id }) => !values.model || id in MODEL_SEEDS)
   const prefixes = values.only.split(',')
   if (prefixes.includes('')) fail(`--only is a list of ids such as p05,p07, not "${values.only}"`)
   const unknown = prefixes.find((prefix) => !mutants.some(({ id }) => id.startsWith(prefix)))
@@ -92,6 +96,7 @@ function chosenCatchers(): readonly Catcher[] {
 
 /** The tests that the mutant names, unless `--catcher` asks for others. */
 function catchersFor(mutant: Mutant): readonly Catcher[] {
+  if (values.model) return [modelCatcher]
   if (mutant.test !== undefined && values.catcher === undefined) return [namedTest(mutant.test)]
   return asked.filter(({ packages }) => packages.includes(packageOf(mutant)))
 }
@@ -174,8 +179,11 @@ async function judge(copy: WorkingCopy, mutant: Mutant): Promise<Row> {
   const found: { readonly catcher: Catcher; readonly verdict: Verdict; readonly counts: boolean }[] = []
   const run = async (catcher: Catcher, counts: boolean): Promise<Verdict> => {
     const title = catcher.name === last?.catcher ? last.title : undefined
-    let verdict = await catcher.run(copy.directory, { ...options, title })
-    if (title !== undefined && verdict.kind !== 'caught') verdict = await catcher.run(copy.directory, options)
+    const seed = catcher === modelCatcher ? MODEL_SEEDS[mutant.id] : undefined
+    const seeds = seed === undefined ? options.seeds : { first: seed, last: seed }
+
+    let verdict = await catcher.run(copy.directory, { ...options, title, seeds })
+    if ((title ?? seed) !== undefined && verdict.kind !== 'caught') verdict = await catcher.run(copy.directory, options)
     if (counts && verdict.kind === 'caught') lastCatches.set(mutant.id, { catcher: catcher.name, title: verdict.title })
     found.push({ catcher, verdict, counts })
     return verdict

@@ -78,6 +78,9 @@ export const catchers: readonly Catcher[] = [
   simulator('peers', ['raft', 'model', 'storage', 'replica', 'consensus', 'cluster']),
 ]
 
+/** The model of `test/model`. It runs only on request. */
+export const modelCatcher: Catcher = { name: 'model', packages: [], run: runModel }
+
 /** The unit tests of the package. They are only for information. */
 export function unitTests(name: string): Catcher {
   return suite(`${name} unit tests`, [name], name, [])
@@ -261,6 +264,25 @@ async function runSimulator(
     case undefined:
   }
   return { kind: 'broken', what: `seed ${seed}: ${what}` }
+}
+
+async function runModel(directory: string, { seeds, signal }: CatcherOptions): Promise<Verdict> {
+  let verdict: Verdict | undefined
+  const range = ['--seed', String(seeds.first), '--last-seed', String(seeds.last)]
+  const ended = await run(directory, ['scripts/model.ts', ...range, '--jobs', '1', '--no-shrink'], {
+    idleTimeoutMs: SUITE_MS,
+    signal,
+    onLine: (line) => {
+      const [, seed, what] = /^Seed (\d+) fails (.*)/u.exec(line) ?? []
+      if (what === undefined) return
+
+      const isBroken = TYPING_ERRORS.some((error) => what.includes(error))
+      verdict = isBroken ? { kind: 'broken', what } : { kind: 'caught', what: firstLine(what), seed: Number(seed) }
+    },
+  })
+
+  if (ended.timedOut) return { kind: 'hang', what: 'a seed does not end' }
+  return verdict ?? (ended.code === 0 ? { kind: 'missed' } : { kind: 'broken', what: lastLines(ended.stderr) })
 }
 
 function firstLine(text: string): string {

@@ -1,5 +1,5 @@
 /** A plain HTTP client that also shows trailers. */
-import { type IncomingHttpHeaders, request as httpRequest } from 'node:http'
+import { type Agent, type IncomingHttpHeaders, request as httpRequest } from 'node:http'
 
 export interface RawResponse {
   readonly status: number
@@ -14,13 +14,15 @@ export interface RawRequest {
   readonly method?: string
   readonly headers?: Record<string, string>
   readonly body?: string | Uint8Array
+  /** Without an agent, each request has its own connection. */
+  readonly agent?: Agent
 }
 
 export function send(url: string, request: RawRequest = {}): Promise<RawResponse> {
   return new Promise((resolve, reject) => {
     const sent = httpRequest(
       url,
-      { method: request.method ?? 'GET', headers: request.headers ?? {}, agent: false },
+      { method: request.method ?? 'GET', headers: request.headers ?? {}, agent: request.agent ?? false },
       (response) => {
         const chunks: Uint8Array[] = []
         response.on('data', (chunk: Uint8Array) => chunks.push(chunk))

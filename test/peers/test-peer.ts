@@ -12,6 +12,7 @@ import * as peerModule from '@pinset/peer'
 import { CID } from 'multiformats/cid'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
 
 import type { IpfsNode } from '../../packages/ipfs-node/src/node.ts'
 import { type RunningPeer, startPeerWith } from '../../packages/peer/src/start-peer.ts'
@@ -187,6 +188,21 @@ export class TestPeer implements AsyncDisposable {
     await this.shutDown()
     if (options.settings !== undefined) await this.configure(options.settings)
     await options.whileStopped?.()
+    await this.start()
+  }
+
+  /** Loses all pins and content, and starts from a backup with the same settings and addresses. */
+  readonly restore = async (backup: Uint8Array): Promise<void> => {
+    await this.shutDown()
+    const [portsFile, configFile] = [join(this.directory, 'ports.json'), join(this.directory, 'config.json')]
+    const ports = await readFile(portsFile)
+    const { peerId: _peerId, ...config } = JSON.parse(await readFile(configFile, 'utf8')) as Settings
+    await rm(this.directory, { recursive: true })
+
+    await mkdir(this.directory)
+    await writeFile(configFile, JSON.stringify(config))
+    await peerModule.initPeer({ directory: this.directory, mode: { kind: 'found', backup: Readable.from([backup]) } })
+    await writeFile(portsFile, ports)
     await this.start()
   }
 

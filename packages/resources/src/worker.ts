@@ -54,7 +54,8 @@ const MAX_REST_MS = 500
 /** The longest delay of a timer. */
 const MAX_PAUSE_MS = 2 ** 31 - 1
 
-const SYSTEM_CLOCK = {
+/** Tests replace its timers to let time pass. */
+export const SYSTEM_CLOCK = {
   nowMs: (): number => performance.now(),
   setTimer(delayMs: number, callback: () => void): () => void {
     const timer = setTimeout(callback, delayMs).unref()

@@ -1,0 +1,75 @@
+/** Sends random steps to real peers, and compares them with a model. See test/model/README.md. */
+import { availableParallelism } from 'node:os'
+import { parseArgs } from 'node:util'
+
+import { describeFailure, findUntestedKinds, runCampaign } from '../test/model/campaign.ts'
+
+/** In a campaign of this length, each kind of step must succeed. */
+const STEPS_FOR_ALL_KINDS = 5_000
+/** Peers also wait, so a core has room for more than one process. */
+const MAX_USUAL_JOBS = 2 * availableParallelism()
+const STEPS_PER_USUAL_JOB = 2_000
+
+const USAGE = `model [--steps N] [--seed N] [--last-seed N] [--jobs N] [--no-shrink]
+
+  --steps N     run whole seeds until they have made so many steps (default ${STEPS_FOR_ALL_KINDS})
+  --seed N      the first seed (default 1)
+  --last-seed N run up to this seed, instead of --steps
+  --jobs N      processes (default: up to two for each core)
+  --no-shrink   after a failure, do not look for a shorter list of steps
+
+Exit code: 0 when all promises hold, 1 when one is broken, 2 when the arguments are wrong.`
+
+const values = readArguments()
+const lastSeed = values['last-seed'] === undefined ? Infinity : parseCount(values['last-seed'])
+const steps = lastSeed === Infinity ? parseCount(values.steps) : Infinity
+const usualJobs = Math.min(Math.ceil(steps / STEPS_PER_USUAL_JOB), MAX_USUAL_JOBS)
+
+// Ctrl-C also ends the child processes. Then the campaign deletes their files, and fails.
+process.once('SIGINT', () => console.error('interrupted'))
+
+const campaign = await runCampaign({
+  seeds: countUp(parseCount(values.seed), lastSeed),
+  steps,
+  jobs: values.jobs === undefined ? usualJobs : parseCount(values.jobs),
+  shrinks: !values['no-shrink'],
+  onSeed: ({ seed }, sum) => console.log(`seed ${seed}: ${sum} steps in ${process.uptime().toFixed(0)} s`),
+})
+
+const problems = campaign.failures.map(describeFailure)
+if (campaign.steps >= STEPS_FOR_ALL_KINDS) {
+  console.table(campaign.counts, ['accepted', 'refused'])
+  problems.push(...findUntestedKinds(campaign).map((kind) => `No step of the kind ${kind} has succeeded.`))
+}
+
+console.log(problems.length === 0 ? `All promises held in ${campaign.steps} steps.` : problems.join('\n\n'))
+process.exitCode = problems.length === 0 ? 0 : 1
+
+function readArguments() {
+  const options = {
+    steps: { type: 'string', default: String(STEPS_FOR_ALL_KINDS) },
+    seed: { type: 'string', default: '1' },
+    'last-seed': { type: 'string' },
+    jobs: { type: 'string' },
+    'no-shrink': { type: 'boolean', default: false },
+  } as const
+
+  try {
+    return parseArgs({ options }).values
+  } catch {
+    return exitWithUsage()
+  }
+}
+
+function parseCount(text: string): number {
+  return /^[1-9]\d{0,8}$/u.test(text) ? Number(text) : exitWithUsage()
+}
+
+function exitWithUsage(): never {
+  console.error(USAGE)
+  process.exit(2)
+}
+
+function* countUp(first: number, last: number): Generator<number> {
+  for (let seed = first; seed <= last; seed++) yield seed
+}

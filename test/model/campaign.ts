@@ -1,0 +1,107 @@
+/** Runs one seed after another, in several processes, and counts the steps. */
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, statfsSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+import type { Job, SeedResult } from './seed-process.ts'
+import { ALL_KINDS, type Kind } from './steps.ts'
+
+const COMPILE_CACHE = join(import.meta.dirname, '..', '..', 'node_modules', '.cache', 'pinset-tests')
+const MEMORY_DISK = '/dev/shm'
+const MIN_FREE_BYTES = 1e9
+
+export interface CampaignOptions {
+  /** All processes take their seeds from this iterator. */
+  readonly seeds: IterableIterator<number>
+  /** No further seed begins after so many steps. */
+  readonly steps: number
+  readonly jobs: number
+  readonly shrinks: boolean
+  readonly onSeed?: (result: SeedResult, steps: number) => void
+}
+
+export interface Campaign {
+  readonly counts: Record<Kind, { accepted: number; refused: number; failed: number }>
+  readonly failures: SeedResult[]
+  steps: number
+}
+
+/** No further seed begins after a failure. */
+export async function runCampaign({ seeds, steps, jobs, shrinks, onSeed }: CampaignOptions): Promise<Campaign> {
+  const counts = Object.fromEntries(ALL_KINDS.map((kind) => [kind, { accepted: 0, refused: 0, failed: 0 }]))
+  const campaign: Campaign = { counts: counts as Campaign['counts'], failures: [], steps: 0 }
+
+  const work = async (): Promise<void> => {
+    await using seedProcess = await startSeedProcess()
+    for (const seed of seeds) {
+      if (campaign.steps >= steps || campaign.failures.length > 0) return
+
+      const result = await seedProcess.run({ seed, shrinks })
+      for (const { step, outcome } of result.taken) campaign.counts[step.kind][outcome] += 1
+      campaign.steps += result.taken.length
+      if (result.failure !== undefined) campaign.failures.push(result)
+      onSeed?.(result, campaign.steps)
+    }
+  }
+
+  // Each process must delete its files before an error ends the program.
+  const working = Array.from({ length: jobs }, work)
+  await Promise.allSettled(working)
+  await Promise.all(working)
+  return campaign
+}
+
+/** A kind of step that never succeeds tests nothing. */
+export function findUntestedKinds({ counts }: Campaign): readonly Kind[] {
+  return ALL_KINDS.filter((kind) => counts[kind].accepted === 0)
+}
+
+export function describeFailure(result: SeedResult): string {
+  const { taken, failure, pins = [] } = result.shortest ?? result
+  const steps = taken.map(({ step: { kind, ...choices }, outcome }, at) => {
+    const options = Object.entries(choices).map(([name, value]) => `${name}=${value}`)
+    return `${String(at + 1).padStart(4)}. ${[kind, ...options].join(' ')}${outcome === 'refused' ? ' (refused)' : ''}`
+  })
+
+  return [
+    `Seed ${result.seed} fails after ${result.taken.length} steps (peers: ${result.peers}): ${failure}`,
+    ...steps,
+    `Pins, the newest version first: ${pins.join(', ')}`,
+    `Repeat it with: npm run model -- --seed ${result.seed} --steps 1`,
+  ].join('\n')
+}
+
+/** The peers need a process of their own, because a run changes the clock. */
+async function startSeedProcess(): Promise<AsyncDisposable & { run(job: Job): Promise<SeedResult> }> {
+  const folder = await mkdtemp(join(chooseDisk(), 'pinset-model-'))
+  const child = fork(join(import.meta.dirname, 'seed-process.ts'), {
+    execArgv: ['-C', 'pinset-source', '--disable-warning=ExperimentalWarning', '--min-semi-space-size=64'],
+    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, TMPDIR: folder },
+  })
+  const exited = once(child, 'exit')
+
+  return {
+    async run(job) {
+      child.send(job)
+      const [result] = await Promise.race([once(child, 'message'), exited.then(() => [])])
+      if (result === undefined) throw new Error(`the process of the peers has ended during seed ${job.seed}`)
+      return result as SeedResult
+    },
+    async [Symbol.asyncDispose]() {
+      child.kill()
+      await exited
+      await rm(folder, { recursive: true, force: true })
+    },
+  }
+}
+
+/** No run cuts the power, so a real disk would only add the time of its syncs. */
+function chooseDisk(): string {
+  if (!existsSync(MEMORY_DISK)) return tmpdir()
+
+  const { bavail, bsize } = statfsSync(MEMORY_DISK)
+  return bavail * bsize >= MIN_FREE_BYTES ? MEMORY_DISK : tmpdir()
+}

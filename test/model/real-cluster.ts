@@ -1,0 +1,188 @@
+/** A cluster of real peers, as its users and outsiders see it over HTTP. */
+import { CID } from 'multiformats/cid'
+import assert from 'node:assert/strict'
+import { Agent } from 'node:http'
+
+import {
+  type ApiName,
+  blocksToCar,
+  lines,
+  type RawRequest,
+  type RawResponse,
+  type Settings,
+  startCluster,
+  type TestCluster,
+  type TestPeer,
+  until,
+} from '../peers/index.ts'
+import { BYTES, cidOf, CONTENTS, findContent } from './contents.ts'
+import { type Content, keyOf, type Pin } from './model.ts'
+import type { User } from './steps.ts'
+
+/** The owner of the public list. */
+const INTERNAL_OWNER = 'pinset:internal'
+
+interface Request extends RawRequest {
+  readonly api?: ApiName
+  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>
+  readonly json?: object
+}
+
+/** A line of `GET /requests`. */
+interface RequestLine {
+  readonly id: string
+  readonly owner: string
+  readonly name: string
+  readonly cid: string
+  readonly version: number
+  readonly created: string
+  readonly visibility?: string
+  readonly replication_factor_max: number
+  readonly partial: boolean
+  readonly expire_at: string
+  readonly keep: number
+  readonly source: string
+  readonly successor: string | null
+}
+
+export interface Listed extends RequestLine {
+  readonly pin: Pin
+}
+
+export class RealCluster implements AsyncDisposable {
+  peers: readonly TestPeer[]
+  /** The peer that gets the requests. */
+  peer: TestPeer
+  /** The last result of `list`. */
+  listed: readonly Listed[] = []
+  readonly #cluster: TestCluster
+  readonly #agent = new Agent({ keepAlive: true })
+
+  private constructor(cluster: TestCluster) {
+    this.#cluster = cluster
+    this.peers = cluster.peers
+    this.peer = cluster.peers[0]
+  }
+
+  static async start(size: number, settings: Settings = {}): Promise<RealCluster> {
+    const usual = { 'api.maxRequestsPerSecond': 1_000_000, 'backups.keep': 0 }
+    return new RealCluster(await startCluster(size, { settings: { ...usual, ...settings } }))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#agent.destroy()
+    await this.#cluster.stop()
+  }
+
+  turnTo(number: number): void {
+    this.peer = this.peers[number % this.peers.length] ?? this.peer
+  }
+
+  /** @param line - a method and a path. */
+  ask(user: User, line: string, { query = {}, json, ...request }: Request = {}): Promise<RawResponse> {
+    const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== '')
+    const search = new URLSearchParams(given.map(([key, value]): [string, string] => [key, String(value)])).toString()
+    const body = json && { body: JSON.stringify(json), headers: { 'content-type': 'application/json' } }
+    return this.peer.ask(user, search === '' ? line : `${line}?${search}`, { ...request, ...body, agent: this.#agent })
+  }
+
+  /** The lines of a response that must succeed. */
+  async read<Line>(user: User, line: string, request?: Request): Promise<Line[]> {
+    const response = await this.ask(user, line, request)
+    assert(isSuccess(response), `${line} has failed: ${describeResponse(response)}`)
+    return lines(response) as Line[]
+  }
+
+  addCar(user: User, car: Uint8Array, query: Request['query'] = {}): Promise<RawResponse> {
+    return this.ask(user, 'POST /add', { query, body: car, headers: { 'content-type': 'application/vnd.ipld.car' } })
+  }
+
+  /** Uploads blocks without a pin. */
+  async supply(content: Content): Promise<void> {
+    const { cid, blocks } = BYTES[content]
+    const response = await this.addCar('root', blocksToCar([cid], blocks), { 'no-pin': true })
+    assert(isSuccess(response), `the store refuses content that fits: ${describeResponse(response)}`)
+  }
+
+  /** The content that an outsider gets at this address of the public gateway. */
+  async visit(path: string, headers: Record<string, string> = {}): Promise<Content | undefined> {
+    const response = await this.peer.visit(`${path}?format=raw`, { headers, agent: this.#agent })
+    return response.status === 200 ? findContent(String(response.headers['x-ipfs-roots'])) : undefined
+  }
+
+  /** The pins that a user sees, except those of the public list. */
+  async readRequests(user: User): Promise<readonly RequestLine[]> {
+    const all = await this.read<RequestLine>(user, 'GET /requests?consistency=linearizable')
+    return all.filter(({ owner, cid }) => owner !== INTERNAL_OWNER || findContent(cid) !== undefined)
+  }
+
+  async list(): Promise<readonly Listed[]> {
+    this.listed = (await this.readRequests('root')).map((line) => ({ ...line, pin: lineToPin(line) }))
+    return this.listed
+  }
+
+  lineOf(pin: Pin): Listed {
+    return this.listed.find((line) => keyOf(line.pin) === keyOf(pin)) ?? assert.fail('a known pin is not listed')
+  }
+
+  /** Those of these contents of which one peer has all blocks. */
+  async findStored(contents = CONTENTS, peers = this.peers): Promise<ReadonlySet<Content>> {
+    const stored: Content[] = []
+    for (const { cluster } of peers) {
+      const open = contents.filter((content) => !stored.includes(content))
+      if (open.length === 0) break
+
+      const has = await cluster.content.has(open.map((content) => CID.parse(cidOf(content))))
+      stored.push(...open.filter((_, at) => has[at]))
+    }
+    return new Set(stored)
+  }
+
+  async restart(): Promise<void> {
+    this.#agent.destroy()
+    await this.peer.restart()
+    await this.untilConnected()
+  }
+
+  async untilConnected(): Promise<void> {
+    for (const { cluster } of this.peers) {
+      await until(() => cluster.clusterStatus().quorum.reachable === this.peers.length)
+    }
+  }
+
+  /** All peers are lost. A new peer starts at the address of the first one. */
+  async restore(backup: Uint8Array): Promise<void> {
+    this.#agent.destroy()
+    const [first, ...others] = this.#cluster.peers
+    await Promise.all(others.map((peer) => peer.stop()))
+    await first.restore(backup)
+
+    this.peers = [first]
+    this.peer = first
+  }
+}
+
+export function isSuccess({ status, trailers }: RawResponse): boolean {
+  return status < 300 && !trailers['x-stream-error']
+}
+
+export function describeResponse({ status, text, trailers }: RawResponse): string {
+  return `${status} ${trailers['x-stream-error'] || text.trim().slice(0, 400)}`
+}
+
+function lineToPin(line: RequestLine): Pin {
+  const name = `${line.owner || 'local'}/${line.name}` as const
+  const content = findContent(line.cid) ?? assert.fail(`a pin has content that nobody gave: ${line.cid} as ${name}`)
+  const isPublic = (line.visibility ?? 'public') === 'public' && content !== 'absent'
+  const expiresMs = Date.parse(line.expire_at)
+
+  return {
+    name,
+    content,
+    createdMs: Date.parse(line.created),
+    visibility: isPublic ? 'public' : 'private',
+    copies: line.replication_factor_max,
+    isPartial: line.partial,
+    expiresMs: expiresMs > 0 ? expiresMs : Infinity,
+  }
+}

@@ -1,0 +1,104 @@
+/** Runs a list of steps on new clusters. */
+import { AssertionError } from 'node:assert'
+import assert from 'node:assert/strict'
+import { inspect } from 'node:util'
+
+import type { Action, Plan, Reasons } from './actions/action.ts'
+import * as names from './actions/names.ts'
+import * as operation from './actions/operation.ts'
+import * as removals from './actions/removals.ts'
+import * as sharing from './actions/sharing.ts'
+import * as versions from './actions/versions.ts'
+import { checkPins, checkReads, checkStore, describeReads, READS } from './checks.ts'
+import { STORE_BYTES } from './contents.ts'
+import { checkFollower } from './follower-checks.ts'
+import { describe } from './model.ts'
+import { describeResponse, isSuccess, RealCluster } from './real-cluster.ts'
+import { DEFAULTS, type Kind, type Step } from './steps.ts'
+import { World } from './world.ts'
+
+const ACTIONS: Readonly<Record<Kind, Action>> = { ...versions, ...names, ...removals, ...sharing, ...operation }
+const STEPS_PER_TURN = 3
+
+export interface RunOptions {
+  readonly peers: number
+  /** The real time that background work may take. */
+  readonly timeoutMs: number
+}
+
+export interface Taken {
+  readonly step: Step
+  outcome: 'accepted' | 'refused' | 'failed'
+}
+
+export interface Run {
+  /** Without the steps that had nothing to act on. */
+  readonly taken: readonly Taken[]
+  /** The broken promise. Details follow after a colon. */
+  readonly failure?: string
+  /** The pins of both clusters at the failure. */
+  readonly pins?: readonly string[]
+}
+
+export async function runSteps(steps: readonly Step[], { peers, timeoutMs }: RunOptions): Promise<Run> {
+  await using world = new World(await RealCluster.start(peers, { 'ipfs.storageMax': `${STORE_BYTES}B` }), timeoutMs)
+  const taken: Taken[] = []
+
+  try {
+    for (const step of steps) await takeStep(world, step, taken)
+    await checkReads(world, READS)
+    await checkFollower(world)
+    return { taken }
+  } catch (error) {
+    const pins = [...world.home.listed, ...(world.friend?.listed ?? [])].map(({ pin }) => describe(pin))
+    return { taken, pins, failure: error instanceof AssertionError ? error.message : inspect(error) }
+  }
+}
+
+async function takeStep(world: World, step: Step, taken: Taken[]): Promise<void> {
+  const { home, model } = world
+  const choices = { ...DEFAULTS, ...step }
+  const plan = ACTIONS[step.kind](world, choices)
+  if (plan === undefined) return
+
+  const before = describeReads(model)
+  const entry: Taken = { step, outcome: 'failed' }
+  taken.push(entry)
+
+  entry.outcome = await carryOut(step.kind, plan)
+
+  // Another peer may get the checks, and then the next step.
+  home.turnTo(choices.peer)
+  await checkPins(world)
+  await checkStore(world)
+
+  // Reads cost most of the time. So they follow each change, and otherwise take turns.
+  const turn = taken.length / STEPS_PER_TURN
+  const after = describeReads(model)
+  await checkReads(
+    world,
+    READS.filter((_, at) => after[at] !== before[at] || at === turn % READS.length),
+  )
+}
+
+async function carryOut(kind: Kind, plan: Plan): Promise<Taken['outcome']> {
+  const forbidden = findReason(plan.mustRefuse)
+  const response = await plan.send()
+
+  if (response && !isSuccess(response)) {
+    const isExplained = response.status !== 500 || kind.endsWith('ByProxy')
+    assert(
+      isExplained && (forbidden ?? findReason(plan.mayRefuse)),
+      `${kind} must succeed: ${describeResponse(response)}`,
+    )
+    return 'refused'
+  }
+
+  assert(forbidden === undefined, `${kind} must be refused, because ${forbidden}`)
+  await plan.onSuccess?.(response)
+  return 'accepted'
+}
+
+function findReason(reasons: Reasons = {}): string | undefined {
+  return Object.keys(reasons).find((reason) => reasons[reason])
+}
