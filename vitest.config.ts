@@ -31,7 +31,7 @@ const LONG = [
   'test/end-to-end/**/!(clients).test.ts',
   'test/machines/*.test.ts',
   'packages/api/test/{browser,car,gateway-like-kubo}.test.ts',
-  'packages/cli/test/{add-again,completion}.test.ts',
+  'packages/cli/test/{add-again,closed-output,completion,verify}.test.ts',
   'packages/ipfs-node/test/{dag-transfer,gateways,process,providers,requests}.test.ts',
   'packages/ipfs-connector/test/conformance/kubo.test.ts',
   'packages/peer/test/{block-cache,client-names,owners,signed-urls,start-peer}.test.ts',

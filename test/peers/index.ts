@@ -2,7 +2,7 @@
 export { jsonLines, type Ran, runCommand, type RunOptions } from './command.ts'
 export { blocksToCar, cidOf, cidText, type Files, folderToCar } from './content.ts'
 export { json, lines, multipart, type RawRequest, type RawResponse, send } from './http.ts'
-export { clearCluster, readPinset } from './pinset.ts'
+export { clearCluster, readPinset, trackViews } from './pinset.ts'
 export {
   AS_ADMIN,
   LOCAL_TOKEN,

@@ -30,3 +30,22 @@ export async function clearCluster(cluster: Cluster): Promise<void> {
   if (replication.min !== -1) await cluster.setReplication({ min: -1, max: -1 })
   if (visibility === 'public') await cluster.setDefaultVisibility('private')
 }
+
+/** @returns a set that always has the views of the pinset that are not closed yet. */
+export function trackViews(cluster: Cluster): Set<object> {
+  const openViews = new Set<object>()
+  const openView = cluster.state.bind(cluster)
+
+  cluster.state = async (options) => {
+    const view = await openView(options)
+    const closeView = view.close.bind(view)
+    const close = (): Promise<void> => {
+      openViews.delete(view)
+      return closeView()
+    }
+
+    openViews.add(view)
+    return Object.assign(view, { close, [Symbol.asyncDispose]: close })
+  }
+  return openViews
+}

@@ -6,6 +6,7 @@
 import { createClient, type PinsetClient } from '@pinset/client'
 import {
   type Cluster,
+  type ClusterEvent,
   type ClusterStatus,
   DEFAULT_PIN_OPTIONS,
   IpfsError,
@@ -26,7 +27,7 @@ import type { Block } from '../../packages/dag/src/index.ts'
 import { cidOf, type Files, folderToCar } from './content.ts'
 import { type RawResponse, send } from './http.ts'
 import { hang, override } from './overrides.ts'
-import { clearCluster, readPinset } from './pinset.ts'
+import { clearCluster, readPinset, trackViews } from './pinset.ts'
 import { AS_ADMIN, LOCAL_TOKEN, startPeer } from './start.ts'
 import type { Settings, TestPeer } from './test-peer.ts'
 import { until } from './until.ts'
@@ -82,7 +83,7 @@ export class SharedCluster {
   /** The methods of the cluster, without the overrides of a test. */
   readonly #real: Cluster
   readonly #tokens = new Map<string, string>()
-  readonly #openViews = new Set<object>()
+  readonly #openViews: Set<object>
   readonly #turnedOff: TestPeer[] = []
 
   constructor(peers: readonly [TestPeer, ...TestPeer[]]) {
@@ -95,7 +96,7 @@ export class SharedCluster {
     const { users, invitations } = this.cluster
     const realUsers = { list: users.list.bind(users), remove: users.remove.bind(users) } as Cluster['users']
     this.#real = { ...this.cluster, users: realUsers, invitations: { ...invitations } }
-    this.#trackViews()
+    this.#openViews = trackViews(this.cluster)
   }
 
   // Requests
@@ -223,9 +224,39 @@ export class SharedCluster {
     })
   }
 
+  /**
+   * Each call of `peers` shows that `p0` still fetches the next of these numbers of pins, with 1.2 MB of each. The last
+   * number stays. All other pins look complete.
+   */
+  readonly showFetching = (...steps: number[]): void => {
+    const { records } = this
+    override(this.cluster, 'peers', (peers) => {
+      return async function* (options) {
+        const step = (steps.length > 1 ? steps.shift() : steps[0]) ?? 0
+        const { size } = await records()
+        for await (const peer of peers(options)) {
+          const pinning = peer.name === 'p0' ? step : 0
+          const pins = { byStatus: { pinned: size - pinning, pinning }, arrivingBytes: pinning * 1_200_000 }
+          yield { ...peer, pins: peer.pins && pins }
+        }
+      }
+    })
+  }
+
   /** `clusterStatus` shows these values. They replace those of an earlier call. */
   readonly showClusterStatus = (changes: Partial<ClusterStatus>): void => {
     override(this.cluster, 'clusterStatus', () => () => ({ ...this.#real.clusterStatus(), ...changes }))
+  }
+
+  /** `watch` shows only these events, and then waits. */
+  readonly showEvents = (events: readonly ClusterEvent[]): void => {
+    hang(this.cluster, 'watch')
+    override(this.cluster, 'watch', (wait) => {
+      return async function* (options) {
+        yield* events
+        yield* wait(options)
+      }
+    })
   }
 
   /** Stops `p1` or `p2`, and waits until `p0` has noticed it. */
@@ -257,20 +288,18 @@ export class SharedCluster {
   #countReachable(): number {
     return this.#real.clusterStatus().members.filter(({ reachable }) => reachable).length
   }
+}
 
-  #trackViews(): void {
-    this.cluster.state = async (options) => {
-      const view = await this.#real.state(options)
-      const closeView = view.close.bind(view)
-      const close = (): Promise<void> => {
-        this.#openViews.delete(view)
-        return closeView()
-      }
-
-      this.#openViews.add(view)
-      return Object.assign(view, { close, [Symbol.asyncDispose]: close })
-    }
-  }
+/** For `showClusterStatus`: these members as voters on three machines, of which the first ones can be reached. */
+export function asVoters(members: ClusterStatus['members'], reachable: number): ClusterStatus['members'] {
+  return members.map((member, at) => ({
+    ...member,
+    vote: 'auto',
+    wanted: 'voter',
+    suffrage: 'voter',
+    reachable: at < reachable,
+    addresses: [`/ip4/10.0.0.${at + 1}/tcp/9096/p2p/${member.peerId}`],
+  }))
 }
 
 async function storeOn({ node }: TestPeer, blocks: readonly Block[]): Promise<void> {

@@ -11,10 +11,12 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf } from '../../../test/peers/index.ts'
+import { recordAllCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { findBrowser } from '../../../test/tools.ts'
-import { startApi } from './api-fixture.ts'
-import { startGateway } from './gateway-fixture.ts'
 
+const shared = await shareCluster()
+const { cluster, records, startApi, tokenOf } = shared
 const BROWSER = findBrowser()
 
 /** Opens a page. The page sends its result to `report` by loading an address there. */
@@ -75,21 +77,20 @@ describe.skipIf(BROWSER === null)('a pinned web page in a browser', { timeout: 6
       'loaded',
     ],
   ])('at %s %s, and can neither read nor change the cluster', async (host, _, origin, module) => {
-    await using fixture = await startGateway()
-    const { cluster, url } = fixture
+    const { url } = shared
     const pinned = await cidOf('pinned')
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: pinned, name: 'secret name' })
     const report = createServer((_request, res) => res.end()).listen(0, '127.0.0.1')
     await once(report, 'listening')
     const reportUrl = `http://127.0.0.1:${(report.address() as AddressInfo).port}`
-    const root = await fixture.add({
+    const root = await shared.storeFolder({
       'index.html': `<!doctype html><link rel="stylesheet" href="style.css"><img src="dot.svg"><script src="attack.js" defer></script>`,
       'style.css': 'body { color: rgb(1, 2, 3) }',
       'dot.svg': '<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>',
       'module.js': `export const name = 'loaded'`,
       'attack.js': `addEventListener('load', () => {${ATTACKS.replaceAll('API', url).replaceAll('PIN', pinned.toString()).replaceAll('REPORT', reportUrl)}})`,
     })
-    cluster.calls.length = 0
+    const calls = recordAllCalls(cluster)
 
     const page = await readReport(`${url.replace('127.0.0.1', host)}/ipfs/${root}`, report)
     report.close()
@@ -101,13 +102,13 @@ describe.skipIf(BROWSER === null)('a pinned web page in a browser', { timeout: 6
     expect(said('module')).toEqual([module])
     for (const what of ['list', 'pin', 'unpin', 'frame']) expect(said(what)).toEqual(['refused', 'refused'])
     expect(page).not.toContain('secret name')
-    expect(cluster.calls).toEqual([])
+    expect(new Set(calls), 'only the files of the page were read').toEqual(new Set(['open']))
   })
 })
 
 /** A page that uses the API with a token. */
 const APP = `
-  const headers = { authorization: 'Bearer token-of-app' }
+  const headers = { authorization: 'Bearer TOKEN' }
   const tried = (run) => run().catch(() => 'refused')
   Promise.all([
     tried(async () => (await fetch('API/pins/PIN', { method: 'POST', headers })).headers.get('x-pinset-revision')),
@@ -117,7 +118,7 @@ const APP = `
 
 describe.skipIf(BROWSER === null)('the web page of another program', { timeout: 60_000 }, () => {
   it.each([
-    ['can use the API with a token if its origin is allowed', true, '/2,200,401'],
+    ['can use the API with a token if its origin is allowed', true, '/REVISION,200,401'],
     ['cannot use the API if its origin is not allowed', false, '/refused,refused,refused'],
   ])('%s', async (_, isAllowed, expected) => {
     const report = createServer((_request, res) => res.end()).listen(0, '127.0.0.1')
@@ -128,12 +129,15 @@ describe.skipIf(BROWSER === null)('the web page of another program', { timeout: 
     await Promise.all([once(report, 'listening'), once(app, 'listening')])
     const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`
     await using fixture = await startApi({ requireLogin: true, corsOrigins: isAllowed ? [urlOf(app)] : [] })
-    await fixture.cluster.users.add({ name: 'app', scope: 'pin', expireAtMs: null })
+    await shared.addUser('app', 'pin')
     const pin = (await cidOf('x')).toString()
-    const script = APP.replaceAll('API', fixture.url).replace('PIN', pin).replace('REPORT', urlOf(report))
+    const script = APP.replaceAll('API', fixture.url)
+      .replace('PIN', pin)
+      .replace('TOKEN', tokenOf('app'))
+      .replace('REPORT', urlOf(report))
 
-    expect(await readReport(urlOf(app), report)).toBe(expected)
-    expect(fixture.cluster.records.has(pin)).toBe(isAllowed)
+    expect(await readReport(urlOf(app), report)).toBe(expected.replace('REVISION', String(shared.revision())))
+    expect((await records()).has(pin)).toBe(isAllowed)
     for (const server of [report, app]) server.close()
   })
 })

@@ -9,10 +9,12 @@ import type { PeerCertificate, TLSSocket } from 'node:tls'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { until } from '../../../test/peers/index.ts'
+import { hang } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { hasTools } from '../../../test/tools.ts'
 import { createApi } from '../src/index.ts'
-import { FakeCluster } from './fake-cluster.ts'
 
+const { cluster } = await shareCluster()
 const directory = await mkdtemp(join(tmpdir(), 'pinset-tls-'))
 afterAll(() => rm(directory, { recursive: true, force: true }))
 
@@ -49,7 +51,7 @@ describe.skipIf(!hasTools('openssl'))('the API with TLS', () => {
     await makeCertificate('first')
     const reasons: unknown[] = []
     const logger = { ...silentLogger, warn: (message: string) => void reasons.push(message) }
-    const api = createApi({ cluster: new FakeCluster(), logger }, { port: 0, tls: files, certificateCheckMs: 5 })
+    const api = createApi({ cluster, logger }, { port: 0, tls: files, certificateCheckMs: 5 })
     const { url } = await api.start()
     try {
       expect(url).toMatch(/^https:/)
@@ -67,20 +69,19 @@ describe.skipIf(!hasTools('openssl'))('the API with TLS', () => {
 
   it('keeps a connection with a running request when there are too many connections', async () => {
     await makeCertificate('first')
-    const cluster = new FakeCluster()
     const api = createApi(
       { cluster, logger: silentLogger },
       { port: 0, tls: files, maxConnections: 1, stopGraceMs: 50 },
     )
     const { url } = await api.start()
-    cluster.hang = true
+    const calls = hang(cluster, 'id')
     let hasEnded = false
     const running = ask(url, '/id')
       .catch(() => null)
       .finally(() => {
         hasEnded = true
       })
-    await until(() => cluster.calls.length === 1)
+    await until(() => calls.length === 1)
     const next = await ask(url).catch(() => null)
     const seen = { hasEnded, next }
     await Promise.all([api.stop(), running])
@@ -93,7 +94,7 @@ describe.skipIf(!hasTools('openssl'))('the API with TLS', () => {
     await rename(files.key, `${files.key}.old`)
     await makeCertificate('second')
     const tls = { ...files, key: `${files.key}.old` }
-    const create = (): unknown => createApi({ cluster: new FakeCluster(), logger: silentLogger }, { tls })
+    const create = (): unknown => createApi({ cluster, logger: silentLogger }, { tls })
     expect(create).toThrow(/key\.pem\.old cannot be used: .*api\.tls/u)
   })
 })

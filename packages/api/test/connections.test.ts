@@ -1,11 +1,16 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { connect } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { cidText, json, multipart, send, until } from '../../../test/peers/index.ts'
+import { hang, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isWindows } from '../../../test/tools.ts'
-import { startApi } from './api-fixture.ts'
+
+const shared = await shareCluster()
+const { cluster, records, startApi } = shared
 
 describe('connections.ts', () => {
   const occupants: Socket[] = []
@@ -18,11 +23,19 @@ describe('connections.ts', () => {
     return socket
   }
 
-  /** Open sockets in this process: both the sockets of the API and of its clients. */
-  function countSockets(): number {
-    return process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length
+  const accepted: Socket[] = []
+  const onSocket = (message: unknown): void => void accepted.push((message as { socket: Socket }).socket)
+  beforeEach(() => {
+    accepted.length = 0
+    subscribe('net.server.socket', onSocket)
+    return () => unsubscribe('net.server.socket', onSocket)
+  })
+
+  /** The connections that the API at this URL has not closed yet. */
+  function countSockets(url: string): number {
+    return accepted.filter(({ destroyed, localPort }) => !destroyed && localPort === Number(new URL(url).port)).length
   }
-  beforeEach(() => until(() => countSockets() === 0))
+
   afterEach(() => occupants.splice(0).forEach((socket) => socket.destroy()))
 
   const post = (path: string): string => `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000\r\n`
@@ -44,9 +57,9 @@ describe('connections.ts', () => {
     const drip = setInterval(() => more !== '' && socket.write(more), 10)
     await new Promise((resolve) => socket.on('end', resolve).on('close', resolve).resume())
     clearInterval(drip)
-    await until(() => countSockets() <= 1)
+    await until(() => countSockets(fixture.url) === 0)
 
-    expect(countSockets()).toBeLessThanOrEqual(1)
+    expect(countSockets(fixture.url)).toBe(0)
   })
 
   it('a request gets its own answer, even if nonsense follows it', async () => {
@@ -57,23 +70,23 @@ describe('connections.ts', () => {
     socket.on('data', (text: string) => chunks.push(text))
     await once(socket, 'end')
 
-    expect(fixture.cluster.revision).toBe(1)
+    expect((await records()).size).toBe(1)
     expect(chunks.join('')).toMatch(/^HTTP\/1\.1 200 /)
   })
 
   it.skipIf(isWindows)('a client that never reads its response loses its connection', async () => {
     await using fixture = await startApi(impatient)
-    fixture.cluster.clusterStatusChanges = { haltedReason: 'more than the system buffers '.repeat(2 ** 20) }
+    shared.showClusterStatus({ haltedReason: 'more than the system buffers '.repeat(2 ** 20) })
     const socket = occupy(fixture.url, 'GET /cluster HTTP/1.1\r\nHost: localhost\r\n\r\n').pause()
-    await until(() => countSockets() === 2)
-    await until(() => countSockets() === 1)
+    await until(() => accepted.length > 0)
+    await until(() => countSockets(fixture.url) === 0)
 
     expect(socket.bytesRead).toBe(0)
   })
 
   it.skipIf(isWindows)('any number of silent clients cannot block the API for others', async () => {
     await using fixture = await startApi({ maxConnections: 4 })
-    const { cluster, url } = fixture
+    const { url } = fixture
     const texts = [
       '',
       'GET /health HTTP/1.1\r\n',
@@ -85,19 +98,20 @@ describe('connections.ts', () => {
 
     for (let turn = 0; turn < 10; turn += 1) expect((await send(`${url}/version`)).status).toBe(200)
     for (const socket of occupants) socket.destroy()
-    cluster.hang = true
+    const calls = hang(cluster, 'id')
     const served = [1, 2, 3, 4].map(async () => send(`${url}/id`).catch(() => null))
-    await until(() => cluster.calls.length === served.length)
+    await until(() => calls.length === served.length)
     await expect(send(`${url}/health`)).rejects.toThrow(/ECONNRESET|hang up/)
     await fixture.api.stop()
     await Promise.all(served)
   })
 
   it.skipIf(isWindows)('endless uploads do not block other requests', async () => {
+    const uploads = recordCalls(cluster, 'createImportStream')
     await using fixture = await startApi({ maxConcurrentUploads: 1 })
-    const { cluster, url } = fixture
+    const { url } = fixture
     occupy(url, `${upload}--b\r\n`)
-    await until(() => cluster.calls.length === 1)
+    await until(() => uploads.length === 1)
     const refused = await send(`${url}/add`, multipart([{ path: 'a', content: 'a' }]))
 
     expect(refused).toMatchObject({ status: 503, headers: { 'retry-after': '1' } })

@@ -1,4 +1,4 @@
-import { InvalidRequestError, NoLeaderError } from '@pinset/interface'
+import { NoLeaderError } from '@pinset/interface'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
@@ -6,54 +6,58 @@ import { request as httpRequest } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { cidText, json, lines, multipart, send, until } from '../../../test/peers/index.ts'
+import { cidText, json, lines, multipart, send } from '../../../test/peers/index.ts'
+import { fail, override, recordAllCalls, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isWindows } from '../../../test/tools.ts'
-import { startApi } from './api-fixture.ts'
+
+const shared = await shareCluster()
+const { cluster, url, records, startApi, tokenOf, peerIds: PEERS } = shared
 
 describe('endpoints/content.ts', () => {
   it('POST /add imports files and directories and pins only the roots', async () => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
     const files = multipart([
       { path: 'd' },
       { path: 'd/a b+c.txt', content: 'A' },
       { path: 'd/e/f.txt', content: 'F' },
       { path: 'g', content: 'G' },
     ])
-    const response = await send(`${url}/add?replication-min=1&replication-max=2`, files)
+    const response = await send(`${url}/add?cid-version=1&replication-min=1&replication-max=2`, files)
 
     expect(response.status).toBe(200)
     expect(response.headers['x-chunked-output']).toBe('1')
     expect(response.trailers['x-stream-error']).toBe('')
-    expect(lines(response).map((line) => line['name'])).toEqual(['d/a b+c.txt', 'd/e/f.txt', 'g', 'd/e', 'd'])
-    expect(lines(response)[2]).toEqual({
+    expect(lines(response).map((line) => line['name'])).toEqual(['d/a b+c.txt', 'd/e/f.txt', 'd/e', 'd', 'g'])
+    expect(lines(response)[4]).toEqual({
       name: 'g',
       cid: await cidText('G'),
       bytes: 1,
       size: 1,
-      allocations: cluster.peerIds.slice(0, 2),
+      allocations: PEERS,
       request_id: expect.stringContaining(await cidText('G')),
       version: 0,
       unchanged: false,
       was_pinned: false,
     })
-    const named = await send(`${url}/add?name=n&replication=2`, multipart([{ path: 'g', content: 'G' }]))
+    const named = await send(
+      `${url}/add?cid-version=1&name=n&replication-min=1&replication-max=2`,
+      multipart([{ path: 'g', content: 'G' }]),
+    )
     expect(lines(named)).toMatchObject([{ version: 1 }])
-    expect([...cluster.records.values()].map(({ pin }) => [pin.name, pin.replicationFactorMax])).toEqual([
-      ['n', 2],
+    expect([...(await records()).values()].map(({ pin }) => [pin.name, pin.replicationFactorMax])).toEqual([
       ['', 2],
+      ['n', 2],
     ])
   })
 
   it('POST /add passes the import options on, and leaves the defaults to the IPFS node', async () => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
+    const imports = recordCalls(cluster, 'createImportStream')
     const file = multipart([{ path: 'a', content: 'A' }])
     await send(`${url}/add`, file)
     await send(`${url}/add?cid-version=1&chunker=size-1024&wrap-with-directory=true&hidden=true&progress=false`, file)
     await send(`${url}/add?raw-leaves=true&recursive=1&local=f&format=unixfs&layout=balanced&hash=sha2-256`, file)
 
-    expect(cluster.calls.filter((call) => call.method === 'add').map((call) => call.options)).toMatchObject([
+    expect(imports.map(([, options]) => options)).toMatchObject([
       expect.not.objectContaining({ wrapWithDirectory: true }),
       { cidVersion: 1, wrapWithDirectory: true, chunker: 'size-1024' },
       { rawLeaves: true },
@@ -61,19 +65,16 @@ describe('endpoints/content.ts', () => {
   })
 
   it('POST /add?wrap-with-directory=true pins the directory around everything only', async () => {
-    await using fixture = await startApi()
-    const response = await send(`${fixture.url}/add?wrap-with-directory=true`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${url}/add?wrap-with-directory=true`, multipart([{ path: 'a', content: 'A' }]))
 
     expect(lines(response).map((line) => line['name'])).toEqual(['a', ''])
-    expect([...fixture.cluster.records.keys()]).toEqual([lines(response)[1]?.['cid']])
+    expect([...(await records()).keys()]).toEqual([lines(response)[1]?.['cid']])
   })
 
   it('POST /add never makes an existing pin expire earlier', async () => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
     const add = async (expiry: string): Promise<number | null | undefined> => {
       await send(`${url}/add?${expiry}`, multipart([{ path: 'a', content: 'A' }]))
-      return [...cluster.records.values()][0]?.pin.expireAtMs
+      return [...(await records()).values()][0]?.pin.expireAtMs
     }
 
     expect(await add('expire-at=2040-01-01T00:00:00Z')).toBe(Date.UTC(2040, 0))
@@ -84,37 +85,32 @@ describe('endpoints/content.ts', () => {
   })
 
   it('POST /add pins again when somebody else has changed the pin at the same time', async () => {
-    await using fixture = await startApi()
-    fixture.cluster.outcome = { kind: 'conflict', modifiedIndex: 7 }
-    const response = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A' }]))
-    expect([...fixture.cluster.records.keys()]).toEqual([lines(response)[0]?.['cid']])
+    const add = (at: number) => send(`${url}/add?name=n${at}`, multipart([{ path: 'a', content: 'A' }]))
+    const responses = await Promise.all([1, 2, 3].map(add))
+
+    expect(responses.flatMap(lines)).toMatchObject([{ version: 1 }, { version: 1 }, { version: 1 }])
+    expect([...(await records()).values()].map(({ requests }) => requests.length)).toEqual([3])
   })
 
   it('POST /add?no-pin=true pins nothing', async () => {
-    await using fixture = await startApi()
-
-    expect(lines(await send(`${fixture.url}/add?no-pin=true`, multipart([{ path: 'a', content: 'A' }])))).toHaveLength(
-      1,
-    )
-    expect(fixture.cluster.records.size).toBe(0)
+    expect(lines(await send(`${url}/add?no-pin=true`, multipart([{ path: 'a', content: 'A' }])))).toHaveLength(1)
+    expect((await records()).size).toBe(0)
   })
 
   it('POST /add takes every option that Go clients always send', async () => {
-    await using fixture = await startApi()
     const pin = 'mode=recursive&name=&replication-max=0&replication-min=0&shard-size=0&user-allocations='
     const files =
       'shard=false&local=false&recursive=true&hidden=false&wrap-with-directory=false&progress=false&nocopy=false'
     const format = 'layout=&chunker=size-262144&raw-leaves=false&cid-version=0&hash=sha2-256&format=unixfs'
     const query = [pin, files, format, 'stream-channels=true&no-pin=false'].join('&')
-    const response = await send(`${fixture.url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
 
     expect(lines(response)).toEqual([expect.objectContaining({ name: 'a' })])
-    expect(fixture.cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
   })
 
   it('POST /add?stream-channels=false answers one array', async () => {
-    await using fixture = await startApi()
-    const response = await send(`${fixture.url}/add?stream-channels=false`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${url}/add?stream-channels=false`, multipart([{ path: 'a', content: 'A' }]))
 
     expect(JSON.parse(response.text)).toEqual([expect.objectContaining({ name: 'a' })])
   })
@@ -138,37 +134,36 @@ describe('endpoints/content.ts', () => {
     'expire-in=bogus',
     'replication-min=x',
   ])('POST /add?%s is refused before anything is imported', async (query) => {
-    await using fixture = await startApi()
-    const response = await send(`${fixture.url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
+    const calls = recordAllCalls(cluster)
+    const response = await send(`${url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
 
     expect(response.status).toBe(400)
-    expect(fixture.cluster.calls).toEqual([])
+    expect(calls).toEqual([])
   })
 
   it.each(['..', 'd/../../x', '/', 'a//b', './a', 'a\0b', 'x'.repeat(5000)])(
     'POST /add refuses the path %j',
     async (path) => {
-      await using fixture = await startApi()
-
-      expect((await send(`${fixture.url}/add`, multipart([{ path, content: 'A' }]))).status).toBe(400)
-      expect(fixture.cluster.records.size).toBe(0)
+      expect((await send(`${url}/add`, multipart([{ path, content: 'A' }]))).status).toBe(400)
+      expect((await records()).size).toBe(0)
     },
   )
 
   it('POST /add?stream-channels=false says that only a part was done', async () => {
-    await using fixture = await startApi()
-    const { body, ...request } = multipart([{ path: 'a', content: 'A' }])
-    const broken = { ...request, body: String(body).slice(0, -4) }
-    const response = await send(`${fixture.url}/add?stream-channels=false`, broken)
+    override(cluster, 'addVersion', (addVersion) => async (...write) => {
+      if ((await records()).size > 0) throw new NoLeaderError('no leader')
+      return await addVersion(...write)
+    })
+    const files = multipart(['a', 'b'].map((path) => ({ path, content: path })))
+    const response = await send(`${url}/add?stream-channels=false`, files)
 
-    expect(fixture.cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
     expect(response).toMatchObject({ status: 504, headers: { 'x-pinset-error': 'ERR_COMMIT_OUTCOME_UNKNOWN' } })
-    expect(json(response)['message']).toMatch(/^only a part was done \(1 items\); .*closing boundary/u)
+    expect(json(response)['message']).toMatch(/^only a part was done \(1 items\); .*no leader/u)
   })
 
   it('POST /add refuses links, an empty upload, equal names and other content types', async () => {
-    await using fixture = await startApi()
-    const add = `${fixture.url}/add`
+    const add = `${url}/add`
     const twice = multipart([
       { path: 'a', content: 'A' },
       { path: 'a', content: 'B' },
@@ -178,22 +173,23 @@ describe('endpoints/content.ts', () => {
     expect((await send(add, multipart([longLink]))).status).toBe(400)
     expect((await send(add, multipart([]))).status).toBe(400)
     expect((await send(add, { method: 'POST', body: 'x' })).status).toBe(400)
-    expect((await send(`${add}?no-pin=1`, twice)).trailers['x-stream-error']).toMatch(/two files/)
+    expect(await send(`${add}?no-pin=1`, twice)).toMatchObject({
+      status: 400,
+      text: expect.stringMatching(/two files/),
+    })
   })
 
   it('POST /add answers with the status of the error when the only pin fails', async () => {
-    await using fixture = await startApi()
-    fixture.cluster.failures.set('pin', new NoLeaderError('no leader'))
-    const response = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A' }]))
+    fail(cluster, 'addVersion', new NoLeaderError('no leader'))
+    const response = await send(`${url}/add`, multipart([{ path: 'a', content: 'A' }]))
 
     expect(response.status).toBe(503)
     expect(json(response)['message']).toBe('no leader')
   })
 
   it('POST /add names a later error in the trailer and does not print the root', async () => {
-    await using fixture = await startApi()
-    fixture.cluster.failures.set('pin', new NoLeaderError('no leader'))
-    const response = await send(`${fixture.url}/add`, multipart([{ path: 'd/a', content: 'A' }]))
+    fail(cluster, 'addVersion', new NoLeaderError('no leader'))
+    const response = await send(`${url}/add`, multipart([{ path: 'd/a', content: 'A' }]))
 
     expect(lines(response).map((line) => line['name'])).toEqual(['d/a'])
     expect(response.trailers['x-stream-error']).toBe('no leader')
@@ -217,14 +213,26 @@ describe('endpoints/content.ts', () => {
 
   it('POST /add answers after the upload if it comes through a proxy, because nginx stops sending at the first answer', async () => {
     await using fixture = await startApi({ heartbeatMs: 1 })
-    const { cluster, url } = fixture
-    await cluster.users.add({ name: 'alice', scope: 'pin', expireAtMs: null })
+    const { url } = fixture
+    await shared.addUser('alice', 'pin')
+    const firstIsAdded = Promise.withResolvers<void>()
+    override(
+      cluster,
+      'createImportStream',
+      (createImportStream) =>
+        async function* (...upload) {
+          for await (const entry of createImportStream(...upload)) {
+            firstIsAdded.resolve()
+            yield entry
+          }
+        },
+    )
     const files = multipart([
       { path: 'd/a', content: 'A' },
       { path: 'd/b', content: 'BB' },
     ])
     const [body = '', end = ''] = String(files.body).split('BB')
-    const headers = { ...files.headers, authorization: 'Bearer token-of-alice', 'x-forwarded-for': '203.0.113.7' }
+    const headers = { ...files.headers, authorization: `Bearer ${tokenOf('alice')}`, 'x-forwarded-for': '203.0.113.7' }
     const request = httpRequest(`${url}/add`, { method: 'POST', headers, agent: false })
     let hasResponse = false
     const responded = once(request, 'response') as Promise<[IncomingMessage]>
@@ -232,7 +240,7 @@ describe('endpoints/content.ts', () => {
       hasResponse = true
     })
     request.write(`${body}B`)
-    await until(() => cluster.files.size === 1)
+    await firstIsAdded.promise
     await send(`${url}/health`)
     expect(hasResponse).toBe(false)
     request.end(`B${end}`)
@@ -242,13 +250,12 @@ describe('endpoints/content.ts', () => {
   })
 
   it('POST /add refuses an upload without its closing boundary', async () => {
-    await using fixture = await startApi()
     const whole = multipart([{ path: 'a', content: 'A'.repeat(1000) }])
-    const response = await send(`${fixture.url}/add`, { ...whole, body: String(whole.body).slice(0, 500) })
+    const response = await send(`${url}/add`, { ...whole, body: String(whole.body).slice(0, 500) })
 
     expect(response.status).toBe(400)
     expect(json(response)['message']).toMatch(/before its closing boundary/)
-    expect(fixture.cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
   })
 
   it('POST /add ends when the client sends no more data', async () => {
@@ -271,12 +278,9 @@ describe('endpoints/content.ts', () => {
   })
 
   it('GET /ipfs/{cid} answers the bytes that were added', async () => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
     const content = randomBytes(300_000)
-    const cid = await cidText('content')
-    cluster.files.set(cid, content)
-    const response = await fetch(`${url}/ipfs/${cid}`)
+    const [added] = lines(await send(`${url}/add`, multipart([{ path: 'a', content }])))
+    const response = await fetch(`${url}/ipfs/${String(added?.['cid'])}`)
 
     expect(Buffer.from(await response.arrayBuffer()).equals(content)).toBe(true)
   })
@@ -285,26 +289,23 @@ describe('endpoints/content.ts', () => {
     [{ haltedReason: 'the disk is full' }, /^nothing was added: .*restart it.*: the disk is full$/u],
     [{ relation: 'removed' }, /^nothing was added: this peer was removed/u],
   ] as const)('POST /add refuses files at once if this peer has %o, except with no-pin', async (change, message) => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
-    cluster.clusterStatusChanges = change
+    const calls = recordAllCalls(cluster)
+    shared.showClusterStatus(change)
     const file = multipart([{ path: 'a', content: 'A' }])
     const response = await send(`${url}/add`, file)
 
     expect(response.status).toBe(503)
     expect(json(response)['message']).toMatch(message)
-    expect(cluster.calls).toEqual([])
+    expect(calls).toEqual([])
     expect((await send(`${url}/add?no-pin=true`, file)).status).toBe(200)
   })
 
   it('POST /add refuses invalid pin options before it adds a file, except with no-pin', async () => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
-    cluster.failures.set('checkPinOptions', new InvalidRequestError('no such pin'))
+    const calls = recordAllCalls(cluster)
     const upload = multipart([{ path: 'a', content: 'a' }])
 
-    expect(await send(`${url}/add?expire-in=1h`, upload)).toMatchObject({ status: 400 })
-    expect(cluster.calls).toEqual([])
-    expect((await send(`${url}/add?no-pin=true`, upload)).status).toBe(200)
+    expect(await send(`${url}/add?expire-at=2020-01-01T00:00:00Z`, upload)).toMatchObject({ status: 400 })
+    expect(calls).toEqual([])
+    expect((await send(`${url}/add?no-pin=true&expire-at=2020-01-01T00:00:00Z`, upload)).status).toBe(200)
   })
 })

@@ -5,37 +5,49 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, json, lines, multipart, send, until } from '../../../test/peers/index.ts'
+import { AS_ADMIN, cidText, json, lines, multipart, send, until } from '../../../test/peers/index.ts'
+import { failAfter, hang, override, recordAllCalls, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { type FinishedRequest, createApi } from '../src/index.ts'
-import { AS_ADMIN, startApi } from './api-fixture.ts'
-import { FakeCluster } from './fake-cluster.ts'
 
-function signalOf(cluster: FakeCluster): AbortSignal {
-  const { signal } = (cluster.calls[0]?.options ?? {}) as { signal?: AbortSignal }
-  return signal ?? AbortSignal.abort()
+const shared = await shareCluster()
+const { cluster, records, startApi, tokenOf } = shared
+
+/** Each list of pins is longer than the buffers of a connection. */
+async function repeatPinsForEver(): Promise<void> {
+  await shared.pinAll(['a'], () => ({ name: 'x'.repeat(200) }))
+  const stored = [...(await records()).values()]
+  const page = Array.from({ length: 100 }, () => stored).flat()
+  override(cluster, 'state', (state) => async (options) => {
+    const view = await state(options)
+    view.pages = async function* () {
+      for (;;) yield page
+    }
+    return view
+  })
 }
 
 describe('create-api.ts', () => {
   it('start() names a port that is in use, and says what to do', async () => {
     await using first = await startApi()
     const port = Number(new URL(first.url).port)
-    const second = createApi({ cluster: new FakeCluster(), logger: silentLogger }, { port })
+    const second = createApi({ cluster, logger: silentLogger }, { port })
 
     await expect(second.start()).rejects.toThrow(new RegExp(`127.0.0.1:${port} is in use; .*api.listen`))
     await second.stop()
   })
 
   it('start() refuses an address that does not belong to this machine', async () => {
-    const api = createApi({ cluster: new FakeCluster(), logger: silentLogger }, { host: '203.0.113.7', port: 0 })
+    const api = createApi({ cluster, logger: silentLogger }, { host: '203.0.113.7', port: 0 })
 
     await expect(api.start()).rejects.toThrow(/no address 203.0.113.7/)
   })
 
   it('stop() is idempotent, ends hanging requests and frees the port', async () => {
-    const { api, url, cluster } = await startApi()
-    cluster.hang = true
+    const { api, url } = await startApi()
+    const calls = hang(cluster, 'pin')
     const hanging = send(`${url}/pins/${await cidText('a')}`, { method: 'POST' }).catch(() => null)
-    await until(() => cluster.calls.length === 1)
+    await until(() => calls.length === 1)
     await Promise.all([api.stop(), api.stop()])
 
     expect((await hanging)?.status ?? 503).toBe(503)
@@ -45,10 +57,7 @@ describe('create-api.ts', () => {
   it('reports each response with the declared path of its endpoint, and no duration for uploads and lists', async () => {
     const responses: FinishedRequest[] = []
     const onResponse = (request: FinishedRequest): void => void responses.push(request)
-    const api = createApi(
-      { cluster: new FakeCluster(), logger: silentLogger, onResponse },
-      { port: 0, stopGraceMs: 50 },
-    )
+    const api = createApi({ cluster, logger: silentLogger, onResponse }, { port: 0, stopGraceMs: 50 })
     const { url } = await api.start()
     for (const path of [`/pins/${await cidText('a')}`, '/pins/not-a-cid', '/nothing', '/allocations']) {
       await send(`${url}${path}`)
@@ -65,18 +74,18 @@ describe('create-api.ts', () => {
   })
 
   it('an upload that its client stops leaves no warning in the log', async () => {
+    const uploads = recordCalls(cluster, 'createImportStream')
     const logged: string[] = []
     const warn = (message: string): void => void logged.push(message)
-    const cluster = new FakeCluster()
     const api = createApi({ cluster, logger: { ...silentLogger, warn, error: warn } }, { port: 0, stopGraceMs: 50 })
     const { url } = await api.start()
     const { headers = {}, body } = multipart([{ path: 'a', content: 'A'.repeat(1000) }])
     const request = httpRequest(`${url}/add`, { method: 'POST', headers, agent: false })
     request.on('error', () => {})
     request.write(String(body).slice(0, 500))
-    await until(() => cluster.calls.length === 1)
+    await until(() => uploads.length === 1)
     request.destroy()
-    await once(signalOf(cluster), 'abort')
+    await until(() => uploads[0]?.[1]?.signal?.aborted === true)
     await api.stop()
 
     expect(logged).toEqual([])
@@ -84,13 +93,13 @@ describe('create-api.ts', () => {
 
   it('the signal of a request is aborted when its client disconnects', async () => {
     await using fixture = await startApi()
-    const { cluster, url } = fixture
-    cluster.hang = true
+    const { url } = fixture
+    const calls = hang(cluster, 'pin')
     const request = httpRequest(`${url}/pins/${await cidText('a')}`, { method: 'POST', agent: false })
     request.on('error', () => {})
     request.end()
-    await until(() => cluster.calls.length === 1)
-    const signal = signalOf(cluster)
+    await until(() => calls.length === 1)
+    const signal = calls.at(0) as AbortSignal
     request.destroy()
     await once(signal, 'abort')
 
@@ -99,16 +108,16 @@ describe('create-api.ts', () => {
 
   it('a client that disconnects aborts no other request, also after earlier requests have ended', async () => {
     await using fixture = await startApi()
-    const { cluster, url } = fixture
+    const { url } = fixture
     const target = `${url}/pins/${await cidText('a')}`
     await send(target, { method: 'POST' })
-    cluster.hang = true
+    const calls = hang(cluster, 'pin')
     const begin = async (): Promise<readonly [ClientRequest, AbortSignal]> => {
-      cluster.calls.length = 0
+      calls.length = 0
       const request = httpRequest(target, { method: 'POST', agent: false }).on('error', () => {})
       request.end()
-      await until(() => cluster.calls.length === 1)
-      return [request, signalOf(cluster)]
+      await until(() => calls.length === 1)
+      return [request, calls.at(0) as AbortSignal]
     }
     const [leaving, aborted] = await begin()
     const [, running] = await begin()
@@ -121,10 +130,10 @@ describe('create-api.ts', () => {
 
   it('requests above the limit get 503, but /health still answers', async () => {
     await using fixture = await startApi({ maxConcurrentRequests: 1 })
-    const { cluster, url } = fixture
-    cluster.hang = true
+    const { url } = fixture
+    const calls = hang(cluster, 'pin')
     const hanging = send(`${url}/pins/${await cidText('a')}`, { method: 'POST' }).catch(() => null)
-    await until(() => cluster.calls.length === 1)
+    await until(() => calls.length === 1)
     const refused = await send(`${url}/version`)
 
     expect(refused.status).toBe(503)
@@ -136,25 +145,24 @@ describe('create-api.ts', () => {
 
   it('lists and files have limits of their own, above which they get 503', async () => {
     await using fixture = await startApi({ maxConcurrentLists: 1, maxConcurrentFiles: 1 })
-    const { cluster, url } = fixture
-    const record = { pin: (await pinned(cluster, 'x'.repeat(200))).pin, requests: [], modifiedIndex: 1 }
-    for (let i = 0; i < 20_000; i += 1) cluster.records.set(`pin ${i}`, record)
+    const { url } = fixture
+    await repeatPinsForEver()
     const socket = connect(Number(new URL(url).port), '127.0.0.1')
     socket.on('error', () => {})
     socket.write('GET /allocations HTTP/1.1\r\nHost: localhost\r\n\r\n')
     socket.pause()
-    await until(() => cluster.openViews === 1)
-    const calls = cluster.calls.length
+    await until(() => shared.openViews() === 1)
+    const calls = recordAllCalls(cluster)
     const refused = await send(`${url}/allocations`)
 
     expect(refused.status).toBe(503)
     expect(refused.headers).toMatchObject({ 'x-pinset-error': 'ERR_OVERLOADED', 'retry-after': '1' })
     expect(json(refused)['message']).toBe('this peer is already sending 1 lists; repeat the request later')
     expect((await send(`${url}/pins`)).status).toBe(503)
-    expect(cluster.calls).toHaveLength(calls)
-    expect((await send(`${url}/ipfs/${await cidText('a')}`)).status).not.toBe(503)
+    expect(calls).toEqual([])
+    expect((await send(`${url}/ipfs/${String(await shared.storeText('a file'))}`)).status).not.toBe(503)
     socket.destroy()
-    await until(() => cluster.openViews === 0)
+    await until(() => shared.openViews() === 0)
     for (let turn = 0; turn < 3; turn += 1) expect((await send(`${url}/pins?filter=error`)).status).not.toBe(503)
   })
 
@@ -208,20 +216,20 @@ describe('create-api.ts', () => {
 
   it('HEAD answers with the headers of GET and closes the stream', async () => {
     await using fixture = await startApi()
-    const { url, cluster } = fixture
-    for (const text of ['a', 'b']) await send(`${url}/pins/${await cidText(text)}`, { method: 'POST' })
-    cluster.failAfterItems = 1
+    const { url } = fixture
+    await repeatPinsForEver()
     const list = await send(`${url}/allocations`, { method: 'HEAD' })
 
     expect((await send(`${url}/health`, { method: 'HEAD' })).status).toBe(204)
     expect(await send(`${url}/version`, { method: 'HEAD' })).toMatchObject({ status: 200, text: '' })
-    expect(list).toMatchObject({ status: 200, text: '', headers: { 'x-pinset-revision': '2' } })
+    expect(list).toMatchObject({ status: 200, text: '', headers: { 'x-pinset-revision': String(shared.revision()) } })
     expect(list.headers['content-type']).toBe('application/json')
-    expect(cluster.openViews).toBe(0)
+    expect(shared.openViews()).toBe(0)
     expect((await send(`${url}/allocations/nonsense`, { method: 'HEAD' })).status).toBe(400)
   })
 
   it('a large body gets 413, large headers get 431, and other protocols get 400', async () => {
+    const calls = recordAllCalls(cluster)
     await using fixture = await startApi({ maxBodyBytes: 100 })
     const { url } = fixture
     const long = await send(`${url}/peers`, { method: 'POST', headers: AS_ADMIN, body: 'x'.repeat(101) })
@@ -233,7 +241,7 @@ describe('create-api.ts', () => {
     expect(long.status).toBe(413)
     expect(headers.status).toBe(431)
     expect(garbage.toString()).toMatch(/^HTTP\/1.1 400 .*"code":400/s)
-    expect(fixture.cluster.calls).toEqual([])
+    expect(calls).toEqual([])
   })
 
   it('a late body closes the connection, but a refused request leaves the connection usable', async () => {
@@ -271,29 +279,33 @@ describe('create-api.ts', () => {
     const query = Array.from({ length: 300 }, (_, index) => `meta-${index}=x`).join('&')
 
     expect((await send(`${fixture.url}/pins/${await cidText('a')}?${query}`, { method: 'POST' })).status).toBe(400)
-    expect(fixture.cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
   })
 })
 
 describe('send-response.ts', () => {
   it('an error before the first item has a status, and a later error is in the trailer', async () => {
     await using fixture = await startApi()
-    const { cluster, url } = fixture
-    cluster.failAfterItems = 0
+    const { url } = fixture
+    const restore = failAfter(cluster, 'peers', {
+      items: 0,
+      error: new Error('the peers cannot be listed any further'),
+    })
     const before = await send(`${url}/peers`)
-    cluster.failAfterItems = 2
+    restore()
+    failAfter(cluster, 'peers', { items: 1, error: new Error('the peers cannot be listed any further') })
     const after = await send(`${url}/peers`)
 
     expect(before.status).toBe(500)
     expect(json(before)['message']).toBe('the peers cannot be listed any further')
     expect(after.status).toBe(200)
-    expect(lines(after)).toHaveLength(2)
+    expect(lines(after)).toHaveLength(1)
     expect(after.trailers['x-stream-error']).toBe('the peers cannot be listed any further')
   })
 
   it('the last line contains the error if the client asks for this', async () => {
     await using fixture = await startApi()
-    fixture.cluster.failAfterItems = 1
+    failAfter(cluster, 'peers', { items: 1, error: new Error('the peers cannot be listed any further') })
     const response = await send(`${fixture.url}/peers`, { headers: { 'x-pinset-stream-errors': 'inline' } })
 
     expect(lines(response)[1]).toEqual({
@@ -303,13 +315,8 @@ describe('send-response.ts', () => {
 
   it('an error with line ends and special characters fits into one trailer line', async () => {
     await using fixture = await startApi()
-    fixture.cluster.failures.set('recover', new Error('first\r\nX-Evil: 1 → “quoted”'))
-    for (const text of ['a', 'b']) await send(`${fixture.url}/pins/${await cidText(text)}`, { method: 'POST' })
-    fixture.cluster.failAfterItems = 1
-    fixture.cluster.statusAll = async function* () {
-      yield await this.status(await cidOf('a'))
-      throw new Error('first\r\nX-Evil: 1 → “quoted”')
-    }
+    await shared.pinAll(['a'])
+    failAfter(cluster, 'statusAll', { items: 1, error: new Error('first\r\nX-Evil: 1 → “quoted”') })
     const response = await send(`${fixture.url}/pins`)
 
     expect(response.trailers).toEqual({ 'x-stream-error': 'first X-Evil: 1 quoted' })
@@ -319,53 +326,36 @@ describe('send-response.ts', () => {
     'HTTP/%s gets only responses with a known length, because it has no chunks',
     async (version) => {
       await using fixture = await startApi()
-      await fixture.cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
+      await shared.addUser('alice', 'read')
       const responseTo = async (path: string): Promise<string> => {
         const socket = connect(Number(new URL(fixture.url).port), '127.0.0.1')
-        socket.write(`GET ${path} HTTP/${version}\r\nHost: localhost\r\nAuthorization: Bearer token-of-alice\r\n\r\n`)
+        socket.write(
+          `GET ${path} HTTP/${version}\r\nHost: localhost\r\nAuthorization: Bearer ${tokenOf('alice')}\r\n\r\n`,
+        )
         return await text(socket)
       }
-      fixture.cluster.files.set(await cidText('a'), Buffer.from('a'))
-      const archive = `/ipfs/${await cidText('a')}?format=tar`
+      const archive = `/ipfs/${String(await shared.storeText('a file'))}?format=tar`
 
       expect(await responseTo('/id')).toContain(' 200 OK')
       for (const path of ['/peers', '/allocations', archive]) {
         expect(await responseTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
       }
-      expect(fixture.cluster.openViews).toBe(0)
+      expect(shared.openViews()).toBe(0)
     },
   )
 
   it('the connection and the view are closed when a client reads nothing', async () => {
     await using fixture = await startApi({ slowReaderMs: 50 })
-    const { cluster, url } = fixture
-    const record = { pin: (await pinned(cluster, 'x'.repeat(200))).pin, requests: [], modifiedIndex: 1 }
-    for (let i = 0; i < 20_000; i += 1) cluster.records.set(`pin ${i}`, record)
+    const { url } = fixture
+    await repeatPinsForEver()
     const socket = connect(Number(new URL(url).port), '127.0.0.1')
     socket.on('error', () => {})
     socket.write('GET /allocations HTTP/1.1\r\nHost: localhost\r\n\r\n')
-    await until(() => cluster.openViews === 1)
+    await until(() => shared.openViews() === 1)
     socket.pause()
-    await until(() => cluster.openViews === 0)
+    await until(() => shared.openViews() === 0)
     socket.destroy()
 
-    expect(cluster.openViews).toBe(0)
+    expect(shared.openViews()).toBe(0)
   })
 })
-
-async function pinned(cluster: FakeCluster, name: string) {
-  const { outcome } = await cluster.pin({
-    cid: await cidOf(name),
-    replicationFactorMin: -1,
-    replicationFactorMax: -1,
-    name,
-    mode: 'recursive',
-    userAllocations: [],
-    expireAtMs: null,
-    metadata: {},
-    pinUpdate: null,
-    origins: [],
-  })
-  if (outcome.kind !== 'pinned') throw new Error('not pinned')
-  return outcome
-}

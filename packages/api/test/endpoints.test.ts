@@ -1,11 +1,15 @@
 import { describe, expect, it } from 'vitest'
 
-import { cidText, json, lines, send } from '../../../test/peers/index.ts'
-import { AS_ADMIN, startSharedApi } from './api-fixture.ts'
-import { PEERS } from './fake-cluster.ts'
+import { AS_ADMIN, cidText, json, lines, send, startPeer } from '../../../test/peers/index.ts'
+import { fail, recordAllCalls } from '../../../test/peers/overrides.ts'
+import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
 
-const { cluster, url, get, post, remove } = await startSharedApi()
+const shared = await shareCluster(3, { tags: { site: 'berlin' } })
+const { cluster, url, get, post, remove, peerIds: PEERS } = shared
 const cid = await cidText('a')
+const ipfsId = shared.peers[0].node.libp2p.peerId.toString()
+
+const addressOf = (id: string): unknown => expect.stringMatching(`^/ip4/127.0.0.1/tcp/\\d+/p2p/${id}$`)
 
 describe('endpoints/peers.ts', () => {
   it('GET /id answers in the shape of IPFS Cluster', async () => {
@@ -14,25 +18,26 @@ describe('endpoints/peers.ts', () => {
     expect(response.status).toBe(200)
     expect(json(response)).toEqual({
       id: PEERS[0],
-      addresses: [`/ip4/10.0.0.1/tcp/9096/p2p/${PEERS[0]}`],
+      addresses: [addressOf(PEERS[0])],
       cluster_peers: [...PEERS],
-      cluster_peers_addresses: [],
-      version: '0.1.0-fake',
+      cluster_peers_addresses: PEERS.map(addressOf),
+      version: cluster.version(),
       commit: '',
       rpc_protocol_version: '/pinset/rpc/1',
       error: '',
-      ipfs: { id: PEERS[0], addresses: [`/ip4/10.0.0.1/tcp/4001/p2p/${PEERS[0]}`], error: '' },
+      ipfs: { id: ipfsId, addresses: [addressOf(ipfsId)], error: '' },
+      gateway: shared.peers[0].urls.gateway,
       peername: 'p0',
-      storage: { used_bytes: 2_000_000_000, free_bytes: 120_000_000_000 },
+      storage: { used_bytes: expect.any(Number), free_bytes: expect.any(Number) },
       tags: { site: 'berlin' },
-      pins: { pinned: 0 },
+      pins: {},
       arriving_bytes: 0,
     })
   })
 
   it('GET /version answers the version, with and without a slash at the end', async () => {
-    expect(json(await get('/version'))).toEqual({ version: '0.1.0-fake' })
-    expect(json(await get('/version/'))).toEqual({ version: '0.1.0-fake' })
+    expect(json(await get('/version'))).toEqual({ version: cluster.version() })
+    expect(json(await get('/version/'))).toEqual({ version: cluster.version() })
   })
 
   it('GET /peers streams one peer a line and an empty X-Stream-Error', async () => {
@@ -44,16 +49,16 @@ describe('endpoints/peers.ts', () => {
   })
 
   it('GET /peers leaves out the IPFS id of a stopped peer, because Go clients refuse a list with an empty id', async () => {
-    cluster.peersDown = [PEERS[1]]
+    await shared.turnOff(1)
     const [up, down] = lines(await get('/peers'))
 
-    expect(up).toMatchObject({ id: PEERS[0], ipfs: { id: PEERS[0] } })
-    expect(down).toMatchObject({ id: PEERS[1], error: 'the peer does not answer' })
+    expect(up).toMatchObject({ id: PEERS[0], ipfs: { id: ipfsId } })
+    expect(down).toMatchObject({ id: PEERS[1], error: expect.stringContaining('p1') })
     expect(down?.['ipfs']).toEqual({ addresses: [], error: '' })
   })
 
   it.each(['address', 'peer_id'])('POST /peers takes a multiaddr in %s', async (field) => {
-    const address = `/ip4/10.0.0.9/tcp/9096/p2p/${PEERS[1]}`
+    const address = cluster.clusterStatus().members[1]?.addresses[0]
     const response = await send(`${url}/peers`, {
       method: 'POST',
       headers: AS_ADMIN,
@@ -61,7 +66,6 @@ describe('endpoints/peers.ts', () => {
     })
 
     expect(json(response)['id']).toBe(PEERS[1])
-    expect(cluster.calls).toEqual([{ method: 'addPeer', options: { address } }])
   })
 
   it.each([
@@ -72,16 +76,19 @@ describe('endpoints/peers.ts', () => {
     ['a number', '{"address": 1}', /address: must be a text$/],
     ['a word', '{"peer_id": "bob"}', /not a peer id/],
   ])('POST /peers refuses %s', async (_what, body, message) => {
+    const calls = recordAllCalls(cluster)
     const response = await send(`${url}/peers`, { method: 'POST', headers: AS_ADMIN, body })
 
     expect(response.status).toBe(400)
     expect(json(response)['message']).toMatch(message)
-    expect(cluster.calls).toEqual([])
+    expect(calls).toEqual([])
   })
 
-  it('DELETE /peers/{peer} answers 204, 404 for an unknown peer, 400 for an invalid peer id', async () => {
-    expect((await remove(`/peers/${PEERS[2]}`)).status).toBe(204)
-    expect((await remove(`/peers/${PEERS[2]}`)).status).toBe(404)
+  it('DELETE /peers/{peer} answers 204, 404 for an unknown peer, 400 for an invalid peer id @long', async () => {
+    await using leaving = await startPeer({ joins: shared.peers[0] })
+
+    expect((await remove(`/peers/${leaving.peerId}`)).status).toBe(204)
+    expect((await remove(`/peers/${leaving.peerId}`)).status).toBe(404)
     expect((await remove('/peers/bob')).status).toBe(400)
   })
 
@@ -93,28 +100,31 @@ describe('endpoints/peers.ts', () => {
 describe('endpoints/status.ts', () => {
   it('GET /pins/{cid} answers in the shape of IPFS Cluster, with progress while pinning', async () => {
     await post(`/pins/${cid}?name=n`)
-    cluster.statuses.set(cid, ['pinning'])
+    shared.showStatuses({ status: 'pinning', timestampMs: Date.UTC(2026, 0), progress: { blocks: 7, bytes: 4096 } })
     const response = json(await get(`/pins/${cid}`))
 
     expect(response).toMatchObject({ cid: cid, name: 'n', allocations: [], origins: [], metadata: null })
     expect((response['peer_map'] as Record<string, unknown>)[PEERS[0]]).toEqual({
       peername: 'p0',
-      ipfs_peer_id: PEERS[0],
-      ipfs_peer_addresses: [`/ip4/10.0.0.1/tcp/4001/p2p/${PEERS[0]}`],
+      ipfs_peer_id: ipfsId,
+      ipfs_peer_addresses: [addressOf(ipfsId)],
       status: 'pinning',
       timestamp: '2026-01-01T00:00:00.000Z',
       error: '',
       attempt_count: 0,
       priority_pin: false,
+      copy: { state: 'fetching' },
       progress: { blocks: 7, bytes: 4096 },
     })
   })
 
   it('GET /pins filters by status, with aliases, and by CID', async () => {
-    const other = await cidText('b')
+    const cid = await cidText('fails')
+    shared.failToFetch(cid)
+    const other = String(await shared.offer('arrives'))
     await post(`/pins/${cid}`)
     await post(`/pins/${other}`)
-    cluster.statuses.set(cid, ['pin_error'])
+    await shared.untilSettled()
 
     expect(lines(await get('/pins'))).toHaveLength(2)
     expect(lines(await get('/pins?filter=error,queued')).map((info) => info['cid'])).toEqual([cid])
@@ -133,8 +143,10 @@ describe('endpoints/status.ts', () => {
   })
 
   it('GET /pins?filter lists only the peers that match, and those that do not respond', async () => {
-    await post(`/pins/${cid}?replication=1`)
-    cluster.peersDown = [PEERS[2]]
+    const cid = String(await shared.offer('only on p0'))
+    await post(`/pins/${cid}?replication=1&user-allocations=${PEERS[0]}`)
+    await shared.untilSettled()
+    await shared.turnOff(2)
     const peersOf = async (query: string): Promise<string[]> =>
       Object.keys(lines(await get(`/pins?${query}`))[0]?.['peer_map'] ?? {})
 
@@ -147,7 +159,7 @@ describe('endpoints/status.ts', () => {
       (JSON.parse((await get(`/monitor/metrics/${name}`)).text) as [{ value: string }])[0]
 
     expect(json(await get('/monitor/metrics'))).toEqual(['freespace', 'pinqueue', 'ping', 'tag:group', 'tag:site'])
-    expect(JSON.parse((await firstOf('ping')).value)).toMatchObject({ peer_name: 'p0', ipfs_id: PEERS[0] })
+    expect(JSON.parse((await firstOf('ping')).value)).toMatchObject({ peer_name: 'p0', ipfs_id: ipfsId })
     expect(await firstOf('tag:group')).toMatchObject({ value: 'default', valid: true, partitionable: true })
     expect(await firstOf('tag:site')).toMatchObject({ value: 'berlin', valid: true })
     expect(await firstOf('tag:constructor')).toMatchObject({ valid: false })
@@ -161,29 +173,41 @@ describe('endpoints/status.ts', () => {
   })
 
   it('POST /pins/{cid}/recover and POST /pins/recover retry failed pins', async () => {
-    const failed = await cidText('b')
+    const [cid, failed] = [String(await shared.offer('complete')), await cidText('failed')]
+    shared.failToFetch(failed)
     await post(`/pins/${cid}`)
     await post(`/pins/${failed}`)
-    cluster.statuses.set(failed, ['pin_error'])
+    await shared.untilSettled()
 
     expect(lines(await post('/pins/recover')).map((info) => info['cid'])).toEqual([failed])
+    await remove(`/pins/${failed}`)
+    await shared.untilSettled()
     expect((await post('/pins/recover')).status).toBe(204)
     expect(json(await post(`/pins/${cid}/recover?local=true`))['cid']).toBe(cid)
   })
 
   it('POST /pins/recover leaves complete pins alone while a peer is off', async () => {
+    const cid = String(await shared.offer('complete'))
     await post(`/pins/${cid}`)
-    cluster.peersDown = [PEERS[1]]
+    await shared.untilSettled()
+    await shared.turnOff(1)
 
     expect((await post('/pins/recover')).status).toBe(204)
   })
 
   it('POST /ipfs/gc lists the deleted blocks of each peer in the format of IPFS Cluster, with additions', async () => {
-    cluster.peersDown = [PEERS[1]]
-    const key = await cidText('garbage')
+    await shared.turnOff(1)
+    const key = String(await shared.storeText('garbage'))
     expect(json(await post('/ipfs/gc'))['peer_map']).toMatchObject({
-      [PEERS[0]]: { peer: PEERS[0], peername: 'p0', keys: [{ key }], error: '', blocks: 1200, freed_bytes: 31_000_000 },
-      [PEERS[1]]: { peer: PEERS[1], peername: 'p1', keys: [], error: 'the peer does not answer', freed_bytes: null },
+      [PEERS[0]]: {
+        peer: PEERS[0],
+        peername: 'p0',
+        keys: expect.arrayContaining([{ key }]),
+        error: '',
+        blocks: expect.any(Number),
+        freed_bytes: expect.any(Number),
+      },
+      [PEERS[1]]: { peer: PEERS[1], peername: 'p1', keys: [], error: expect.stringContaining('p1'), freed_bytes: null },
     })
     expect(Object.keys(json(await post('/ipfs/gc?local=true'))['peer_map'] as object)).toEqual([PEERS[0]])
   })
@@ -194,7 +218,7 @@ describe('endpoints/cluster.ts', () => {
     const response = json(await get('/cluster'))
 
     expect(Object.keys(response).sort()).toEqual(
-      'clusterId epoch peerId relation isLeftBehind role leader term commitIndex appliedIndex head stateDigest membershipIndex pending members quorum replication secretIsChanging'
+      'clusterId epoch peerId relation isLeftBehind role leader term commitIndex appliedIndex head stateDigest membershipIndex pending members quorum replication secretIsChanging backup connections'
         .split(' ')
         .sort(),
     )
@@ -203,7 +227,7 @@ describe('endpoints/cluster.ts', () => {
         .split(' ')
         .sort(),
     )
-    expect(response['quorum']).toEqual({ size: 2, reachable: 3, tolerates: 1 })
+    expect(response['quorum']).toEqual({ size: 1, reachable: 1, tolerates: 0 })
   })
 
   it('POST /cluster/replication sets the default, which GET /cluster then shows', async () => {
@@ -218,21 +242,20 @@ describe('endpoints/cluster.ts', () => {
   it('GET /metrics answers in the text format of Prometheus', async () => {
     const { status, headers, text } = await get('/metrics')
     expect([status, headers['content-type']]).toEqual([200, 'text/plain; version=0.0.4; charset=utf-8'])
-    expect(text).toBe(await cluster.metrics())
+    expect(text).toContain(`\npinset_term ${cluster.clusterStatus().term}\n`)
   })
 
   it('GET /health answers 204 even if the cluster is not ready', async () => {
-    cluster.failures.set('ready', new Error('no'))
+    fail(cluster, 'ready', new Error('no'))
 
     expect((await get('/health')).status).toBe(204)
   })
 
   it('GET /ready answers 200, or 503 with the names of the missing peers', async () => {
     expect((await get('/ready')).status).toBe(200)
-    const members = cluster
-      .clusterStatus()
-      .members.map((member, index) => Object.assign({ ...member }, { reachable: index === 0 }))
-    cluster.clusterStatusChanges = { leader: null, role: 'candidate', members }
+    const members = asVoters(cluster.clusterStatus().members, 1)
+    const quorum = { size: 2, reachable: 1, tolerates: 0 }
+    shared.showClusterStatus({ leader: null, role: 'candidate', members, quorum })
     const response = await get('/ready')
 
     expect(response.status).toBe(503)
@@ -247,14 +270,14 @@ describe('endpoints/cluster.ts', () => {
     [{ relation: 'joining' }, /is not a member yet/],
     [{ leader: null }, /an election is under way$/],
   ] as const)('GET /ready with %o says why not', async (change, message) => {
-    cluster.clusterStatusChanges = change
+    shared.showClusterStatus(change)
 
     expect(json(await get('/ready'))['message']).toMatch(message)
   })
 
   it('GET /ready says how far a peer is behind', async () => {
-    cluster.failures.set('ready', new Error('behind'))
-    cluster.clusterStatusChanges = { commitIndex: 9, appliedIndex: 4 }
+    fail(cluster, 'ready', new Error('behind'))
+    shared.showClusterStatus({ commitIndex: 9, appliedIndex: 4 })
 
     expect(json(await get('/ready'))['message']).toMatch(/applied 4 of 9/)
   })

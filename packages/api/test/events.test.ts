@@ -3,8 +3,11 @@ import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, json, send, until } from '../../../test/peers/index.ts'
-import { type ApiFixture, startApi } from './api-fixture.ts'
-import { PEERS } from './fake-cluster.ts'
+import { fail, override } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+
+const shared = await shareCluster()
+const { cluster, startApi, tokenOf, peerIds: PEERS } = shared
 
 interface Reader {
   /** What has arrived so far. */
@@ -26,7 +29,7 @@ async function watch(url: string, headers: Record<string, string> = {}, agent: A
   return { text: () => text, response, ended }
 }
 
-async function pinOne({ cluster }: ApiFixture, name: string): Promise<string> {
+async function pinOne(name: string): Promise<string> {
   const cid = await cidOf(name)
   await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name })
   return cid.toString()
@@ -37,29 +40,32 @@ describe('GET /events', () => {
     await using fixture = await startApi()
     const first = await watch(fixture.url)
     expect(first.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
-    const cid = await pinOne(fixture, 'one')
+    const cid = await pinOne('one')
+    const revision = shared.revision()
     await until(() => first.text().includes('"name":"one"'))
-    expect(first.text()).toMatch(/^id: 0\ndata: \{"kind":"begin","revision":0\}\n\ndata: \{"kind":"members"/)
-    expect(first.text()).toContain(`id: 1\ndata: {"kind":"pin","revision":1,"pin":{`)
+    expect(first.text()).toMatch(/^id: (\d+)\ndata: \{"kind":"begin","revision":\1\}\n\ndata: \{"kind":"members"/)
+    expect(first.text()).toContain(`id: ${revision}\ndata: {"kind":"pin","revision":${revision},"pin":{`)
     expect(first.text()).toContain(`"cid":"${cid}"`)
     first.response.destroy()
 
-    await pinOne(fixture, 'two')
-    const second = await watch(fixture.url, { 'last-event-id': '1' })
+    await pinOne('two')
+    const second = await watch(fixture.url, { 'last-event-id': String(revision) })
     await until(() => second.text().includes('"name":"two"'))
-    expect(second.text()).not.toContain('"name":"one"')
+    expect(second.text()).not.toMatch(/"kind":"pin".*"name":"one"/u)
     second.response.destroy()
   })
 
   it('gives no id to an event if the next one has the same revision', async () => {
     await using fixture = await startApi()
-    const reader = await watch(fixture.url)
     const cid = await cidOf('one')
-    fixture.cluster.happen({ kind: 'unpin', revision: 5, more: true, cid, name: '' })
-    fixture.cluster.happen({ kind: 'unpin', revision: 5, cid, name: '' })
-    await until(() => reader.text().includes('id: 5'))
+    shared.showEvents([
+      { kind: 'unpin', revision: 5, more: true, cid, name: '' },
+      { kind: 'unpin', revision: 5, cid, name: '' },
+    ])
+    const reader = await watch(fixture.url)
+    await until(() => reader.text().includes('"revision":5,"cid"'))
     expect(reader.text().replaceAll(cid.toString(), 'CID')).toMatch(
-      /\n\ndata: \{"kind":"unpin","revision":5,"more":true,"cid":"CID","name":""\}\n\nid: 5\ndata: \{"kind":"unpin","revision":5,"cid":"CID","name":""\}\n\n$/,
+      /^data: \{"kind":"unpin","revision":5,"more":true,"cid":"CID","name":""\}\n\nid: 5\ndata: \{"kind":"unpin","revision":5,"cid":"CID","name":""\}\n\n$/,
     )
     reader.response.destroy()
   })
@@ -69,13 +75,13 @@ describe('GET /events', () => {
     const reader = await watch(fixture.url)
     await until(() => reader.text().includes('}\n\n:\n\n:\n\n'))
     // On a busy machine, a comment can come before the first event.
-    expect(reader.text()).toMatch(/^(:\n\n)*id: 0\ndata: /)
+    expect(reader.text()).toMatch(/^(:\n\n)*id: \d+\ndata: /)
     reader.response.destroy()
   })
 
   it('answers 410 when the revision is too old, and 400 when the last id is not a revision', async () => {
     await using fixture = await startApi()
-    fixture.cluster.failures.set('watch', new RevisionGoneError('list the pins again'))
+    fail(cluster, 'watch', new RevisionGoneError('list the pins again'))
     const gone = await send(`${fixture.url}/events?after=3`)
     expect(gone.status).toBe(410)
     expect(gone.headers['x-pinset-error']).toBe('ERR_REVISION_GONE')
@@ -85,7 +91,6 @@ describe('GET /events', () => {
 
   it('waits with its response until the stream begins, so that an error has its own status', async () => {
     await using fixture = await startApi({ heartbeatMs: 5 })
-    const { cluster } = fixture
     // With each heartbeat, the API checks the token again.
     let heartbeats = 0
     const authenticate = (): null => {
@@ -96,8 +101,8 @@ describe('GET /events', () => {
       await until(() => heartbeats > 3)
       throw new RevisionTimeoutError('this peer is behind')
     }
-    Object.assign(cluster.users, { authenticate })
-    Object.assign(cluster, { watch: () => ({ [Symbol.asyncIterator]: () => ({ next }) }) })
+    override(cluster.users, 'authenticate', () => authenticate)
+    override(cluster, 'watch', () => () => ({ [Symbol.asyncIterator]: () => ({ next }) }))
     const headers = { authorization: 'Bearer any' }
     expect((await send(`${fixture.url}/events?after=9`, { headers })).status).toBe(503)
   })
@@ -114,9 +119,9 @@ describe('GET /events', () => {
 
   it('ends when the user who follows is removed', async () => {
     await using fixture = await startApi({ requireLogin: true, heartbeatMs: 5 })
-    const { cluster, url } = fixture
-    await cluster.users.add({ name: 'anna', scope: 'read', expireAtMs: null })
-    const reader = await watch(url, { authorization: 'Bearer token-of-anna' })
+    const { url } = fixture
+    await shared.addUser('anna', 'read')
+    const reader = await watch(url, { authorization: `Bearer ${tokenOf('anna')}` })
     await until(() => reader.text().endsWith('\n\n:\n\n'))
     await cluster.users.remove('anna')
     await reader.ended
@@ -133,9 +138,6 @@ describe('GET /events', () => {
 
   it('waits for a client that does not read, so that its events do not pile up', async () => {
     await using fixture = await startApi()
-    const { cluster } = fixture
-    const reader = await watch(fixture.url)
-    reader.response.pause()
     const error = 'x'.repeat(100_000)
     const cid = await cidOf('one')
     let taken = 0
@@ -150,7 +152,9 @@ describe('GET /events', () => {
         return error
       },
     }))
-    for (const event of all) cluster.happen(event)
+    shared.showEvents(all)
+    const reader = await watch(fixture.url)
+    reader.response.pause()
     await until(() => taken > 1)
     const turns = Array.from({ length: 50 })
     for (const _ of turns) await new Promise((resolve) => setImmediate(resolve))

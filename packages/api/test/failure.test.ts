@@ -17,9 +17,12 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 
 import { cidText, json, send } from '../../../test/peers/index.ts'
+import { fail, hang } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { toFailure } from '../src/failure.ts'
 import { ERROR_STATUS } from '../src/index.ts'
-import { startApi } from './api-fixture.ts'
+
+const { cluster, url, startApi } = await shareCluster()
 
 describe('failure.ts', () => {
   it.each([
@@ -38,9 +41,8 @@ describe('failure.ts', () => {
     [new NoSpaceError('m'), 507],
     [new Error('m'), 500],
   ])('POST /pins/{cid} answers %s with %d and its message', async (error, status) => {
-    await using fixture = await startApi()
-    fixture.cluster.failures.set('pin', error)
-    const response = await send(`${fixture.url}/pins/${await cidText('a')}`, { method: 'POST' })
+    fail(cluster, 'pin', error)
+    const response = await send(`${url}/pins/${await cidText('a')}`, { method: 'POST' })
 
     expect(response.status).toBe(status)
     expect(json(response)).toEqual({ code: status, message: 'm' })
@@ -56,7 +58,7 @@ describe('failure.ts', () => {
 
   it('a write that takes too long gets 504, and its signal is aborted', async () => {
     await using fixture = await startApi({ deadlineMs: 20 })
-    fixture.cluster.hang = true
+    hang(cluster, 'pin')
     const response = await send(`${fixture.url}/pins/${await cidText('a')}`, { method: 'POST' })
 
     expect(response.status).toBe(504)

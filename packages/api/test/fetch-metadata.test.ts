@@ -5,7 +5,11 @@ import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
 import { cidText, json, send } from '../../../test/peers/index.ts'
-import { startApi } from './api-fixture.ts'
+import { recordAllCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+
+const shared = await shareCluster()
+const { cluster, records, startApi, tokenOf } = shared
 
 describe('fetch-metadata.ts', () => {
   it.each<readonly [string, Record<string, string>]>([
@@ -18,14 +22,15 @@ describe('fetch-metadata.ts', () => {
     ['of a cache', { host: 'localhost', via: '1.1 cache' }],
   ])('a request %s needs a token', async (_, headers) => {
     await using fixture = await startApi({ hostNames: ['nas'] })
-    const { cluster, url } = fixture
-    await cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
+    const { url } = fixture
+    await shared.addUser('alice', 'read')
+    const calls = recordAllCalls(cluster)
     const refused = await send(`${url}/id`, { headers })
 
     expect(refused.status).toBe(401)
     expect(json(refused)['message']).toContain('use the name 127.0.0.1 and no proxy')
-    expect(cluster.calls.map(({ method }) => method)).toEqual(['addUser'])
-    const authorization = 'Bearer token-of-alice'
+    expect(calls).toEqual([])
+    const authorization = `Bearer ${tokenOf('alice')}`
     expect((await send(`${url}/id`, { headers: { ...headers, authorization } })).status).toBe(200)
   })
 
@@ -60,13 +65,13 @@ describe('fetch-metadata.ts', () => {
 
   it('a page of another origin cannot write; a page of the same origin and a program can', async () => {
     await using fixture = await startApi()
-    const { cluster, url } = fixture
+    const { url } = fixture
     const target = `${url}/pins/${await cidText('a')}`
 
     for (const origin of ['https://evil.example', 'null']) {
       expect((await send(target, { method: 'POST', headers: { origin } })).status).toBe(403)
     }
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
     expect((await send(target, { method: 'POST', headers: { origin: url } })).status).toBe(200)
     expect((await send(`${url}/id`)).headers['access-control-allow-origin']).toBeUndefined()
   })

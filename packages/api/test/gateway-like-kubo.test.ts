@@ -8,12 +8,13 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { KuboConnector } from '../../ipfs-connector/src/index.ts'
 import { bytesOf, collect, file, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { createGateway } from '../src/index.ts'
-import { FakeCluster } from './fake-cluster.ts'
 
+const { cluster } = await shareCluster()
 const FILES: Readonly<Record<string, string | Uint8Array>> = {
   'index.html': '<!doctype html><title>Start</title>',
   'lost.html': '<!doctype html><title>Lost</title>',
@@ -148,7 +149,7 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
       resources.defer(() => content.stop())
       if (kind !== 'Kubo') await collect(content.add(streamOf([file('all.car', car)]), { format: 'car' }))
       const gateway = createGateway(
-        { content, signedUrls: new FakeCluster(), logger: silentLogger },
+        { content, signedUrls: cluster, logger: silentLogger },
         { port: 0, stopGraceMs: 50 },
       )
       resources.defer(() => gateway.stop())

@@ -10,10 +10,11 @@ import { sha256 } from 'multiformats/hashes/sha2'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { type RawResponse, send } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { bytesOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { createGateway } from '../src/index.ts'
-import { FakeCluster } from './fake-cluster.ts'
 
+const { cluster } = await shareCluster()
 const DAG_CBOR = 0x71
 
 const blocks = new Map<string, Uint8Array>()
@@ -22,7 +23,7 @@ let published: CID
 let openReaders = 0
 
 const components: Parameters<typeof createGateway>[0] = {
-  signedUrls: new FakeCluster(),
+  signedUrls: cluster,
   logger: silentLogger,
   content: {
     async open() {

@@ -1,12 +1,14 @@
 import { CID } from 'multiformats/cid'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
 
 import { json, lines, type RawResponse, send } from '../../../test/peers/index.ts'
+import { override } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { siteTarget, uriHeader } from '../src/gateway/addresses.ts'
-import { FakeContent } from './fake-content.ts'
-import { startGateway } from './gateway-fixture.ts'
-import type { GatewayFixture } from './gateway-fixture.ts'
+
+const shared = await shareCluster()
+const { cluster, startApi } = shared
 
 /** No node has this directory. */
 const MISSING = CID.createV1(0x70, CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm').multihash)
@@ -18,11 +20,9 @@ const PNG = Buffer.from(
 )
 
 describe('GET /ipfs: files and web pages', () => {
-  let fixture: GatewayFixture
   let root: string
   beforeAll(async () => {
-    fixture = await startGateway()
-    root = await fixture.add({
+    root = await shared.storeFolder({
       'site/index.html': HTML,
       'site/style.css': 'p{}',
       'holiday/film.mp4': VIDEO,
@@ -34,10 +34,9 @@ describe('GET /ipfs: files and web pages', () => {
       'holiday/data': Buffer.from([1, 0, 255]),
     })
   })
-  afterAll(() => fixture[Symbol.asyncDispose]())
 
   const get = (path: string, headers: Record<string, string> = {}, method = 'GET'): Promise<RawResponse> =>
-    send(`${fixture.url}/ipfs/${path}`, { method, headers })
+    send(`${shared.url}/ipfs/${path}`, { method, headers })
 
   it('shows index.html of a folder, after a redirect to the address with a final slash', async () => {
     expect(await get(`${root}/site?a=b`)).toMatchObject({
@@ -56,13 +55,13 @@ describe('GET /ipfs: files and web pages', () => {
   })
 
   it('gives each website its own address when a browser uses the name localhost', async () => {
-    const { port, host } = new URL(fixture.url)
+    const { port, host } = new URL(shared.url)
     const browser = { host: `localhost:${port}`, accept: 'text/html' }
     const site = `${root}.ipfs.localhost:${port}`
     const moved = await get(`${root}/site?a=b`, browser)
     expect(moved).toMatchObject({ status: 301, headers: { location: `//${site}/site?a=b` } })
     const at = (path: string, headers: Record<string, string>, method = 'GET'): Promise<RawResponse> =>
-      send(`${fixture.url}${path}`, { method, headers })
+      send(`${shared.url}${path}`, { method, headers })
 
     const page = await at('/site/', { host: site })
     expect(page).toMatchObject({ status: 200, text: HTML })
@@ -95,7 +94,7 @@ describe('GET /ipfs: files and web pages', () => {
     const links = [...page.text.matchAll(/href="(\.\/[^"]+)"/gu)].map(([, link = '']) => link)
     expect(links).toHaveLength(7)
     const opened = await Promise.all(
-      links.map((link) => send(new URL(link, `${fixture.url}/ipfs/${root}/holiday/`).href)),
+      links.map((link) => send(new URL(link, `${shared.url}/ipfs/${root}/holiday/`).href)),
     )
     expect(opened.map(({ status }) => status)).toEqual(Array.from(links, () => 200))
     expect(opened.map(({ text }) => text)).toContain('odd')
@@ -124,7 +123,7 @@ describe('GET /ipfs: files and web pages', () => {
     ['bytes=599990-700000', 599_990, 600_000],
     ['bytes=-700000', 0, 600_000],
   ])('gives the part %s of a film', async (range, start, end) => {
-    const response = await fetch(`${fixture.url}/ipfs/${root}/holiday/film.mp4`, { headers: { range } })
+    const response = await fetch(`${shared.url}/ipfs/${root}/holiday/film.mp4`, { headers: { range } })
     expect(response.status).toBe(206)
     expect(response.headers.get('content-range')).toBe(`bytes ${start}-${end - 1}/600000`)
     expect(VIDEO.subarray(start, end).equals(Buffer.from(await response.arrayBuffer()))).toBe(true)
@@ -211,45 +210,43 @@ describe('GET /ipfs: files and web pages', () => {
 
   it('GET /ls lists a folder, and a file as its only entry', async () => {
     const list = async (path: string): Promise<unknown> =>
-      lines(await send(`${fixture.url}/ls/${root}/${path}`)).map(({ name, type, size }) => [name, type, size])
+      lines(await send(`${shared.url}/ls/${root}/${path}`)).map(({ name, type, size }) => [name, type, size])
     expect(await list('holiday')).toContainEqual(['film.mp4', 'file', 600_000])
     expect(await list('')).toEqual([
       ['holiday', 'directory', 0],
       ['site', 'directory', 0],
     ])
     expect(await list('site/style.css')).toEqual([['style.css', 'file', 3]])
-    expect(await send(`${fixture.url}/ls/${root}/nothing`)).toMatchObject({ status: 404 })
+    expect(await send(`${shared.url}/ls/${root}/nothing`)).toMatchObject({ status: 404 })
   })
 })
 
 describe('GET /ipfs: end of a read', () => {
   it('answers 504 when no node has the content', async () => {
-    await using fixture = await startGateway({ findContentMs: 500 })
+    await using impatient = await startApi({ findContentMs: 500 })
     for (const path of ['', '?format=car', '/a/b']) {
       expect(
-        await send(`${fixture.url}/ipfs/${MISSING.toString()}${path}`, { headers: { accept: 'text/html,*/*;q=0.8' } }),
+        await send(`${impatient.url}/ipfs/${MISSING.toString()}${path}`, {
+          headers: { accept: 'text/html,*/*;q=0.8' },
+        }),
       ).toMatchObject({ status: 504, text: expect.stringMatching(/<p>No IPFS node .* within 0\.5 s/u) as string })
     }
   })
 
   it('ends the read on the IPFS node when the client leaves', async () => {
-    await using fixture = await startGateway()
-    const { ipfs, cluster, url } = fixture
+    const { url } = shared
     const ended = Promise.withResolvers<void>()
-    cluster.content = {
-      ...new FakeContent().content,
-      async open(cid, options) {
-        const reader = await ipfs.open(cid, options)
-        return {
-          getBlock: reader.getBlock,
-          [Symbol.dispose]() {
-            reader[Symbol.dispose]()
-            ended.resolve()
-          },
-        }
-      },
-    }
-    const root = await fixture.add({ 'large.bin': bytesOf(30_000_000, 2) })
+    override(cluster.content, 'open', (open) => async (cid, options) => {
+      const reader = await open(cid, options)
+      return {
+        getBlock: reader.getBlock,
+        [Symbol.dispose]() {
+          reader[Symbol.dispose]()
+          ended.resolve()
+        },
+      }
+    })
+    const root = await shared.storeFolder({ 'large.bin': bytesOf(30_000_000, 2) })
     const leaving = new AbortController()
     const res = await fetch(`${url}/ipfs/${root}/large.bin`, { signal: leaving.signal })
     leaving.abort()

@@ -7,19 +7,30 @@
  */
 import { type RouteDefinition, CORE_REST } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
-import { once } from 'node:events'
 import { connect } from 'node:net'
 
-import { send } from '../../../test/peers/index.ts'
+import {
+  AS_ADMIN,
+  cidOf,
+  clearCluster,
+  LOCAL_TOKEN,
+  readPinset,
+  send,
+  startPeer,
+  type TestPeer,
+  trackViews,
+  until,
+} from '../../../test/peers/index.ts'
 import { createApi } from '../src/index.ts'
-import { FakeCluster } from './fake-cluster.ts'
-import { prepareForSamples, sampleRequest, type SampleRequest } from './sample-request.ts'
+import { isolate, prepareForSamples, type SampleRequest, sampleRequest } from './sample-request.ts'
 
 export interface Tally {
   readonly responses: Readonly<Record<string, number>>
   /** The requests that broke a rule, with the reason. */
   readonly failures: readonly string[]
 }
+
+const PATIENCE_MS = 50
 
 const INSERTS = [
   '\r\n',
@@ -99,13 +110,19 @@ export async function exchange(port: number, bytes: Buffer): Promise<string> {
     if (chunk.includes('text/event-stream')) socket.destroy() // This response has no end.
   })
   socket.on('error', () => {}) // The API may close the connection while it still receives.
-  socket.end(bytes)
-  await once(socket, 'close')
+  socket.write(bytes)
+  // The end of the connection would abort the request, so the API gets some time first.
+  socket.setTimeout(PATIENCE_MS, () => socket.end())
+  await new Promise((resolve) => socket.on('close', resolve))
   return Buffer.concat(chunks).toString('latin1')
 }
 
 export async function sendMutated({ count, seed }: { readonly count: number; readonly seed: number }): Promise<Tally> {
-  const cluster = new FakeCluster()
+  await using peer = await startPeer({ tokens: {}, localToken: LOCAL_TOKEN })
+  const { cluster } = peer
+  isolate(peer)
+  const openViews = trackViews(cluster)
+
   const limits = { headersMs: 200, deadlineMs: 200, uploadIdleMs: 200, lingerMs: 50, stopGraceMs: 50 }
   const api = createApi({ cluster, logger: silentLogger }, { port: 0, ...limits })
   const { url } = await api.start()
@@ -115,27 +132,42 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
   const responses: Record<string, number> = {}
   const failures: string[] = []
   try {
+    let target = await prepareForSamples(peer)
     for (let number = 0; number < count; number++) {
-      if (number % 100 === 0) {
-        Object.assign(cluster, new FakeCluster())
-        await prepareForSamples(cluster)
+      if (number % 100 === 99) {
+        await clearCluster(cluster)
+        target = await prepareForSamples(peer)
       }
       const endpoint = endpoints[random(endpoints.length)] ?? CORE_REST.id
-      const bytes = mutate(bytesOf(await sampleRequest(endpoint, random(4) === 0)), random)
-      const { revision } = cluster
+      const bytes = mutate(bytesOf(await sampleRequest(target, endpoint, random(4) === 0)), random)
+      const before = await readState(peer)
       const response = await exchange(port, bytes)
       const status = response.slice(9, 12)
       responses[status] = (responses[status] ?? 0) + 1
       const fail = (why: string): number =>
         failures.push(`${why}: ${JSON.stringify(bytes.toString('latin1').slice(0, 2000))}`)
       const hasResponse = response !== '' && !/HTTP\/1\.1 (?:2\d\d|504)/u.test(response)
-      if (cluster.revision !== revision && hasResponse) fail(`changed something, but answered ${status}`)
+      // The log has one order. So a write whose outcome was unknown is applied before this one.
+      if (!hasResponse) await cluster.unpin(await cidOf('not pinned'))
+      if (hasResponse && (await readState(peer)) !== before) fail(`changed something, but answered ${status}`)
       if (status === '500') fail('answered 500')
-      if (cluster.openViews !== 0) fail('left a view open')
+      await until(() => openViews.size === 0).catch(() => fail('left a view open'))
     }
     if ((await send(`${url}/health`)).status !== 204) failures.push('the API is not healthy any more')
   } finally {
     await api.stop()
   }
   return { responses, failures }
+}
+
+/** All that a request can change. The revision would not do, because a refused write has one too. */
+async function readState({ cluster, urls }: TestPeer): Promise<string> {
+  const requests = [...(await readPinset(cluster)).values()].map((record) => record.requests)
+  const { replication, visibility, membershipIndex } = cluster.clusterStatus()
+  await using view = await cluster.state()
+  const { maxPins, maxBytes } = await view.usage('alice')
+  const denylist = await send(`${urls.api}/denylist`, { headers: AS_ADMIN })
+
+  const settings = { replication, visibility, membershipIndex, maxPins, maxBytes }
+  return JSON.stringify([requests, settings, denylist.text, cluster.users.list(), cluster.invitations.list()])
 }

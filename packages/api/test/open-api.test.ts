@@ -1,35 +1,34 @@
 import { CORE_REST, type RouteDefinition } from '@pinset/endpoints'
-import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { send } from '../../../test/peers/index.ts'
-import { startSharedApi } from './api-fixture.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { responseValidator, type SeenResponse } from './open-api-validator.ts'
-import { prepareForSamples, sampleRequest } from './sample-request.ts'
+import { isolate, prepareForSamples, sampleRequest, type SampleTarget } from './sample-request.ts'
+
+const shared = await shareCluster()
+const { url, get } = shared
+
+isolate(shared.peers[0])
 
 describe('GET /openapi.json', async () => {
-  const { cluster, url, get } = await startSharedApi()
   const { text: document } = await get('/openapi.json')
   const problemsOf = responseValidator(document)
-  const ask = async (endpoint: RouteDefinition): Promise<SeenResponse> => {
-    const { path, ...request } = await sampleRequest(endpoint)
+  const ask = async (target: SampleTarget, endpoint: RouteDefinition): Promise<SeenResponse> => {
+    const { path, ...request } = await sampleRequest(target, endpoint)
     const { status, headers, text } = await send(`${url}${path}`, request)
     return { status, type: headers['content-type'], text }
   }
 
-  it.each(Object.entries<RouteDefinition>(CORE_REST))(
-    'describes the response and the errors of %s',
-    async (name, endpoint) => {
-      await prepareForSamples(cluster)
-      expect(problemsOf(name, await ask(endpoint))).toEqual([])
-      cluster.failures.set('*', new NoLeaderError('no leader'))
-      expect(problemsOf(name, await ask(endpoint))).toEqual([])
-    },
-  )
+  // `contract.test.ts` has the responses and errors of all other endpoints.
+  it('describes the response for a file of the web page', async () => {
+    const target = await prepareForSamples(shared.peers[0])
+    expect(problemsOf('pageFile', await ask(target, CORE_REST.pageFile))).toEqual([])
+  })
 
   it('does not fit a pin with another field, without a field, or with a field of another type', async () => {
-    await prepareForSamples(cluster)
-    const response = await ask(CORE_REST.getPin)
+    const target = await prepareForSamples(shared.peers[0])
+    const response = await ask(target, CORE_REST.getPin)
     const pin = JSON.parse(response.text) as object
 
     for (const change of [{ colour: 'red' }, { name: undefined }, { max_depth: '0' }]) {
@@ -37,7 +36,7 @@ describe('GET /openapi.json', async () => {
     }
   })
 
-  it('has the fields of a pin, a request and an exported request only once each', () => {
-    expect(document.match(/"replication_factor_min":/gu)).toHaveLength(3)
+  it('has the fields of a pin, a request, an exported request and the settings of a name only once each', () => {
+    expect(document.match(/"replication_factor_min":/gu)).toHaveLength(4)
   })
 })

@@ -5,13 +5,14 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { send } from '../../../test/peers/index.ts'
-import { type ApiFixture, startApi } from './api-fixture.ts'
+import { type ExtraApi, shareCluster } from '../../../test/peers/shared-cluster.ts'
 
+const { startApi } = await shareCluster()
 const BROWSER = { accept: 'text/html,application/xhtml+xml' }
 
 describe('the web page', () => {
   let directory: string
-  let fixture: ApiFixture
+  let fixture: ExtraApi
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), 'pinset-page-'))
     fixture = await startApi({ page: pathToFileURL(`${directory}/`) })

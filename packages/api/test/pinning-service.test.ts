@@ -179,7 +179,7 @@ function recordReadRequests(): unknown[] {
 }
 
 describe('Pinning Service API: lists', () => {
-  it('come in pages, the newest first, as the client of Kubo reads them', async () => {
+  it('come in pages, the newest first, as the client of Kubo reads them @long', async () => {
     for (let at = 0; at < 25; at += 1) await add({ cid: await cidText(`${at % 20}`), name: `${at}` })
     const seen: string[] = []
     let before: string | undefined

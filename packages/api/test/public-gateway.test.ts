@@ -12,11 +12,14 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 
 import { send, until } from '../../../test/peers/index.ts'
+import { fail, hang, override, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { createGateway } from '../src/index.ts'
-import { FakeCluster } from './fake-cluster.ts'
+
+const shared = await shareCluster()
+const { cluster } = shared
 
 async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
-  const cluster = new FakeCluster()
   const { content } = cluster
   const sites = new Map<string, { readonly cid: CID }>()
   const findWebsite = (name: string) => (sites.has(name) ? { name, resolve: async () => sites.get(name) } : undefined)
@@ -25,13 +28,15 @@ async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
     { port: 0, stopGraceMs: 50, hosts: ['Files.example'], ...init },
   )
   const { url } = await gateway.start()
+  const blocks = new Map<string, Uint8Array>()
   const add = async (bytes: Uint8Array, codec: number = raw.code): Promise<CID> => {
     const cid = CID.createV1(codec, await sha256.digest(bytes))
-    cluster.files.set(cid.toString(), bytes)
+    await shared.storeBlocks([{ cid, bytes }])
+    blocks.set(cid.toString(), bytes)
     return cid
   }
   const publish = (domain: string, cid: CID): unknown => sites.set(domain, { cid })
-  return { cluster, url, add, publish, [Symbol.asyncDispose]: () => gateway.stop() }
+  return { url, blocks, add, publish, [Symbol.asyncDispose]: () => gateway.stop() }
 }
 
 describe('createGateway()', () => {
@@ -89,7 +94,7 @@ describe('createGateway()', () => {
   ])('tells a visitor nothing about the cluster with the status %i', async (status, error) => {
     await using gateway = await startGateway()
     const cid = await gateway.add(Buffer.from('page'))
-    gateway.cluster.failures.set('open', error)
+    fail(cluster.content, 'open', error)
     const response = await send(`${gateway.url}/ipfs/${cid.toString()}`)
     expect(response.status).toBe(status)
     expect(JSON.stringify(response)).not.toContain('bob')
@@ -108,19 +113,20 @@ describe('createGateway()', () => {
   })
 
   it('lets large downloads wait for a slow reader, but not small files', async () => {
+    const opened = recordCalls(cluster.content, 'open')
     await using gateway = await startGateway({ maxConcurrentFiles: 1 })
-    const { cluster, url, add } = gateway
+    const { url, add } = gateway
     // Larger than the buffers of a connection, so a reader that pauses blocks the response.
-    const large = `${url}/ipfs/${(await add(new Uint8Array(16 << 20))).toString()}?format=tar`
+    const large = `${url}/ipfs/${await shared.storeFolder({ large: new Uint8Array(16 << 20) })}?format=tar`
     const small = `${url}/ipfs/${(await add(Buffer.from('small'))).toString()}`
     const [slow] = (await once(get(large), 'response')) as [IncomingMessage]
     const impatient = get(large).on('error', () => {})
-    await until(() => cluster.calls.length === 2)
+    await until(() => opened.length === 2)
     let hasBegun = false
     const waiting = once(get(large), 'response').finally(() => {
       hasBegun = true
     })
-    await until(() => cluster.calls.length === 3)
+    await until(() => opened.length === 3)
     impatient.destroy()
 
     const pages = await Promise.all(Array.from({ length: 100 }, () => send(small)))
@@ -134,21 +140,22 @@ describe('createGateway()', () => {
 
   it('ends the pipelined requests of a closed connection, so they do not stay in the limit', async () => {
     await using gateway = await startGateway({ maxConcurrentRequests: 4 })
-    const { cluster, url, add } = gateway
+    const { url, add } = gateway
     const path = `/ipfs/${(await add(Buffer.from('page'))).toString()}`
-    cluster.hang = true
+    const open = cluster.content.open.bind(cluster.content)
+    const signals = hang(cluster.content, 'open')
     const socket = connect(Number(new URL(url).port), '127.0.0.1')
     socket.write(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`.repeat(4))
-    await until(() => cluster.calls.length === 4)
+    await until(() => signals.length === 4)
     socket.resetAndDestroy()
-    await until(() => cluster.calls.every(({ options }) => (options as { signal: AbortSignal }).signal.aborted))
-    cluster.hang = false
+    await until(() => signals.every(({ aborted }) => aborted))
+    override(cluster.content, 'open', () => open)
     expect((await send(`${url}${path}`)).text).toBe('page')
   })
 
   it('lets the event loop run between slow steps of requests whose large blocks arrive together', async () => {
     await using gateway = await startGateway()
-    const { cluster, url, add } = gateway
+    const { url, add } = gateway
     const path = `${url}/ipfs/${(await add(Buffer.from('page'))).toString()}?format=raw`
     const arrival = Promise.withResolvers<void>()
     const turns: number[] = []
@@ -165,7 +172,7 @@ describe('createGateway()', () => {
       }
       return Object.assign(block, { subarray: slowly })
     }
-    cluster.content.open = async () => ({ getBlock, [Symbol.dispose]() {} })
+    override(cluster.content, 'open', () => async () => ({ getBlock, [Symbol.dispose]() {} }))
     const responses = Promise.all(Array.from({ length: 5 }, () => send(path)))
     await until(() => waiting === 5)
     arrival.resolve()
@@ -176,7 +183,7 @@ describe('createGateway()', () => {
 
   it('lets the event loop run while it follows a long path whose lookups are cached', async () => {
     await using gateway = await startGateway()
-    const { cluster, url, add } = gateway
+    const { url, add } = gateway
     let root = await add(Buffer.from('page'))
     for (let depth = 0; depth < 100; depth += 1) {
       root = await add(dagPb.encode({ Data: Uint8Array.of(8, 1), Links: [{ Name: 'd', Hash: root }] }), dagPb.code)
@@ -189,9 +196,9 @@ describe('createGateway()', () => {
     const getBlock = async (cid: CID): Promise<Uint8Array> => {
       turns.add(turn)
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
-      return cluster.files.get(cid.toString()) as Uint8Array
+      return gateway.blocks.get(cid.toString()) as Uint8Array
     }
-    cluster.content.open = async () => ({ getBlock, [Symbol.dispose]() {} })
+    override(cluster.content, 'open', () => async () => ({ getBlock, [Symbol.dispose]() {} }))
     const response = send(path)
     while ((await Promise.race([response, setImmediate()])) === undefined) turn += 1
     expect((await response).text).toBe('page')
@@ -216,15 +223,14 @@ describe('createGateway()', () => {
 
   it('serves the next version of a site if retention removes the old one during a request', async () => {
     await using gateway = await startGateway()
-    const { cluster, url, add, publish } = gateway
+    const { url, add, publish } = gateway
     const [old, next] = [await add(Buffer.from('old')), await add(Buffer.from('next'))]
     publish('www.example', old)
-    const open = cluster.content.open.bind(cluster.content)
-    cluster.content.open = async (root, options) => {
+    override(cluster.content, 'open', (open) => async (root, options) => {
       publish('www.example', next)
       if (root.equals(old)) throw new NotFoundError('no public pin contains this CID')
       return await open(root, options)
-    }
+    })
     expect((await send(url, { headers: { host: 'www.example' } })).text).toBe('next')
   })
 })

@@ -1,54 +1,103 @@
 /** A valid request for any declared endpoint, made from its declaration. */
 import { type RouteDefinition, bodySchema, type JsonSchema, parameterSchema, signedPath } from '@pinset/endpoints'
-import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
-import { requestIdOf } from '@pinset/model'
+import { DEFAULT_PIN_OPTIONS, IpfsError, type PeerId } from '@pinset/interface'
+import { requestIdOf, take } from '@pinset/model'
+import { Readable } from 'node:stream'
 
-import { cidOf, cidText, multipart, type RawRequest } from '../../../test/peers/index.ts'
-import { AS_ADMIN } from './api-fixture.ts'
-import { type FakeCluster, PEERS } from './fake-cluster.ts'
+import {
+  AS_ADMIN,
+  cidOf,
+  cidText,
+  multipart,
+  OTHER_PEER_IDS,
+  type RawRequest,
+  type TestPeer,
+} from '../../../test/peers/index.ts'
 
 /** The content of the only file. */
 const CONTENT = 'A'
 
 /** The newer of two versions. */
-const SAMPLE = { ...DEFAULT_PIN_OPTIONS, owner: '', name: 'site', createdMs: Date.UTC(2025, 0) }
+const SAMPLE = {
+  ...DEFAULT_PIN_OPTIONS,
+  owner: '',
+  name: 'site',
+  createdMs: Date.UTC(2025, 0),
+  visibility: 'private',
+} as const
+const REMOVED = { ...SAMPLE, cid: await cidOf('C'), name: 'removed' }
 
 export interface SampleRequest extends RawRequest {
   readonly path: string
 }
 
-/** Prepares the cluster so that `sampleRequest` succeeds. */
-export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
-  const content = Buffer.from(CONTENT)
-  for await (const { cid } of cluster.createImportStream([{ path: 'a', content }])) {
-    cluster.paths.set(`/ipns/${cid.toString()}`, cid)
-    await cluster.pin({ ...SAMPLE, cid })
-    await cluster.pin({ ...SAMPLE, cid: await cidOf('B'), createdMs: SAMPLE.createdMs - 1 })
+/** What the samples need to know about their peer. */
+export interface SampleTarget {
+  readonly peerId: PeerId
+  /** The token that signs links. */
+  readonly token: string
+  readonly removedId?: string | undefined
+}
+
+/**
+ * Samples name other machines, and remove the only member. After this call, the peer contacts nobody, and keeps its
+ * members.
+ */
+export function isolate({ cluster, node, peerId }: TestPeer): void {
+  cluster.addPeer = () => cluster.id()
+  cluster.identify = async () => ({ peerId, name: 'p0', clusterId: null })
+  cluster.rmPeer = () => Readable.from([])
+  cluster.transferLeadership = async () => peerId
+  cluster.content.resolve = () => cidOf(CONTENT)
+  node.pins.askOrigins = async (pins) => pins.map(() => false)
+  // No pin becomes complete, so the peer removes no old version by itself.
+  node.pins.addPresent = async (pins) => pins.map(() => undefined)
+  node.pins.addMany = async (pins) => pins.map(() => new IpfsError('this peer fetches nothing'))
+}
+
+/** Prepares an empty cluster so that `sampleRequest` succeeds. */
+export async function prepareForSamples({ cluster, peerId }: TestPeer): Promise<SampleTarget> {
+  const [cid, older] = [await cidOf(CONTENT), await cidOf('B')]
+  const [isStored] = await cluster.content.has([cid])
+  if (!isStored) {
+    const files = [CONTENT, 'B', 'C'].map((content) => ({ path: content, content }))
+    await Array.fromAsync(cluster.createImportStream(files, { cidVersion: 1 }))
   }
-  await cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
-  await cluster.invitations.create({ name: 'alice', expireAtMs: Date.now() + 60_000, mayBeAway: false })
-  cluster.calls.length = 0
+
+  const [{ token }] = await Promise.all([
+    cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null }),
+    cluster.invitations.create({ name: 'alice', expireAtMs: Date.now() + 600_000, mayBeAway: false }),
+    cluster.pin({ ...SAMPLE, cid }),
+    cluster.pin({ ...SAMPLE, cid: older, createdMs: SAMPLE.createdMs - 1 }),
+    cluster.pin(REMOVED).then(() => cluster.unpin(REMOVED.cid)),
+  ])
+  const [removed] = await Array.fromAsync(take(cluster.removed({ owner: '', name: REMOVED.name }), 1))
+  return { peerId, token, removedId: removed?.id }
 }
 
 /** @param isFull - with a value for every option. */
-export async function sampleRequest(endpoint: RouteDefinition, isFull = false): Promise<SampleRequest> {
+export async function sampleRequest(
+  target: SampleTarget,
+  endpoint: RouteDefinition,
+  isFull = false,
+): Promise<SampleRequest> {
   const cid = await cidText(CONTENT)
   const name = NAMES[endpoint.path] ?? 'alice'
   const id = requestIdOf({ ...SAMPLE, cid: await cidOf(CONTENT) })
   const link = { requestId: id, path: '', expireAtMs: Date.now() + 60_000 }
-  const [, , signature = ''] = signedPath('token-of-alice', link, cid).split('/')
+  const [, , signature = ''] = signedPath(target.token, link, cid).split('/')
   const values: Readonly<Record<string, string>> = {
     cid,
-    peer: PEERS[1],
+    peer: target.peerId,
     name,
-    id,
+    id: endpoint.path.startsWith('/removed/') ? (target.removedId ?? id) : id,
     signature,
     '*': cid,
   }
   const path = endpoint.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
   const query = new URLSearchParams()
   for (const [name, option] of Object.entries(endpoint.query)) {
-    if (isFull || NEEDED.has(name) || (name === 'name' && path.startsWith('/names/'))) {
+    if (isFull || NEEDED.has(name) || (['name', 'to'].includes(name) && path.startsWith('/names/'))) {
       query.set(name.replace('*', 'a'), OPTIONS[name] ?? String(valueOf(parameterSchema(option))))
     }
   }
@@ -62,7 +111,20 @@ const NAMES: Readonly<Record<string, string>> = { '/monitor/metrics/:name': 'pin
 /** Options without which an endpoint does nothing. */
 const NEEDED = new Set(['min', 'max', 'address', 'visibility'])
 /** Options whose declaration does not say enough. */
-const OPTIONS: Readonly<Record<string, string>> = { chunker: 'size-1024', name: SAMPLE.name, owner: 'local' }
+const OPTIONS: Readonly<Record<string, string>> = {
+  chunker: 'size-1024',
+  visibility: 'public',
+  min: '1',
+  max: '1',
+  name: SAMPLE.name,
+  owner: 'local',
+}
+/** The same for the fields of a body. */
+const FIELDS: Readonly<Record<string, unknown>> = {
+  name: 'bob',
+  owner: 'bob',
+  rules: [`/ipfs/${await cidText('denied')}`],
+}
 
 function bodyOf(endpoint: RouteDefinition, cid: string): RawRequest {
   const { body, path } = endpoint
@@ -99,7 +161,9 @@ function valueOf(schema: JsonSchema): unknown {
   if (type === 'boolean') return false
   if (type === 'array') return items === undefined ? [] : [valueOf(items)]
   if (type === 'object') {
-    return Object.fromEntries(Object.entries(properties ?? {}).map(([name, each]) => [name, valueOf(each)]))
+    return Object.fromEntries(
+      Object.entries(properties ?? {}).map(([name, each]) => [name, FIELDS[name] ?? valueOf(each)]),
+    )
   }
-  return format === 'date-time' ? '2040-01-01T00:00:00Z' : `/ip4/10.0.0.9/tcp/9096/p2p/${PEERS[1]}`
+  return format === 'date-time' ? '2040-01-01T00:00:00Z' : `/ip4/127.0.0.1/tcp/1/p2p/${OTHER_PEER_IDS[0]}`
 }

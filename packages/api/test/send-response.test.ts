@@ -7,10 +7,12 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 
 import { send, until } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isWindows } from '../../../test/tools.ts'
 import type { ApiResponse } from '../src/endpoint.ts'
 import { createServer } from '../src/server/create-server.ts'
-import { FakeCluster } from './fake-cluster.ts'
+
+const { cluster } = await shareCluster()
 
 /** Starts a server with the one endpoint `POST /`. */
 async function serve(stream: NonNullable<RouteDefinition['stream']>, handle: () => ApiResponse) {
@@ -18,7 +20,7 @@ async function serve(stream: NonNullable<RouteDefinition['stream']>, handle: () 
   const route: RouteDefinition = { ...REST.pinMany, path: '/', stream, response: { kind: 'empty' } }
   const api = createServer(
     { endpoints: [{ route, handle }], setting: '', failure: ({ status }) => ({ status, json: {} }) },
-    { cluster: new FakeCluster(), logger: { ...silentLogger, warn: (text: string) => void warnings.push(text) } },
+    { cluster, logger: { ...silentLogger, warn: (text: string) => void warnings.push(text) } },
     { port: 0, stopGraceMs: 50 },
   )
   onTestFinished(() => api.stop())

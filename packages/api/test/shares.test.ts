@@ -11,34 +11,31 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { cidOf, send, until } from '../../../test/peers/index.ts'
+import { cidOf, LOCAL_TOKEN, send, until } from '../../../test/peers/index.ts'
+import { hang, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { type ApiInit, createGateway } from '../src/index.ts'
 import { clientAddress } from '../src/limits/callers.ts'
-import { startApi } from './api-fixture.ts'
-import { FakeCluster } from './fake-cluster.ts'
+
+const shared = await shareCluster()
+const { cluster, startApi, tokenOf } = shared
 
 type Headers = Record<string, string>
 
-const as = (name: string): Headers => ({ authorization: `Bearer token-of-${name}` })
+const as = (name: string): Headers => ({ authorization: `Bearer ${name === LOCAL_USER ? LOCAL_TOKEN : tokenOf(name)}` })
 const from = (address: string): Headers => ({ 'x-forwarded-for': address })
 const statusOf = async (url: string, headers: Headers = {}): Promise<number> => (await send(url, { headers })).status
 const cid = await cidOf('a file')
 const SHARED = { ...DEFAULT_PIN_OPTIONS, cid, owner: '', createdMs: 1 }
-const LINK = signedPath(
-  'token-of-alice',
-  { requestId: requestIdOf(SHARED), path: '', expireAtMs: Date.now() + 3_600_000 },
-  'a',
-)
+const createLink = (): string =>
+  signedPath(tokenOf('alice'), { requestId: requestIdOf(SHARED), path: '', expireAtMs: Date.now() + 3_600_000 }, 'a')
 /** Larger than the buffers of a connection, so a client that does not read blocks the response. */
 const LARGE = new Uint8Array(16 << 20)
 
 async function start(init: ApiInit = {}) {
   const fixture = await startApi({ requireLogin: true, ...init })
-  const { cluster } = fixture
-  for (const name of ['alice', 'bob', 'carol', LOCAL_USER]) {
-    await cluster.users.add({ name, scope: 'admin', expireAtMs: null })
-  }
-  cluster.files.set(cid.toString(), Buffer.from('a file'))
+  for (const name of ['alice', 'bob', 'carol']) await shared.addUser(name, 'admin')
+  await shared.storeText('a file')
   await cluster.pin(SHARED)
   return fixture
 }
@@ -56,10 +53,10 @@ async function open(url: string, headers: Headers): Promise<IncomingMessage> {
  *
  * @returns the number of the others.
  */
-async function fill(cluster: FakeCluster, url: string, headers: Headers): Promise<number> {
-  cluster.hang = true
+async function fill(url: string, headers: Headers): Promise<number> {
+  const hanging = [hang(cluster, 'id'), hang(cluster, 'state'), hang(cluster.content, 'open')]
   for (let held = 0; ; held += 1) {
-    const { length } = cluster.calls
+    const { length } = hanging.flat()
     let status = 0
     open(url, headers).then(
       ({ statusCode = 0 }) => {
@@ -67,7 +64,7 @@ async function fill(cluster: FakeCluster, url: string, headers: Headers): Promis
       },
       () => {},
     )
-    await until(() => status !== 0 || cluster.calls.length > length)
+    await until(() => status !== 0 || hanging.flat().length > length)
     if (status === 0) continue
     expect(status).toBe(503)
     return held
@@ -94,30 +91,30 @@ describe('the limits of the API', () => {
     await using fixture = await start(init)
     const held: number[] = []
     for (const name of ['alice', 'bob', 'carol', LOCAL_USER]) {
-      held.push(await fill(fixture.cluster, `${fixture.url}${path}`, as(name)))
+      held.push(await fill(`${fixture.url}${path}`, as(name)))
     }
     expect(held).toEqual([4, 2, 1, 1])
   })
 
   it('serve the administrator of this machine when users have taken everything', async () => {
     await using fixture = await start({ maxConcurrentRequests: 1 })
-    const { cluster, url } = fixture
-    await fill(cluster, `${url}/id`, as('alice'))
+    const { url } = fixture
+    await fill(`${url}/id`, as('alice'))
     expect(await statusOf(`${url}/version`, as('bob'))).toBe(503)
     expect(await statusOf(`${url}/version`, as(LOCAL_USER))).toBe(200)
   })
 
   it('let the administrator of this machine use all slots', async () => {
     await using fixture = await start({ maxConcurrentLists: 8 })
-    expect(await fill(fixture.cluster, `${fixture.url}/allocations`, as(LOCAL_USER))).toBe(8)
+    expect(await fill(`${fixture.url}/allocations`, as(LOCAL_USER))).toBe(8)
   })
 
   it('let programs without a token use all slots, but not the reserve of the administrator', async () => {
     await using fixture = await start({ requireLogin: false, maxConcurrentLists: 8 })
-    const { cluster, url } = fixture
+    const { url } = fixture
 
-    expect(await fill(cluster, `${url}/allocations`, {})).toBe(8)
-    expect(await fill(cluster, `${url}/allocations`, as(LOCAL_USER))).toBe(1)
+    expect(await fill(`${url}/allocations`, {})).toBe(8)
+    expect(await fill(`${url}/allocations`, as(LOCAL_USER))).toBe(1)
   })
 
   it('leave event streams for a third user', async () => {
@@ -143,15 +140,15 @@ describe('the limits of the API', () => {
 
   it('divide the share of the links of a user between their visitors', async () => {
     await using fixture = await start({ maxConcurrentFiles: 8 })
-    const { cluster, url } = fixture
-    expect(await fill(cluster, `${url}${LINK}`, from('192.0.2.1'))).toBe(3)
-    expect(await fill(cluster, `${url}${LINK}`, from('192.0.2.2'))).toBe(1)
-    expect(await fill(cluster, `${url}/ipfs/${cid.toString()}`, as('alice'))).toBe(2)
+    const { url } = fixture
+    expect(await fill(`${url}${createLink()}`, from('192.0.2.1'))).toBe(3)
+    expect(await fill(`${url}${createLink()}`, from('192.0.2.2'))).toBe(1)
+    expect(await fill(`${url}/ipfs/${cid.toString()}`, as('alice'))).toBe(2)
   })
 
   it('count the requests per second for each visitor of a link', async () => {
     await using fixture = await start({ maxRequestsPerSecond: 1 })
-    const url = `${fixture.url}${LINK}`
+    const url = `${fixture.url}${createLink()}`
     while ((await statusOf(url, from('192.0.2.1'))) !== 429);
     expect(await statusOf(url, from('192.0.2.2'))).toBe(200)
   })
@@ -166,9 +163,9 @@ describe('the limits of the API', () => {
     const { url } = fixture
     // The window of ten seconds may end at any moment.
     do {
-      while ((await statusOf(`${url}/version`, { ...as('nobody'), ...from(guesser) })) !== 429);
-    } while ((await statusOf(`${url}${LINK}`, from(same))) !== 429)
-    expect(await statusOf(`${url}${LINK}`, from(other))).toBe(200)
+      while ((await statusOf(`${url}/version`, { authorization: 'Bearer wrong', ...from(guesser) })) !== 429);
+    } while ((await statusOf(`${url}${createLink()}`, from(same))) !== 429)
+    expect(await statusOf(`${url}${createLink()}`, from(other))).toBe(200)
   })
 
   it('believe only a proxy on this machine', () => {
@@ -201,31 +198,31 @@ describe('the limits of the API', () => {
 
 describe('the limits of the public gateway', () => {
   async function startGateway(init: Parameters<typeof createGateway>[1]) {
-    const cluster = new FakeCluster()
     const { content } = cluster
     const gateway = createGateway(
       { content, signedUrls: cluster, logger: silentLogger },
       { port: 0, stopGraceMs: 50, ...init },
     )
     onTestFinished(() => gateway.stop())
-    cluster.files.set(cid.toString(), LARGE)
-    return { cluster, url: `${(await gateway.start()).url}/ipfs/${cid.toString()}?format=tar` }
+    const folder = await shared.storeFolder({ large: LARGE })
+    return `${(await gateway.start()).url}/ipfs/${folder}?format=tar`
   }
 
   it('give each visitor half of the requests that are left', async () => {
-    const { cluster, url } = await startGateway({ maxConcurrentRequests: 8 })
-    expect(await fill(cluster, url, from('192.0.2.1'))).toBe(4)
-    expect(await fill(cluster, url, from('192.0.2.2'))).toBe(2)
+    const url = await startGateway({ maxConcurrentRequests: 8 })
+    expect(await fill(url, from('192.0.2.1'))).toBe(4)
+    expect(await fill(url, from('192.0.2.2'))).toBe(2)
   })
 
   it('let no download wait behind those of another visitor', async () => {
-    const { cluster, url } = await startGateway({ maxConcurrentFiles: 2 })
+    const opened = recordCalls(cluster.content, 'open')
+    const url = await startGateway({ maxConcurrentFiles: 2 })
     const first = await open(url, from('192.0.2.1'))
     let hasBegun = false
     const second = open(url, from('192.0.2.1')).finally(() => {
       hasBegun = true
     })
-    await until(() => cluster.calls.length === 2)
+    await until(() => opened.length === 2)
     const other = await open(url, from('192.0.2.2'))
     expect(hasBegun).toBe(false)
     for (const response of [first, other]) response.destroy()

@@ -110,7 +110,7 @@ describe('a new version', () => {
     expect((await column('version')).map(Number.isSafeInteger)).toEqual([true, true, true])
   })
 
-  it('has the right number in a name with very many versions', async () => {
+  it('has the right number in a name with very many versions @long', async () => {
     const texts = Array.from({ length: 1100 }, (_, at) => `version ${at + 1}`)
     await shared.pinAll(texts, (at) => ({ name: 'site', createdMs: at + 1, version: at === 6 ? 50 : 0 }))
     await store('A', { name: 'zoo' })

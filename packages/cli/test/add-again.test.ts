@@ -12,18 +12,18 @@ import { dirname, join, relative } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { type Ran, runCommand, type RunOptions } from '../../../test/peers/index.ts'
+import { override } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { read } from '../../ipfs-connector/test/reading.ts'
-import { collect } from '../../ipfs-connector/test/samples.ts'
-import { startApiWithNode } from './add-fixture.ts'
 
+const shared = await shareCluster()
+const { cluster, records } = shared
 const MIB = 1 << 20
 
-const fixture = await startApiWithNode()
-const { cluster, ipfs } = fixture
 let sentBytes = 0
 let onSent: (socket: Socket) => void
 const proxy = createServer((socket) => {
-  const peer = connect(Number(new URL(fixture.url).port), '127.0.0.1')
+  const peer = connect(Number(new URL(shared.url).port), '127.0.0.1')
   for (const [from, to] of [
     [socket, peer],
     [peer, socket],
@@ -78,14 +78,15 @@ async function expectStored({ cid, code }: { readonly cid: string; readonly code
   for (const entry of fs.readdirSync(tree, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue
     const path = join(entry.parentPath, entry.name)
-    const stored = await read(ipfs, CID.parse(cid), relative(tree, path))
+    const stored = await read(cluster.content, CID.parse(cid), relative(tree, path))
     expect(stored.equals(fs.readFileSync(path)), path).toBe(true)
   }
 }
 
 async function deleteAllBlocks(): Promise<void> {
-  for (const page of await collect(ipfs.ownPins())) await ipfs.unpin(page)
-  await ipfs.collectGarbage()
+  for (const { pin } of (await records()).values()) await cluster.unpin(pin.cid)
+  await shared.untilSettled()
+  await cluster.collectGarbage()
 }
 
 describe('pinset add of a folder that was added before', () => {
@@ -176,7 +177,7 @@ describe('pinset add with problems on the way', () => {
     const interrupt = new AbortController()
     onSent = () => sentBytes > 30 * MIB && interrupt.abort('SIGINT')
     expect((await add([], { interrupt: interrupt.signal })).code).toBe(130)
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
     const again = await add()
 
     expect(again.opened).toEqual(['b'])
@@ -203,11 +204,15 @@ describe('pinset add with problems on the way', () => {
     write({ 'a/x': MIB, y: 10 })
     await add()
     write({ y: 10 })
-    const importStream = cluster.createImportStream.bind(cluster)
-    cluster.createImportStream = async function* (entries, options) {
-      await deleteAllBlocks() // before every request, so only one with all blocks can succeed
-      yield* importStream(entries, options)
-    }
+    override(
+      cluster,
+      'createImportStream',
+      (importStream) =>
+        async function* (entries, options) {
+          await deleteAllBlocks() // before every request, so only one with all blocks can succeed
+          yield* importStream(entries, options)
+        },
+    )
     const ran = await add()
 
     expect(ran.stderr).toBe('the peer has lost some blocks; sending them again\n')
@@ -232,7 +237,7 @@ describe('pinset add with problems on the way', () => {
     if (changes === 1) return await expectStored(ran)
     expect(ran.code).toBe(1)
     expect(ran.stderr).toContain('tree/log changed while it was read; the added copy may mix old and new bytes\n')
-    expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
+    expect([...(await records()).values()].flatMap(({ requests }) => requests)).toMatchObject([
       { name: 'tree', isPartial: true },
     ])
     await expectStored(await add())

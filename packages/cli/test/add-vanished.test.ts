@@ -6,12 +6,13 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { type Ran } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { checkAbility, isWindows } from '../../../test/tools.ts'
-import { startApiWithNode } from './add-fixture.ts'
 import { against } from './cli-fixture.ts'
 
-const fixture = await startApiWithNode()
-const pinset = against(fixture)
+const shared = await shareCluster()
+const { records } = shared
+const pinset = against(shared)
 let directory: string
 let tree: string
 beforeEach(() => {
@@ -21,7 +22,7 @@ beforeEach(() => {
 })
 afterEach(() => fs.rmSync(directory, { recursive: true }))
 
-const requests = (): unknown[] => [...fixture.cluster.records.values()].flatMap((record) => record.requests)
+const requests = async (): Promise<unknown[]> => [...(await records()).values()].flatMap((record) => record.requests)
 const remove = (path: string): void => fs.rmSync(join(tree, path), { recursive: true, force: true })
 
 /**
@@ -61,7 +62,7 @@ describe.skipIf(isWindows)('pinset add of a folder in use', () => {
 
     expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining('busy/sub/z: it was deleted meanwhile\n') })
     expect(ran.stderr).toContain('added 1 file, 5 B')
-    expect(requests()).toMatchObject([{ name: 'busy', isPartial: false }])
+    expect(await requests()).toMatchObject([{ name: 'busy', isPartial: false }])
   })
 
   it.each(['deleted', 'replaced'])('goes on when the named folder is %s, and marks the pin', async (what) => {
@@ -74,7 +75,7 @@ describe.skipIf(isWindows)('pinset add of a folder in use', () => {
     expect(ran.code).toBe(1)
     expect(ran.stderr).toContain('busy/sub/z: there is no such file or directory\n')
     expect(ran.stderr).toContain('added 1 file, 5 B')
-    expect(requests()).toMatchObject([{ name: 'busy', isPartial: true }])
+    expect(await requests()).toMatchObject([{ name: 'busy', isPartial: true }])
   })
 
   it.for(['stays', 'goes'])('marks the pin when a disk is unmounted, and its mount point %s', async (what, test) => {
@@ -89,6 +90,6 @@ describe.skipIf(isWindows)('pinset add of a folder in use', () => {
     })
 
     expect(ran.code).toBe(1)
-    expect(requests()).toMatchObject([{ name: 'busy', isPartial: true }])
+    expect(await requests()).toMatchObject([{ name: 'busy', isPartial: true }])
   })
 })

@@ -14,17 +14,26 @@ import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { cidOf, jsonLines, type Ran } from '../../../test/peers/index.ts'
-import { isWindows } from '../../../test/tools.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
-import { startApiWithNode } from './add-fixture.ts'
+import { cidOf, jsonLines, type Ran, startPeer } from '../../../test/peers/index.ts'
+import { fail, override, recordAllCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { isRoot, isWindows } from '../../../test/tools.ts'
 import { against, withoutRoot } from './cli-fixture.ts'
 
-const fixture = await startApiWithNode()
-const { cluster } = fixture
-const pinset = against(fixture)
+// See `withoutRoot`.
+if (isRoot) vi.stubEnv('TMPDIR', '/tmp')
+const shared = await shareCluster(3).finally(() => vi.unstubAllEnvs())
+const { cluster, records, peerIds: PEERS } = shared
+const pinset = against(shared)
 const directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
 afterAll(() => rm(directory, { recursive: true, force: true }))
+
+/** The peers run in this process, so they must keep the rights to their files. */
+const withUnreadableFiles = (test: (directory: string) => Promise<void>): Promise<void> =>
+  withoutRoot(
+    test,
+    shared.peers.map((peer) => dirname(peer.directory)),
+  )
 
 describe('commands/add.ts', () => {
   it.skipIf(isWindows)(
@@ -53,7 +62,7 @@ describe('commands/add.ts', () => {
       expect(ran.stderr).toMatch(/left out .*pipe1: it is neither a file nor a directory/)
       expect(ran.stderr).toContain('left out 2 more sockets, pipes or devices\n')
       expect(ran.stderr).toMatch(/pinned on 3 of 3 peers/)
-      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['n'])
+      expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['n'])
       const cat = await pinset(['cat', 'n/sub/a b.bin'])
       expect(cat.code).toBe(0)
       expect(cat.stdout).toBe(content.toString())
@@ -82,7 +91,7 @@ describe('commands/add.ts', () => {
     expect((await pinset(['add', '-q', ...raw])).stdout).toBe(`${cidOfA}\n`)
     expect((await pinset(['add', '-Q', '-w', file])).stdout.trimEnd().split('\n')).toHaveLength(1)
     expect((await pinset(['add', '--no-pin', '-H', '-s', '1024', directory])).stderr).toContain('; not pinned\n')
-    expect(cluster.records.size).toBe(2)
+    expect((await records()).size).toBe(2)
   })
 
   it('add --wait of many files ends with one line for all of them', async () => {
@@ -90,11 +99,12 @@ describe('commands/add.ts', () => {
     for (const path of paths) await writeFile(path, path)
 
     expect((await pinset(['add', '--wait', ...paths])).stderr).toMatch(
-      /^(?:this is version.*\n){3}3 pins: pinned on 3 of 3 peers\n$/u,
+      /^(?:this is version.*\n){3}(?:.*pinned on [0-2] of 3 peers.*\n)*3 pins: pinned on 3 of 3 peers\n$/u,
     )
   })
 
   it('add of a missing file, or of two files with the same name, adds nothing', async () => {
+    const calls = recordAllCalls(cluster)
     await writeFile(join(directory, 'same'), 'A')
     const missing = await pinset(['add', join(directory, 'same'), join(directory, 'none')])
     const twice = await pinset(['add', '-w', join(directory, 'same'), join(directory, 'same')])
@@ -104,7 +114,7 @@ describe('commands/add.ts', () => {
       stderr: `pinset: cannot read ${join(directory, 'none')}: there is no such file or directory; nothing was added\n`,
     })
     expect(twice).toMatchObject({ code: 1, stderr: expect.stringMatching(/two of the paths are named same/) })
-    expect(cluster.calls).toEqual([])
+    expect(calls).toEqual([])
   })
 
   it.skipIf(isWindows)('add follows a symbolic link that the user names', async () => {
@@ -117,13 +127,13 @@ describe('commands/add.ts', () => {
     const ran = await pinset(['add', ...['pictures', 'disk/best.jpg', 'broken'].map((path) => join(directory, path))])
 
     expect(ran.stderr).toContain('broken: it is a broken symbolic link\n')
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['pictures', 'best.jpg'])
+    expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['pictures', 'best.jpg'])
   })
 
   it.skipIf(isWindows)(
     'add of a folder with unreadable files adds the others, names the missing ones, and ends with 1',
     () =>
-      withoutRoot(async (tree) => {
+      withUnreadableFiles(async (tree) => {
         await mkdir(join(tree, 'private'))
         for (const name of ['a.jpg', 'b.jpg', 'private/c.jpg']) await writeFile(join(tree, name), name)
         for (const name of ['b.jpg', 'private']) await chmod(join(tree, name), 0)
@@ -139,14 +149,14 @@ describe('commands/add.ts', () => {
             'added 1 file, 5 B; `pinset status photos` shows which peers have it\n' +
             'pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again\n',
         )
-        expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
+        expect([...(await records()).values()].flatMap(({ requests }) => requests)).toMatchObject([
           { name: 'photos', isPartial: true },
         ])
       }),
   )
 
   it.skipIf(isWindows)('add of several files adds those that can be read, names the others, and ends with 1', () =>
-    withoutRoot(async (tree) => {
+    withUnreadableFiles(async (tree) => {
       const paths = ['a.jpg', 'b.jpg', 'c.jpg'].map((name) => join(tree, name))
       for (const path of paths) await writeFile(path, path)
       await chmod(join(tree, 'b.jpg'), 0)
@@ -157,7 +167,7 @@ describe('commands/add.ts', () => {
         'cannot read tree/b.jpg: no permission to read it\n' +
           'pinset: not everything was added, because 1 file or folder cannot be read; make it readable, then add everything again\n',
       )
-      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['a.jpg', 'c.jpg'])
+      expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['a.jpg', 'c.jpg'])
     }),
   )
 
@@ -169,11 +179,11 @@ describe('commands/add.ts', () => {
     expect(ran.code).toBe(1)
     expect(ran.stderr).toContain('second: there is no such file or directory\n')
     expect(ran.stderr).not.toContain('partial')
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['first', 'third'])
+    expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['first', 'third'])
   })
 
   it('add ends with 2 when the pin fails, and does not report the root as added', async () => {
-    cluster.failures.set('pin', new NoLeaderError('no quorum: 1 of 3 voters reachable'))
+    fail(cluster, 'addVersion', new NoLeaderError('no quorum: 1 of 3 voters reachable'))
     await writeFile(join(directory, 'g.txt'), 'A')
 
     expect(await pinset(['add', join(directory, 'g.txt')])).toEqual({
@@ -195,7 +205,7 @@ describe('commands/add.ts', () => {
       expect(folder.stderr).toBe(
         "this is version 1 of my photos\nadded 1 file, 1 B; `pinset status 'my photos'` shows which peers have it\n",
       )
-      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['my photos', 'notes .txt', 'cat.jpg'])
+      expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['my photos', 'notes .txt', 'cat.jpg'])
     },
   )
 
@@ -292,7 +302,7 @@ describe('commands/add.ts', () => {
       code: 0,
       stdout: `added ${root.cid.toString()} site.car\nadded ${single.cid.toString()} single.car\n`,
     })
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['site', 'single'])
+    expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['site', 'single'])
   })
 })
 
@@ -304,25 +314,24 @@ describe('the wait for a second copy', () => {
   }
 
   it('ends when two peers have the content, even if the third does not respond', async () => {
-    cluster.peersDown = [PEERS[2]]
-    cluster.statuses.set((await cidOf('waited')).toString(), ['pin_queued', 'pinning', 'pinned'])
+    await shared.turnOff(2)
 
     expect(await add()).toMatchObject({ code: 0, stderr: expect.stringMatching(/^added 1 file/mu) })
-    expect(cluster.calls.filter(({ method }) => method === 'status')).toHaveLength(3)
+    const { peers } = await cluster.status(await cidOf('waited'))
+    expect(peers.map(({ status }) => status)).toEqual(['pinned', 'pinned', 'cluster_error'])
   })
 
   it('fails with the reason, and keeps the pin, if no other peer responds @long', async () => {
-    cluster.peersDown = PEERS.slice(1)
+    await shared.turnOff(1, 2)
     const ran = await add()
 
     expect(ran.code).toBe(62)
     expect(ran.stderr).toMatch(/waited.txt was added, but only 1 peer has it.*\n.*p1 does not answer\n.*p2 does not/u)
-    expect(cluster.records.size).toBe(1)
+    expect((await records()).size).toBe(1)
   })
 
   it('ends --wait if a peer that must have the pin is full @long', async () => {
-    const status = cluster.status.bind(cluster)
-    using _ = vi.spyOn(cluster, 'status').mockImplementation(async (...query) => {
+    override(cluster, 'status', (status) => async (...query) => {
       const info = await status(...query)
       const full = { status: 'pin_error', error: DOES_NOT_FIT, errorCode: 'ERR_NO_SPACE' } as const
       return { ...info, peers: info.peers.map((peer) => (peer.peerId === PEERS[2] ? { ...peer, ...full } : peer)) }
@@ -334,27 +343,30 @@ describe('the wait for a second copy', () => {
   })
 
   it('counts peers that share an IPFS node as one copy @long', async () => {
-    const status = cluster.status.bind(cluster)
-    using _ = vi.spyOn(cluster, 'status').mockImplementation(async (...query) => {
+    override(cluster, 'status', (status) => async (...query) => {
       const info = await status(...query)
-      const peers = info.peers.map((peer) => (peer.peerId === PEERS[1] ? { ...peer, ipfsPeerId: PEERS[0] } : peer))
+      const peers = info.peers.map((peer) =>
+        peer.peerId === PEERS[1] ? { ...peer, ipfsPeerId: info.peers[0]?.ipfsPeerId ?? '' } : peer,
+      )
       return { ...info, peers }
     })
-    cluster.peersDown = [PEERS[2]]
+    await shared.turnOff(2)
 
     expect((await add('--wait-timeout', '12s')).stderr).toContain('was added, but only 1 peer has it')
-    cluster.peerIds = [PEERS[0], PEERS[1]]
+    override(cluster, 'status', (status) => async (...query) => {
+      const info = await status(...query)
+      return { ...info, peers: info.peers.slice(0, 2) }
+    })
     expect((await add()).code, 'there is only one node').toBe(0)
   })
 
   it('needs one copy if only one is wanted or there is one peer, and none with --no-wait', async () => {
-    cluster.peersDown = PEERS.slice(1)
+    await shared.turnOff(1, 2)
 
     expect((await add('--no-wait')).code).toBe(0)
-    cluster.records.clear()
-    expect((await add('--replication', '1')).code).toBe(0)
-    cluster.records.clear()
-    cluster.peerIds = [PEERS[0]]
-    expect((await add()).code).toBe(0)
+    await shared.clear()
+    expect((await add('--replication', '1', '--allocations', 'p0')).code).toBe(0)
+    await using alone = await startPeer()
+    expect((await alone.run(['add', file])).code).toBe(0)
   })
 })

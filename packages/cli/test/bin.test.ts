@@ -8,9 +8,11 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isWindows } from '../../../test/tools.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
 
+const shared = await shareCluster()
+const { cluster, url } = shared
 const BIN = fileURLToPath(new URL('../bin/pinset.js', import.meta.url))
 // Use the TypeScript sources instead of the build.
 const FROM_SOURCES = { NODE_OPTIONS: '--conditions=pinset-source' }
@@ -61,8 +63,7 @@ describe('bin/pinset.js', () => {
   })
 
   it('runs a command against a running API, with its exit code', async () => {
-    await using fixture = await startApi()
-    const env = { ...FROM_SOURCES, PINSET_API: fixture.url }
+    const env = { ...FROM_SOURCES, PINSET_API: url }
     const cid = (await cidOf('a')).toString()
 
     expect(await pinset(['pin', 'add', '--ns', cid], env)).toMatchObject({
@@ -77,14 +78,14 @@ describe('bin/pinset.js', () => {
   })
 
   it.skipIf(isWindows)('ends without an error when its output is closed', async () => {
-    await using fixture = await startApi()
     const name = 'x'.repeat(250)
     // This is more text than fits into a pipe.
-    for (let index = 0; index < 1000; index += 1) {
-      await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`many ${index}`), name })
-    }
+    await shared.pinAll(
+      Array.from({ length: 1000 }, (_, at) => `many ${at}`),
+      () => ({ name }),
+    )
     const child = spawn('/bin/sh', ['-c', `"${process.execPath}" "${BIN}" pin ls | head -n 1`], {
-      env: { PATH: process.env['PATH'] ?? '', ...FROM_SOURCES, PINSET_API: fixture.url },
+      env: { PATH: process.env['PATH'] ?? '', ...FROM_SOURCES, PINSET_API: url },
     })
     let stderr = ''
     child.stderr.on('data', (chunk: Buffer) => {
@@ -97,10 +98,9 @@ describe('bin/pinset.js', () => {
   })
 
   it.runIf(existsSync('/dev/full'))('fails when its output does not fit on the disk', async () => {
-    await using fixture = await startApi()
-    await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a') })
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a') })
     const child = spawn('/bin/sh', ['-c', `"${process.execPath}" "${BIN}" pin ls > /dev/full`], {
-      env: { PATH: process.env['PATH'] ?? '', ...FROM_SOURCES, PINSET_API: fixture.url },
+      env: { PATH: process.env['PATH'] ?? '', ...FROM_SOURCES, PINSET_API: url },
     })
     let stderr = ''
     child.stderr.on('data', (chunk: Buffer) => {

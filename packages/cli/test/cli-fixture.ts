@@ -1,4 +1,5 @@
 /** What the tests of several commands need. */
+import { spawnSync } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -32,10 +33,16 @@ export async function actAsPeer(directory: string, api: string): Promise<AsyncDi
  *
  * `nobody` may be unable to read the repository and the temporary directory of root. So the test must not load files
  * from there.
+ *
+ * @param needed - `nobody` gets these directories.
  */
-export async function withoutRoot(test: (directory: string) => Promise<void>): Promise<void> {
+export async function withoutRoot(
+  test: (directory: string) => Promise<void>,
+  needed: readonly string[] = [],
+): Promise<void> {
   await using stack = new AsyncDisposableStack()
   if (isRoot) {
+    for (const path of needed) spawnSync('chown', ['-R', String(NOBODY), path])
     process.seteuid?.(NOBODY)
     stack.defer(() => process.seteuid?.(0))
   }

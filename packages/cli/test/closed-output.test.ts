@@ -6,18 +6,17 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { cidOf, type Ran } from '../../../test/peers/index.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
-import { startApiWithNode } from './add-fixture.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
-const fixture = await startApiWithNode()
-const { cluster } = fixture
-const pinset = against(fixture)
+const shared = await shareCluster(3)
+const { cluster, records } = shared
+const pinset = against(shared)
 const closed = (...argv: string[]): Promise<Ran> => pinset(argv, { isOutputClosed: true })
 const directory = await mkdtemp(join(tmpdir(), 'pinset-closed-'))
 afterAll(() => rm(directory, { recursive: true }))
 
-const names = (): string[] => [...cluster.records.values()].map(({ pin }) => pin.name)
+const names = async (): Promise<string[]> => [...(await records()).values()].map(({ pin }) => pin.name)
 
 async function folder(name: string): Promise<string> {
   await mkdir(join(directory, name, 'sub'), { recursive: true })
@@ -32,15 +31,15 @@ describe('a command whose output is closed', () => {
     await mkdir(target)
 
     expect(await closed('add', ...(await Promise.all(all.map(folder))))).toMatchObject({ code: 0 })
-    expect(names()).toEqual(all)
+    expect(await names()).toEqual(all)
     expect(await closed('get', ...all, '-o', target)).toMatchObject({ code: 0 })
     expect(await readdir(target)).toEqual(all.toSorted())
     expect(await closed('rm', ...all)).toMatchObject({ code: 0 })
-    expect(names()).toEqual([])
+    expect(await names()).toEqual([])
   })
 
   it('keeps the exit code of a failure', async () => {
-    cluster.peersDown = [PEERS[1], PEERS[2]]
+    await shared.turnOff(1, 2)
     for (const argv of [['verify'], ['verify', '--content'], ['ipfs', 'gc']]) {
       expect(await closed(...argv), argv.join(' ')).toMatchObject({ code: 2 })
     }

@@ -1,22 +1,29 @@
 import type { RecoverClusterOptions, RecoveryPlan } from '@pinset/peer'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, jsonLines, runCommand } from '../../../test/peers/index.ts'
-import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
+import { cidOf, cidText, jsonLines, runCommand, startPeer } from '../../../test/peers/index.ts'
+import { recordCalls } from '../../../test/peers/overrides.ts'
+import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
-const fixture = await startSharedApi()
-const { cluster } = fixture
-const pinset = against(fixture)
+const shared = await shareCluster(3, { tags: { site: 'berlin' } })
+const { cluster, peerIds: PEERS } = shared
+const pinset = against(shared)
 const text = (await cidOf('a')).toString()
+
+/** Pins content that the peers can fetch. */
+async function pinOffered(name: string): Promise<string> {
+  const cid = String(await shared.offer(`content of ${name}`))
+  await pinset(['pin', 'add', cid, '--name', name])
+  return cid
+}
 
 describe('commands/status.ts', () => {
   it('status lists all pins, some pins, or pins with a status; recover retries failed pins', async () => {
-    const other = (await cidOf('b')).toString()
+    shared.failToFetch(text)
     await pinset(['pin', 'add', text])
-    await pinset(['pin', 'add', other, '--name', 'photos'])
-    cluster.statuses.set(text, ['pin_error'])
+    const other = await pinOffered('photos')
+    await shared.untilSettled()
 
     expect(await pinset(['status'])).toEqual({
       code: 0,
@@ -29,38 +36,39 @@ describe('commands/status.ts', () => {
     expect((await pinset(['status', '--filter', 'error', '--local', '--json'])).stdout).toContain(text)
     expect((await pinset(['status', '--filter', 'queued'])).stdout).toBe('')
 
-    cluster.peersDown = [PEERS[2]]
-    const { members } = cluster.clusterStatus()
-    cluster.clusterStatusChanges = { members: members.map((each, at) => ({ ...each, reachable: at < 2 })) }
+    await shared.turnOff(2)
     const failed = (await pinset(['status', '--filter', 'error'])).stdout
     expect([failed.includes(text), failed.includes(other)], 'a peer that is off adds no pins').toEqual([true, false])
     expect((await pinset(['status', '--filter', 'queued'])).stderr).toBe('no pin has this status; p2 does not answer\n')
-    cluster.peersDown = []
-    cluster.clusterStatusChanges = {}
 
     expect(jsonLines(await pinset(['retry', '--json'])).map((info) => info['cid'])).toEqual([text])
     for (const name of ['retry', 'recover']) {
-      expect((await pinset([name, text, '--local'])).stdout, name).toMatch(/PINNED/)
+      expect((await pinset([name, other, '--local'])).stdout, name).toMatch(/PINNED/)
     }
   })
 
-  it('status lists only the problems of a large pinset, and takes the summary from counters', async () => {
-    const cids = await Promise.all(Array.from({ length: 150 }, (_, n) => cidOf(`many ${n}`)))
-    for (const cid of cids) await fetch(`${fixture.url}/pins/${cid.toString()}`, { method: 'POST' })
+  it('status lists only the problems of a large pinset, and takes the summary from counters @long', async () => {
+    const texts = Array.from({ length: 148 }, (_, at) => `many ${at}`)
+    await Promise.all(texts.map(shared.storeText))
+    await shared.pinAll(texts)
+    await shared.untilSettled()
+    const listings = recordCalls(cluster, 'statusAll')
     const hint = '`pinset status --all` lists all pins'
-    expect(await pinset(['status'])).toEqual({ code: 0, stdout: '', stderr: `150 pins: 150 complete; ${hint}\n` })
+    expect(await pinset(['status'])).toEqual({ code: 0, stdout: '', stderr: `148 pins: 148 complete; ${hint}\n` })
 
-    const [failed = '', fetched = ''] = cids.map(String).slice(-2)
-    cluster.statuses.set(failed, ['pin_error'])
-    cluster.statuses.set(fetched, ['pinning'])
+    const [failed, fetched] = [await cidText('failed'), await cidText('fetched')]
+    shared.failToFetch(failed)
+    await pinset(['pin', 'add', failed])
+    await shared.untilSettled()
+    await pinset(['pin', 'add', fetched])
+    for (const peer of shared.peers) await peer.cluster.catchUp()
     const { stdout, stderr } = await pinset(['status'])
     expect(stdout.match(/baf\w+/gu)?.toSorted()).toEqual([failed, fetched].toSorted())
     expect(stderr).toBe(`150 pins: 148 complete, 1 incomplete, 1 failed; 2 pins have no reachable copy; ${hint}\n`)
 
-    cluster.peersDown = [PEERS[2]]
+    await shared.turnOff(2)
     expect((await pinset(['status'])).stderr).toMatch(/^150 pins: 149 incomplete, 1 failed; .*p2 .*does not answer/u)
-    const listings = cluster.calls.filter(({ method }) => method === 'statusAll')
-    for (const { options } of listings) expect(options).toHaveProperty('statuses')
+    for (const [options] of listings) expect(options).toHaveProperty('statuses')
     expect((await pinset(['status', '--all'])).stdout.match(/baf\w+/gu)).toHaveLength(150)
   })
 })
@@ -81,12 +89,11 @@ describe('commands/cluster.ts', () => {
 
 describe('commands/ipfs.ts', () => {
   it('ipfs gc reports the freed space of each peer', async () => {
-    cluster.peersDown = [PEERS[1]]
+    await shared.storeText('garbage')
+    await shared.turnOff(1)
     const ran = await pinset(['ipfs', 'gc'])
     expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('some peers could not') as string })
-    expect(ran.stdout).toBe(
-      'p0: deleted 1,200 blocks, freed 31.0 MB\np1: ERROR: the peer does not answer\np2: deleted 1,200 blocks, freed 31.0 MB\n',
-    )
+    expect(ran.stdout).toMatch(/^p0: deleted \d+ blocks?, freed [\d.]+ k?B\np1: ERROR: .+\np2: .+\n$/u)
     const [local] = jsonLines(await pinset(['ipfs', 'gc', '--local', '--json']))
     expect(Object.keys(local?.['peer_map'] ?? {})).toEqual([PEERS[0]])
   })
@@ -94,8 +101,9 @@ describe('commands/ipfs.ts', () => {
 
 describe('commands/status.ts: --wait', () => {
   it('waits until every peer has every pin, and reports progress', async () => {
-    for (const name of ['a', 'b', 'c']) await pinset(['pin', 'add', (await cidOf(name)).toString(), '--name', name])
-    cluster.fetching.push(2, 1)
+    for (const name of ['a', 'b', 'c']) await pinOffered(name)
+    await shared.untilSettled()
+    shared.showFetching(2, 1, 0)
     const { stdout, stderr } = await pinset(['status', '--wait'])
 
     expect(stderr.split('\n').slice(0, 3)).toEqual([
@@ -107,9 +115,11 @@ describe('commands/status.ts: --wait', () => {
   })
 
   it('says from the start which pins are missing, and ends with 62 when nothing arrives any more', async () => {
-    for (const name of ['film', 'site']) await pinset(['pin', 'add', (await cidOf(name)).toString(), '--name', name])
-    cluster.statuses.set((await cidOf('film')).toString(), ['pin_error'])
-    cluster.fetching.push(...Array.from({ length: 20 }, () => 1))
+    shared.failToFetch(await cidOf('film'))
+    await pinset(['pin', 'add', await cidText('film'), '--name', 'film'])
+    await pinOffered('site')
+    await shared.untilSettled()
+    shared.showFetching(1)
     const { code, stdout, stderr } = await pinset(['status', '--wait', '--wait-timeout', '1s'])
     const progress = 'p0: 1 pinned, 1 fetching (1.2 MB so far); p1: 2 pinned; p2: 2 pinned'
     const missing = 'film: pinned on 0 of 3 peers; p0: no space left; p1: no space left; p2: no space left'
@@ -125,7 +135,7 @@ describe('commands/status.ts: --wait', () => {
 
   it('ends with 62 and the progress when --timeout is over', async () => {
     await pinset(['pin', 'add', (await cidOf('a')).toString()])
-    cluster.fetching.push(...Array.from({ length: 20 }, () => 1))
+    shared.showFetching(1)
     const { code, stderr } = await pinset(['status', '--wait', '--timeout', '1s'])
     expect(code).toBe(62)
     expect(stderr).toMatch(
@@ -136,43 +146,51 @@ describe('commands/status.ts: --wait', () => {
 
 describe('commands/peers.ts', () => {
   it('id and peers ls print like ipfs-cluster-ctl', async () => {
+    const nodes = shared.peers.map(({ node }) => node.libp2p.peerId.toString())
+    const print = async (...argv: string[]): Promise<string> =>
+      (await pinset(argv)).stdout
+        .replaceAll(/tcp\/\d+/gu, 'tcp/PORT')
+        .replaceAll(/[\d.]+ \w?B (?=used|free)/gu, 'SIZE ')
     const block = (index: number): string =>
       [
         `${PEERS[index]} | p${index} | Sees 2 other peers`,
         '  > Addresses:',
-        `    - /ip4/10.0.0.${index + 1}/tcp/9096/p2p/${PEERS[index]}`,
-        `  > IPFS: ${PEERS[index]}`,
-        `    - /ip4/10.0.0.${index + 1}/tcp/4001/p2p/${PEERS[index]}`,
-        '  > Storage: 2.0 GB used, 120 GB free',
-        ...(index === 0 ? ['  > Tags: site=berlin'] : []),
-        '  > Build: 0.1.0-fake',
+        `    - /ip4/127.0.0.1/tcp/PORT/p2p/${PEERS[index]}`,
+        `  > IPFS: ${nodes[index]}`,
+        `    - /ip4/127.0.0.1/tcp/PORT/p2p/${nodes[index]}`,
+        '  > Storage: SIZE used, SIZE free',
+        '  > Tags: site=berlin',
+        `  > Build: ${cluster.version()}`,
         '',
       ].join('\n')
 
-    expect((await pinset(['id'])).stdout).toBe(block(0))
-    expect((await pinset(['peers', 'ls'])).stdout).toBe([0, 1, 2].map(block).join(''))
+    expect(await print('id')).toBe(block(0))
+    expect(await print('peers', 'ls')).toBe([0, 1, 2].map(block).join(''))
     expect(jsonLines(await pinset(['peers', 'ls', '--json'])).map((peer) => peer['id'])).toEqual([...PEERS])
   })
 
-  it('peers add and peers rm change the peers, and refuse an unknown peer', async () => {
-    expect((await pinset(['peers', 'rm', PEERS[2]])).stdout).toBe(`removed ${PEERS[2]}\n`)
-    expect(cluster.calls.at(-1)?.options).toEqual({ peerId: PEERS[2], force: false })
-    expect((await pinset(['peers', 'rm', PEERS[2], '--force'])).code).toBe(2)
-    expect(cluster.calls.at(-1)?.options).toEqual({ peerId: PEERS[2], force: true })
-    expect((await pinset(['peers', 'add', `/ip4/1.2.3.4/tcp/9096/p2p/${PEERS[2]}`])).stdout).toContain(PEERS[2])
-    const members = cluster
-      .clusterStatus()
-      .members.map((member) => Object.assign({ ...member }, { suffrage: 'learner' }))
-    cluster.clusterStatusChanges = { members }
-    const added = await pinset(['peers', 'add', `/ip4/1.2.3.4/tcp/9096/p2p/${PEERS[2]}`])
-    expect(added.stdout).toMatch(/\nadded; it gets a vote once it has caught up/)
-    cluster.clusterStatusChanges = { members: members.map((member) => ({ ...member, wanted: 'learner' })) }
-    const again = await pinset(['peers', 'add', `/ip4/1.2.3.4/tcp/9096/p2p/${PEERS[2]}`])
-    expect(again.stdout).toMatch(/\nadded; it has no vote\n/)
-    expect((await pinset(['peers', 'vote', PEERS[0], 'off'])).stdout).toMatch(/has no vote; .* voters ready/)
-    expect(cluster.calls).toContainEqual(expect.objectContaining({ options: { peerId: PEERS[0], vote: 'off' } }))
-    expect((await pinset(['peers', 'away', PEERS[0], 'on'])).stdout).toContain('may be away, and has no vote;')
-    expect(cluster.calls).toContainEqual(expect.objectContaining({ options: { peerId: PEERS[0], mayBeAway: true } }))
+  it('peers add and peers rm change the peers, and refuse an unknown peer @long', async () => {
+    await using other = await startPeer({ joins: shared.peers[0] })
+    const { peerId } = other
+    const findMember = () => cluster.clusterStatus().members.find((member) => member.peerId === peerId)
+    const [address = ''] = findMember()?.addresses ?? []
+
+    expect((await pinset(['peers', 'vote', peerId, 'off'])).stdout).toMatch(/has no vote; .* voters? ready/)
+    expect((await pinset(['peers', 'add', address])).stdout).toMatch(
+      new RegExp(`^${peerId}.*\nadded; it has no vote\n`, 'su'),
+    )
+    shared.showClusterStatus({ members: cluster.clusterStatus().members.map((each) => ({ ...each, wanted: 'voter' })) })
+    expect((await pinset(['peers', 'add', address])).stdout).toMatch(/\nadded; it gets a vote once it has caught up/)
+    shared.showClusterStatus({})
+
+    expect((await pinset(['peers', 'away', peerId, 'on'])).stdout).toContain('may be away, and has no vote;')
+    expect(findMember()).toMatchObject({ vote: 'off', mayBeAway: true })
+
+    const removals = recordCalls(cluster, 'rmPeer')
+    expect((await pinset(['peers', 'rm', peerId])).stdout).toBe(`removed ${peerId}\n`)
+    expect((await pinset(['peers', 'rm', peerId, '--force'])).code).toBe(2)
+    expect(removals.map(([, options]) => options?.force)).toEqual([false, true])
+
     const refused = await pinset(['peers', 'add', PEERS[2]])
     expect(refused).toMatchObject({
       code: 1,
@@ -183,23 +201,22 @@ describe('commands/peers.ts', () => {
 
 describe('commands/cluster.ts', () => {
   it('cluster status prints leader, quorum and members, or the JSON of the API with --json', async () => {
-    const members = cluster
-      .clusterStatus()
-      .members.map((member, index) => Object.assign({ ...member }, { reachable: index < 2 }))
-    cluster.clusterStatusChanges = { members, quorum: { size: 2, reachable: 2, tolerates: 0 } }
+    const status = cluster.clusterStatus()
+    const members = asVoters(status.members, 2)
+    shared.showClusterStatus({ ...status, members, quorum: { size: 2, reachable: 2, tolerates: 0 } })
     const ran = await pinset(['cluster', 'status'])
 
     expect(ran.stdout).toMatch(
-      /^cluster (?:ab){32} \| epoch 1\npeer {4}12D3\S+ \| member \| leader\nleader {2}12D3\S+ \| p0 \| term 3\n/,
+      /^cluster [0-9a-f]{64} \| epoch 1\npeer {4}12D3\S+ \| member \| leader\nleader {2}12D3\S+ \| p0 \| term \d+\n/,
     )
     expect(ran.stdout).toMatch(/quorum {2}2 of 3 voters reachable, 2 needed, 0 failures tolerated/)
-    expect(ran.stdout).toMatch(/> p2 {19}: voter \| UNREACHABLE \| match 0 \| \/ip4\/10.0.0.3/)
-    const response = await fetch(`${fixture.url}/cluster`)
+    expect(ran.stdout).toMatch(/> p2 {19}: voter \| UNREACHABLE \| match \d+ \| \/ip4\/10.0.0.3/)
+    const response = await fetch(`${shared.url}/cluster`)
     expect(jsonLines(await pinset(['cluster', 'status', '--json']))).toEqual([await response.json()])
   })
 
   it('a removed peer does not report the other peers as down', async () => {
-    cluster.clusterStatusChanges = { relation: 'removed' }
+    shared.showClusterStatus({ relation: 'removed' })
     for (const command of ['status', 'peers ls']) {
       expect(await pinset(command.split(' '))).toEqual({
         code: 1,
@@ -252,7 +269,7 @@ describe('commands/cluster.ts', () => {
   })
 
   it('version prints the version of the peer, and --version the version of the program', async () => {
-    expect((await pinset(['version'])).stdout).toBe('0.1.0-fake\n')
+    expect((await pinset(['version'])).stdout).toBe(`${cluster.version()}\n`)
     expect(await pinset(['--version'])).toMatchObject({ code: 0, stdout: '0.1.0\n' })
   })
 })

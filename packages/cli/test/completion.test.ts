@@ -9,10 +9,12 @@ import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { cidOf, runCommand } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { hasTools } from '../../../test/tools.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
 import { against } from './cli-fixture.ts'
 
+const shared = await shareCluster()
+const { cluster } = shared
 const BIN = fileURLToPath(new URL('../bin/pinset.js', import.meta.url))
 
 async function suggested(...words: readonly string[]): Promise<readonly string[]> {
@@ -58,16 +60,15 @@ describe('commands/completion.ts', () => {
   })
 
   it('suggests the names of pins and peers from the running peer', async () => {
-    await using fixture = await startApi()
-    await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a'), name: 'my photos' })
-    const pinset = against(fixture)
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a'), name: 'my photos' })
+    const pinset = against(shared)
     // On a busy machine, the peer may not answer in time.
     const names = async (...words: readonly string[]): Promise<string> =>
       (await pinset(['complete', '--', ...words])).stdout
     await expect.poll(() => names('pin', 'rm', String.raw`my\ p`)).toContain('my photos\t')
     await expect.poll(() => names('diff', 'my photos@')).toContain('my photos@1\t')
     await expect.poll(() => names('rollback', '--owner', '')).toBe('local\t\n')
-    const [member] = fixture.cluster.clusterStatus().members
+    const [member] = cluster.clusterStatus().members
     await expect.poll(() => names('peers', 'rm', '')).toContain(`${member?.name}\t`)
   })
 

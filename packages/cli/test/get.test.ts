@@ -1,5 +1,5 @@
 /** `pinset get` with damaged, odd and hostile content, from a real IPFS node and from its directory. */
-import { type Block, carHeader, carSection, cidOf, codecOf } from '@pinset/dag'
+import { type Block, cidOf, codecOf } from '@pinset/dag'
 import type { UnixfsOptions } from '@pinset/interface'
 import { salvageBlocks, salvagePins } from '@pinset/peer'
 import { type Builder, type Built, createBuilder } from '@pinset/unixfs'
@@ -9,26 +9,23 @@ import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { type Ran, runCommand } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isLinux, isWindows } from '../../../test/tools.ts'
-import { type GatewayFixture, startGateway } from '../../api/test/gateway-fixture.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { unpack, type UnpackOptions, UnreadableError } from '../src/files/unpack.ts'
 import { against } from './cli-fixture.ts'
 
-let fixture: GatewayFixture
+const shared = await shareCluster()
+
 let directory: string
 let target: string
 const blocks = new Map<string, Uint8Array>()
 let unsent: Block[] = []
 
-beforeAll(async () => {
-  fixture = await startGateway()
-})
-afterAll(() => fixture[Symbol.asyncDispose]())
 beforeEach(() => {
   directory = fs.mkdtempSync(join(tmpdir(), 'pinset-get-'))
   target = join(directory, 'target')
@@ -63,16 +60,15 @@ function oddFolder(...entries: readonly (readonly [string, Built])[]): Built {
 
 /** Gives the new blocks to the node. */
 async function stored({ cid }: Built): Promise<string> {
-  const content = Buffer.concat([carHeader([cid]), ...unsent.flatMap((block) => carSection(block))])
+  await shared.storeBlocks(unsent)
   unsent = []
-  await fixture.node.importCar(content)
   return cid.toString()
 }
 
 const get = (root: string, ...flags: string[]): Promise<Ran> =>
-  against(fixture)(['get', root, '-o', target, '--block-timeout', '200ms', ...flags])
+  against(shared)(['get', root, '-o', target, '--block-timeout', '200ms', ...flags])
 const read = (path: string): Buffer => fs.readFileSync(join(target, path))
-const damage = (content: Uint8Array, node = fixture.node.directory): void =>
+const damage = (content: Uint8Array, node = shared.peers[0].node.directory): void =>
   rot(must(packedBlocks(node).find(({ bytes }) => bytes.includes(Buffer.from(content.subarray(0, 32))))))
 
 /**
@@ -168,7 +164,7 @@ describe('pinset get', () => {
     expect([fs.readlinkSync(link, 'buffer'), fs.lstatSync(link).mtimeMs]).toEqual([name, mtimeMs])
     expect(fs.statSync(link)).toMatchObject({ size: 600_000, mode: 0o100500, mtimeMs })
     expect(fs.readdirSync(join(target, 'many')).sort()).toEqual(names.toSorted())
-    expect((await against(fixture)(['cat', `${root}/many/${names[77]}`])).stdout).toBe(names[77])
+    expect((await against(shared)(['cat', `${root}/many/${names[77]}`])).stdout).toBe(names[77])
     expect((await get(root)).stdout).toContain('302 were there already')
   })
 })
@@ -286,7 +282,7 @@ describe('unpack.ts', () => {
       folderOf(Object.fromEntries(Array.from({ length: count }, (_, at) => [at, entry])))
     const root = await copies(15, await copies(15, await copies(15, await copies(15, await builderOf().file([])))))
     await expect(unpacked(root.cid)).rejects.toThrow(/--no-limit/u)
-    const tar = await fetch(`${fixture.url}/ipfs/${await stored(root)}?format=tar`)
+    const tar = await fetch(`${shared.url}/ipfs/${await stored(root)}?format=tar`)
     await expect(tar.arrayBuffer()).rejects.toThrow(/terminated/u)
   }, 60_000)
 })
@@ -304,7 +300,7 @@ describe('pinset get, cat and ls with the folder `ipfs` of a stopped peer @long'
     const [large, lost] = [bytesOf(700_000, 30), bytesOf(900, 31 + kind.length)]
     const root = await stored(await folderOf({ large, lost, [kind]: 'text' }))
     // The node still runs, so this is like a copy after a crash.
-    fs.cpSync(join(fixture.node.directory, 'blocks'), join(directory, 'ipfs', 'blocks'), { recursive: true })
+    fs.cpSync(join(shared.peers[0].node.directory, 'blocks'), join(directory, 'ipfs', 'blocks'), { recursive: true })
     expect(fs.existsSync(join(directory, 'ipfs/blocks/index.sqlite-wal'))).toBe(true)
     change(join(directory, 'ipfs/blocks/index.sqlite'))
     damage(lost, join(directory, 'ipfs'))

@@ -7,13 +7,13 @@ import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import {
   cidText,
   jsonLines,
+  OTHER_PEER_IDS,
   type Ran,
   runCommand,
   type RunOptions,
   startPeer,
   type TestPeer,
 } from '../../../test/peers/index.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
 import { Context } from '../src/context.ts'
 import { waitForList } from '../src/wait-for-list.ts'
 
@@ -57,7 +57,7 @@ describe('state import on a real peer @long', { timeout: 120_000 }, () => {
 
   it('keeps the pins of an incomplete page, without wrong origins, and removes nothing', async () => {
     const cid = await cidText('page')
-    const origins = Array.from({ length: 25 }, (_, at) => `/ip4/127.0.0.1/tcp/${at + 1}/p2p/${PEERS[0]}`)
+    const origins = Array.from({ length: 25 }, (_, at) => `/ip4/127.0.0.1/tcp/${at + 1}/p2p/${OTHER_PEER_IDS[0]}`)
     const result = { pin: { cid, meta: { size: 1 }, origins: [7] }, delegates: ['/dnsaddr/example.org', ...origins] }
     const page = JSON.stringify({ count: 2, results: [result] })
     for (const flags of [['--replace', '--yes'], []]) {

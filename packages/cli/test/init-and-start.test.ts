@@ -5,14 +5,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { runCommand } from '../../../test/peers/index.ts'
+import { OTHER_PEER_IDS, runCommand } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { reportedMode } from '../../../test/tools.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
-import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
 import { targetOf } from '../src/connection/target.ts'
 import type { PeerModule } from '../src/index.ts'
 import { actAsPeer } from './cli-fixture.ts'
 import { TestWindow } from './terminal.ts'
+
+const { cluster, startApi } = await shareCluster()
 
 let directory: string
 
@@ -31,7 +32,7 @@ function recordingInit(): { readonly seen: InitOptions[]; readonly peer: Partial
       initPeer: async (options) => {
         seen.push(options)
         return {
-          peerId: PEERS[0],
+          peerId: OTHER_PEER_IDS[0],
           directory: options.directory,
           isNew: true,
           movedAside: null,
@@ -58,17 +59,17 @@ describe('commands/init.ts and commands/start.ts', () => {
 
   it('init names the replaced peer, and says that its content stays', async () => {
     const initPeer = async (): Promise<Awaited<ReturnType<PeerModule['initPeer']>>> => ({
-      peerId: PEERS[0],
+      peerId: OTHER_PEER_IDS[0],
       directory,
       movedAside: join(directory, 'replaced-1'),
       isNew: true,
       keepsContent: true,
-      replacedPeerId: PEERS[1],
+      replacedPeerId: OTHER_PEER_IDS[1],
       ipfsHint: 'Choose a port with `pinset config ipfs.listen ADDRESS`.',
     })
     const ran = await runCommand(['init', '--data', directory, '--force'], { peer: { initPeer } })
 
-    expect(ran.stderr).toContain(`${PEERS[1]} may still be a member`)
+    expect(ran.stderr).toContain(`${OTHER_PEER_IDS[1]} may still be a member`)
     expect(ran.stderr).toContain('The content has stayed in place')
     expect(ran.stderr).toContain(`Choose a port with \`pinset config --data ${directory} ipfs.listen ADDRESS\`.\n`)
   })
@@ -126,7 +127,12 @@ describe('commands/init.ts and commands/start.ts', () => {
         force: true,
       },
     ])
-    expect(JSON.parse(ran.stdout)).toEqual({ peerId: PEERS[0], directory, movedAside: null, replacedPeerId: null })
+    expect(JSON.parse(ran.stdout)).toEqual({
+      peerId: OTHER_PEER_IDS[0],
+      directory,
+      movedAside: null,
+      replacedPeerId: null,
+    })
   })
 
   it('init --join reads the invitation from a file or standard input, so that it is not in the process list', async () => {
@@ -203,7 +209,7 @@ describe('commands/init.ts and commands/start.ts', () => {
 
   it('invite prints only the invitation, also for an administrator on another machine', async () => {
     await using fixture = await startApi({ host: '0.0.0.0' })
-    const { token } = await fixture.cluster.users.add({ name: 'local', scope: 'admin', expireAtMs: null })
+    const { token } = await cluster.users.add({ name: 'remote', scope: 'admin', expireAtMs: null })
     await using _ = await actAsPeer(directory, fixture.url)
     const ran = await runCommand(['invite', '--data', directory])
     const screen = await new TestWindow({}).run(`pinset invite --data ${directory}`)
@@ -216,7 +222,7 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(ran).toEqual({ code: 0, stdout: expect.stringMatching(/^pinset1[\w-]+\n$/), stderr: '' })
     expect(screen, 'a person sees what to do next').toContain('`pinset up INVITATION`')
     expect((await file.stat()).mode & 0o777, 'only this user can read the file').toBe(reportedMode(0o600))
-    expect(remote).toEqual(ran)
+    expect(remote).toEqual({ ...ran, stdout: expect.stringMatching(/^pinset1[\w-]+\n$/) })
   })
 
   it('start prints one line when it is ready, and ends with 0 after an interrupt', async () => {
@@ -226,10 +232,10 @@ describe('commands/init.ts and commands/start.ts', () => {
       startPeer: async ({ logger, directory: started }) => {
         logger.info('Starting', { directory: started })
         return {
-          peerId: PEERS[0],
-          cluster: new FakeCluster(),
+          peerId: OTHER_PEER_IDS[0],
+          cluster,
           api: 'http://127.0.0.1:9094',
-          addresses: [`/ip4/127.0.0.1/tcp/9096/p2p/${PEERS[0]}`],
+          addresses: [`/ip4/127.0.0.1/tcp/9096/p2p/${OTHER_PEER_IDS[0]}`],
           failed: new Promise<never>(() => {}),
           whileLeading: () => {},
           stop: async () => {
@@ -261,9 +267,9 @@ describe('commands/init.ts and commands/start.ts', () => {
     const startPeer: PeerModule['startPeer'] = async ({ logger }) => {
       logger.info('The members have changed', {
         index: 5,
-        members: [`nas voter ${PEERS[0]}`, `attic voter ${PEERS[1]}`],
+        members: [`nas voter ${OTHER_PEER_IDS[0]}`, `attic voter ${OTHER_PEER_IDS[1]}`],
       })
-      logger.info('A peer can be reached again', { address: `/ip4/10.0.0.2/tcp/9096/p2p/${PEERS[1]}` })
+      logger.info('A peer can be reached again', { address: `/ip4/10.0.0.2/tcp/9096/p2p/${OTHER_PEER_IDS[1]}` })
       throw new LockedError('in use')
     }
     const start = (env = {}): ReturnType<typeof runCommand> =>
@@ -276,7 +282,7 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect((await start()).stderr).toMatch(
       /^\[\d\d:\d\d:\d\d\] INFO: The members have changed: nas voter, attic voter\n.* again: \/ip4\/10\.0\.0\.2\/tcp\/9096\npinset: in use\n$/u,
     )
-    expect((await start({ PINSET_LOG: 'info' })).stderr).toContain(PEERS[0])
+    expect((await start({ PINSET_LOG: 'info' })).stderr).toContain(OTHER_PEER_IDS[0])
   })
 
   it('start prints errors for people without a stack trace', async () => {
@@ -331,14 +337,14 @@ describe('commands/init.ts and commands/start.ts', () => {
 
 describe('target.ts', () => {
   const runFile = (api: string, pid = process.pid): string =>
-    JSON.stringify({ pid, peerId: PEERS[0], api, addresses: [] })
+    JSON.stringify({ pid, peerId: OTHER_PEER_IDS[0], api, addresses: [] })
 
   it('a command finds the peer with run.json in its data directory', async () => {
     await using fixture = await startApi()
     await using _ = await actAsPeer(directory, fixture.url)
 
-    expect((await runCommand(['version', '--data', directory])).stdout).toBe('0.1.0-fake\n')
-    expect((await runCommand(['version'], { env: { PINSET_PATH: directory } })).stdout).toBe('0.1.0-fake\n')
+    expect((await runCommand(['version', '--data', directory])).stdout).toBe(`${cluster.version()}\n`)
+    expect((await runCommand(['version'], { env: { PINSET_PATH: directory } })).stdout).toBe(`${cluster.version()}\n`)
   })
 
   it('sends the local token only while the peer holds the lock', async () => {

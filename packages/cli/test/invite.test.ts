@@ -1,25 +1,22 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 
-import { jsonLines, runCommand } from '../../../test/peers/index.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
-import { actAsPeer, against } from './cli-fixture.ts'
+import { jsonLines, startCluster } from '../../../test/peers/index.ts'
+import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { against } from './cli-fixture.ts'
 
-const fixture = await startApi()
-afterAll(() => fixture.api.stop())
-const pinset = against(fixture)
+const shared = await shareCluster()
+const { cluster } = shared
+const pinset = against(shared)
 
 describe('pinset invitations', () => {
   it('lists who was invited until when, and takes invitations back', async () => {
     const none = await pinset(['invitations'])
     expect(none).toMatchObject({ code: 0, stdout: '', stderr: expect.stringContaining('`pinset invite`') as string })
     const expireAtMs = Date.UTC(2040, 0, 1)
-    await fixture.cluster.invitations.create({ name: 'bob', expireAtMs, mayBeAway: false })
-    await fixture.cluster.invitations.create({ name: '', expireAtMs, mayBeAway: true })
+    const bob = await cluster.invitations.create({ name: 'bob', expireAtMs, mayBeAway: false })
+    const anybody = await cluster.invitations.create({ name: '', expireAtMs, mayBeAway: true })
     expect((await pinset(['invitations'])).stdout).toBe(
-      'bob\t2040-01-01 00:00:00\tno\t00000001\neverybody\t2040-01-01 00:00:00\tyes\t00000002\n',
+      `bob\t2040-01-01 00:00:00\tno\t${bob.invitation.id}\neverybody\t2040-01-01 00:00:00\tyes\t${anybody.invitation.id}\n`,
     )
     expect(jsonLines(await pinset(['invitations', 'ls', '--json']))[0]).toMatchObject({
       name: 'bob',
@@ -32,17 +29,16 @@ describe('pinset invitations', () => {
 
 describe('pinset invite', () => {
   it('warns about local addresses also if the invitation goes into a file', async () => {
-    const data = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
-    onTestFinished(() => rm(data, { recursive: true }))
-    await using _ = await actAsPeer(data, fixture.url)
-    const { stdout, stderr } = await runCommand(['invite', '--data', data], { terminal: true })
+    shared.showClusterStatus({ members: asVoters(cluster.clusterStatus().members, 1) })
+    const { stdout, stderr } = await shared.peers[0].run(['invite'], { terminal: true })
     expect(stderr).toContain('This invitation works only in the local network')
-    expect(stdout).toBe('pinset1abc\n')
+    expect(stdout).toMatch(/^pinset1[\w-]+\n$/u)
   })
 })
 
 describe('pinset cluster transfer', () => {
-  it('says who leads then', async () => {
-    expect((await pinset(['cluster', 'transfer', 'p1'])).stdout).toBe('p1 leads now\n')
+  it('says who leads then @long', async () => {
+    await using three = await startCluster(3)
+    expect((await three.peers[0].run(['cluster', 'transfer', 'p1'])).stdout).toBe('p1 leads now\n')
   })
 })

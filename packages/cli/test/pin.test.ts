@@ -23,11 +23,15 @@ beforeEach(async ({ task }) => {
 describe('commands/pin.ts', () => {
   it('pin add pins with its options and prints the status as ipfs-cluster-ctl does', async () => {
     await shared.offer(content)
+    override(cluster, 'status', (status) => async (...query) => {
+      await shared.untilSettled()
+      return await status(...query)
+    })
+
     const ran = await pinset([
       'pin',
       'add',
       text,
-      '--wait',
       '--name',
       'n',
       '--rmin',
@@ -52,7 +56,11 @@ describe('commands/pin.ts', () => {
         (peer) =>
           `    > ${`p${PEERS.indexOf(peer)}`.padEnd(20)} : ${peer === PEERS[0] ? 'REMOTE' : 'PINNED'} | YYYY-MM-DDThh:mm:ssZ\n`,
       )
-    expect([ran.code, withoutTimes(ran.stdout)]).toEqual([0, `${text} | n:\n${peers.join('')}`])
+    expect({ ...ran, stdout: withoutTimes(ran.stdout) }).toEqual({
+      code: 0,
+      stderr: '',
+      stdout: `${text} | n:\n${peers.join('')}`,
+    })
     expect((await records()).get(text)?.pin).toMatchObject({
       name: 'n',
       replicationFactorMin: 1,

@@ -1,6 +1,5 @@
-/** `pinset get` and `pinset ls` with an API and a real IPFS node. */
+/** `pinset get` and `pinset ls`. */
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
-import { entriesFromSource } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
@@ -8,17 +7,18 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { type Ran, type RunOptions } from '../../../test/peers/index.ts'
+import { readPinset, startPeer } from '../../../test/peers/index.ts'
+import { override } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isRoot, isWindows } from '../../../test/tools.ts'
-import { FakeContent } from '../../api/test/fake-content.ts'
-import { startGateway } from '../../api/test/gateway-fixture.ts'
-import type { GatewayFixture } from '../../api/test/gateway-fixture.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { against } from './cli-fixture.ts'
 import { hasTerminal, TestTerminal } from './terminal.ts'
 
+const shared = await shareCluster()
+const { cluster } = shared
 const ODD = `a b/ünï 100%+&#${isWindows ? '' : '?'}.txt`
 const FILES: Readonly<Record<string, Uint8Array | string>> = {
   'one.jpg': bytesOf(600_000, 1),
@@ -27,20 +27,13 @@ const FILES: Readonly<Record<string, Uint8Array | string>> = {
   [`deep/${'long '.repeat(30)}name`]: 'long',
 }
 
-let fixture: GatewayFixture
-let pinset: (argv: readonly string[], options?: RunOptions) => Promise<Ran>
-let root: string
+const pinset = against(shared)
+const root = await shared.storeFolder(FILES)
 let directory: string
 
-beforeAll(async () => {
-  fixture = await startGateway()
-  pinset = against(fixture)
-  root = await fixture.add(FILES)
-  await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: CID.parse(root), name: 'photos' })
-})
-afterAll(() => fixture[Symbol.asyncDispose]())
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'pinset-get-'))
+  await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: CID.parse(root), name: 'photos' })
 })
 afterEach(() => rm(directory, { recursive: true, force: true }))
 
@@ -91,8 +84,8 @@ describe('pinset get', () => {
       ['a b/c', 'd/e.txt'],
       ['a b', 'f/g.txt'],
     ] as const) {
-      const cid = CID.parse(await fixture.add({ [path]: path }))
-      await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name })
+      const cid = CID.parse(await shared.storeFolder({ [path]: path }))
+      await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name })
     }
 
     expect((await pinset(['get', 'a b/c', '-o', `${directory}/`])).stdout).toContain(
@@ -134,10 +127,7 @@ describe('pinset get', () => {
   it.skipIf(isWindows)(
     'restores the dates and permissions that `pinset add` has kept, but no dangerous ones',
     async () => {
-      await using other = await startGateway()
-      other.cluster.createImportStream = async function* (entries, options) {
-        yield* other.ipfs.add(entriesFromSource(entries), options)
-      }
+      await using other = await startPeer()
       const umask = process.umask(0o022)
       onTestFinished(() => void process.umask(umask))
       const album = join(directory, 'album')
@@ -159,9 +149,9 @@ describe('pinset get', () => {
       // Only root can add a file that nobody may read.
       if (!isRoot) await chmod(join(album, 'locked'), 0o400)
 
-      expect(await against(other)(['add', album])).toMatchObject({ code: 0 })
+      expect(await other.run(['add', album])).toMatchObject({ code: 0 })
       const copy = join(directory, 'copy')
-      expect(await against(other)(['get', 'album', '-o', copy])).toMatchObject({ code: 0 })
+      expect(await other.run(['get', 'album', '-o', copy])).toMatchObject({ code: 0 })
       const found = await Promise.all(
         kept.map(async ([name]) => {
           const { mode, mtime } = await stat(join(copy, name))
@@ -178,10 +168,10 @@ describe('pinset get', () => {
         ['', 0o750, 2004],
       ])
 
-      await against(other)(['add', '--no-preserve', album])
+      await other.run(['add', '--no-preserve', album])
       await utimes(join(album, 'cat.jpg'), new Date(), new Date())
-      await against(other)(['add', '--no-preserve', album])
-      expect(other.cluster.records.size, 'without dates, the CID depends only on names and content').toBe(2)
+      await other.run(['add', '--no-preserve', album])
+      expect((await readPinset(other.cluster)).size, 'without dates, the CID depends only on names and content').toBe(2)
     },
   )
 
@@ -190,32 +180,30 @@ describe('pinset get', () => {
     expect((await pinset(['get', 'photos', '--format', 'car', '-o', `${directory}/`])).stdout).toContain(
       `wrote ${car}: 1 file`,
     )
-    await using other = await startGateway()
-    other.cluster.createImportStream = async function* (entries, options) {
-      yield* other.ipfs.add(entriesFromSource(entries), options)
-    }
-    const added = await against(other)(['add', '--format', 'car', car])
+    await using other = await startPeer()
+    const added = await other.run(['add', '--format', 'car', car])
     expect(added.stdout).toBe(`added ${root} photos.car\n`)
-    expect([...other.cluster.records.values()].map(({ pin }) => [pin.cid.toString(), pin.name])).toEqual([
+    expect([...(await readPinset(other.cluster)).values()].map(({ pin }) => [pin.cid.toString(), pin.name])).toEqual([
       [root, 'photos'],
     ])
-    expect((await against(other)(['cat', `photos/${ODD}`])).stdout).toBe('odd')
+    expect((await other.run(['cat', `photos/${ODD}`])).stdout).toBe('odd')
   })
 
   it.skipIf(!hasTerminal)('shows its progress, and how to continue after Ctrl-C', { timeout: 60_000 }, async () => {
-    const large = await fixture.add({ 'film.mp4': bytesOf(3_000_000, 5) })
-    const { content } = fixture.cluster
+    const large = await shared.storeFolder({ 'film.mp4': bytesOf(3_000_000, 5) })
     const hanging = Promise.withResolvers<void>()
-    fixture.cluster.content = {
-      ...new FakeContent().content,
-      async *blocks(cids: readonly CID[]) {
-        for await (const chunk of content.blocks(cids)) {
-          yield chunk
-          if (cids.length > 1 && chunk.length > 100_000) await hanging.promise
-        }
-      },
-    }
-    const env = { NODE_OPTIONS: '--conditions=pinset-source', PINSET_API: fixture.url }
+    override(
+      cluster.content,
+      'blocks',
+      (blocks) =>
+        async function* (cids) {
+          for await (const chunk of blocks(cids)) {
+            yield chunk
+            if (cids.length > 1 && chunk.length > 100_000) await hanging.promise
+          }
+        },
+    )
+    const env = { NODE_OPTIONS: '--conditions=pinset-source', PINSET_API: shared.url }
     await using terminal = await TestTerminal.open({ cwd: directory, env })
     terminal.type(`pinset get ${large} -o film\r`)
     await terminal.until((screen) => /\ngetting \d+% \[[= ]+\] .* of 3\.0 MB$/u.test(screen))
@@ -224,7 +212,6 @@ describe('pinset get', () => {
       /\nstopped; run the same command to continue\n\$$/u,
     )
     hanging.resolve()
-    fixture.cluster.content = content
     expect((await pinset(['get', large, '-o', join(directory, 'film')])).code).toBe(0)
     expect(await readdir(join(directory, 'film'))).toEqual(['film.mp4'])
   })
@@ -233,7 +220,7 @@ describe('pinset get', () => {
 describe('pinset get behind a proxy that ends a broken response without an error', () => {
   it.each(['car', 'unixfs'])('fails and writes nothing (%s)', async (format) => {
     const forward = async (url: string): Promise<Buffer> => {
-      const body = Buffer.from(await (await fetch(`${fixture.url}${url}`)).arrayBuffer())
+      const body = Buffer.from(await (await fetch(`${shared.url}${url}`)).arrayBuffer())
       return body.subarray(0, -1)
     }
     await using proxy = createServer(({ url = '' }, response) => void forward(url).then((body) => response.end(body)))
@@ -269,7 +256,7 @@ describe('pinset ls', () => {
 describe('pinset link', () => {
   it('prints a link that shows exactly what was named, and says to whom and until when', async () => {
     const env = {
-      PINSET_TOKEN: (await fixture.cluster.users.add({ name: 'anna', scope: 'read', expireAtMs: null })).token,
+      PINSET_TOKEN: await shared.addUser('anna', 'read'),
     }
     const inTwoDays = (): string => new Date(Date.now() + 2 * 24 * 3_600_000).toISOString().slice(0, 10)
     const days = [inTwoDays()]

@@ -1,22 +1,23 @@
 import { CommitOutcomeUnknownError, DEFAULT_PIN_OPTIONS, RefusedError } from '@pinset/interface'
 import { once } from 'node:events'
+import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, jsonLines } from '../../../test/peers/index.ts'
-import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
+import { cidOf, jsonLines, startPeer, until } from '../../../test/peers/index.ts'
+import { fail, hang, recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
-const fixture = await startSharedApi()
-const { cluster } = fixture
-const pinset = against(fixture)
+const shared = await shareCluster(3)
+const { cluster, records, peerIds: PEERS } = shared
+const pinset = against(shared)
 const cid = await cidOf('a')
 const text = cid.toString()
 
 describe('run.ts', () => {
   it('--timeout ends a command without a response with 62', async () => {
-    cluster.hang = true
+    hang(cluster, 'pin')
 
     expect(await pinset(['pin', 'add', text, '--timeout', '50ms'])).toEqual({
       code: 62,
@@ -26,9 +27,9 @@ describe('run.ts', () => {
   })
 
   it('an unconfirmed change ends with 62, and a refused change with 2', async () => {
-    cluster.failures.set('pin', new CommitOutcomeUnknownError('not confirmed'))
+    fail(cluster, 'pin', new CommitOutcomeUnknownError('not confirmed'))
     expect(await pinset(['pin', 'add', text])).toMatchObject({ code: 62, stderr: 'pinset: not confirmed\n' })
-    cluster.failures.set('pin', new RefusedError('not now'))
+    fail(cluster, 'pin', new RefusedError('not now'))
     expect(await pinset(['pin', 'add', text])).toMatchObject({ code: 2, stderr: 'pinset: not now\n' })
     const broken = createServer((socket) => socket.once('data', () => socket.destroy())).listen(0, '127.0.0.1')
     await once(broken, 'listening')
@@ -41,18 +42,16 @@ describe('run.ts', () => {
   })
 
   it('says when the API does not use encryption', async () => {
-    const { code, stderr } = await pinset(['id', '--api', fixture.url.replace('http:', 'https:')])
+    const { code, stderr } = await pinset(['id', '--api', shared.url.replace('http:', 'https:')])
     expect(code).toBe(1)
     expect(stderr.replaceAll(/\s+/gu, ' ')).toContain('begin the address with http:// instead of https://')
   })
 
   it('an interrupt ends a command with 130, even while it waits', async () => {
-    cluster.statuses.set(text, ['pinning'])
+    const polls = recordCalls(cluster, 'status')
     const interrupt = new AbortController()
     const running = pinset(['pin', 'add', text, '--wait'], { interrupt: interrupt.signal })
-    while (!cluster.calls.some((call) => call.method === 'status')) {
-      await new Promise((resolve) => setImmediate(resolve))
-    }
+    await until(() => polls.length > 0)
     interrupt.abort('SIGINT')
 
     expect(await running).toMatchObject({ code: 130, stderr: expect.stringContaining('it stays in the pinset') })
@@ -139,20 +138,21 @@ describe('names.ts', () => {
       expect((await pinset(['status', what])).stdout).toContain(`${text} | photos:`)
     }
     expect((await pinset(['pin', 'rm', 'photos'])).code).toBe(0)
-    expect(cluster.records.size).toBe(0)
+    expect((await records()).size).toBe(0)
   })
 
-  it('a peer is removed by its name', async () => {
-    expect((await pinset(['peers', 'rm', 'p2'])).stdout).toBe(`removed p2 (${PEERS[2]})\n`)
+  it('a peer is removed by its name @long', async () => {
+    await using leaving = await startPeer({ joins: shared.peers[0] })
+    expect((await pinset(['peers', 'rm', 'p3'])).stdout).toBe(`removed p3 (${leaving.peerId})\n`)
   })
 
   it('if a machine was replaced by one with the same name, rm shows which peer does not answer', async () => {
     const members = cluster.clusterStatus().members.slice(1)
-    cluster.clusterStatusChanges = { members: members.map((each, at) => ({ ...each, name: 'bob', reachable: at > 0 })) }
+    shared.showClusterStatus({ members: members.map((each, at) => ({ ...each, name: 'bob', reachable: at > 0 })) })
     const { stderr } = await pinset(['peers', 'rm', 'bob'])
     expect(stderr.split('\n').slice(1, 3)).toEqual([
       `  ${PEERS[1]}  does not answer`,
-      `  ${PEERS[2]}  /ip4/10.0.0.3/tcp/9096/p2p/${PEERS[2]}`,
+      `  ${PEERS[2]}  ${members[1]?.addresses[0]}`,
     ])
   })
 })
@@ -160,7 +160,19 @@ describe('names.ts', () => {
 describe('format.ts', () => {
   it('control characters in names do not reach the terminal', async () => {
     const name = '\u001b]0;x\u0007\n\u009b2J\u007f\u2028\u202e é 👩‍🚀'
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name })
+    const cid = await shared.offer('odd')
+    const text = cid.toString()
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'ODD_NAME' })
+    await shared.untilSettled()
+
+    // Our peers refuse such a name, so a proxy puts it into their responses.
+    const forward = async (path: string): Promise<string> =>
+      (await shared.get(path)).text.replaceAll('"ODD_NAME"', JSON.stringify(name))
+    await using proxy = createHttpServer(
+      ({ url = '' }, response) => void forward(url).then((body) => response.end(body)),
+    )
+    await once(proxy.listen(0, '127.0.0.1'), 'listening')
+    const pinset = against({ url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}` })
     const shown = String.raw`\x1b]0;x\x07\x0a\x9b2J\x7f\u2028\u202e é 👩‍🚀`
 
     expect((await pinset(['pin', 'ls'])).stdout).toContain(`${text} | ${shown} | PIN`)

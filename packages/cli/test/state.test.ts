@@ -1,4 +1,4 @@
-import { BACKUP_SIGNATURE } from '@pinset/interface'
+import { BACKUP_SIGNATURE, type Cluster } from '@pinset/interface'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -132,14 +132,14 @@ describe('state import', () => {
 
   it('leaves what somebody else changes meanwhile, and names it', async () => {
     await exportThenChange()
-    override(
+    override<'pinMany', Cluster>(
       cluster,
       'pinMany',
       (pinMany) =>
         async function* (...list) {
           if (list[1]?.dryRun !== true) await changeMeanwhile(a)
           yield* pinMany(...list)
-        } as typeof cluster.pinMany,
+        },
     )
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran).toMatchObject({
@@ -153,14 +153,14 @@ describe('state import', () => {
 
   it('unpins only what it has shown, even if the file changes meanwhile', async () => {
     await pinset(['state', 'export', '--pins-only', file])
-    override(
+    override<'pinMany', Cluster>(
       cluster,
       'pinMany',
       (pinMany) =>
         async function* (...list) {
           yield* pinMany(...list)
           await writeFile(file, `${a}\n`)
-        } as typeof cluster.pinMany,
+        },
     )
     await pinset(['pin', 'add', c])
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('+0 −1 ~0')
@@ -169,14 +169,14 @@ describe('state import', () => {
 
   it('says how many pins it did not unpin because they have changed meanwhile', async () => {
     await exportThenChange()
-    override(
+    override<'pinMany', Cluster>(
       cluster,
       'pinMany',
       (pinMany) =>
         async function* (list, options) {
           if (options?.dryRun !== true) await changeMeanwhile(c)
           yield* pinMany(list, options)
-        } as typeof cluster.pinMany,
+        },
     )
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran.stderr).toContain('left out 1 pin that has changed meanwhile; run the command again')

@@ -1,51 +1,68 @@
-import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, type PeerId, type PinRequest } from '@pinset/interface'
 import { randomBytes } from 'node:crypto'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidOf } from '../../../test/peers/index.ts'
-import type { ApiFixture } from '../../api/test/api-fixture.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
-import { LOCAL_TOKEN } from '../../api/test/fake-users.ts'
+import { cidOf, LOCAL_TOKEN } from '../../../test/peers/index.ts'
+import { hang, override } from '../../../test/peers/overrides.ts'
+import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { withoutTimes } from './cli-fixture.ts'
 import { hasTerminal, TestTerminal, TestWindow } from './terminal.ts'
 import type { TerminalInit } from './terminal.ts'
 
+const shared = await shareCluster(3, { tags: { site: 'berlin' } })
+const { cluster, records, peerIds: PEERS } = shared
 const PRIVATE = { ...DEFAULT_PIN_OPTIONS, visibility: 'private' } as const
 
-let fixture: ApiFixture
 let directory: string
 
 beforeEach(async () => {
-  fixture = await startApi()
-  fixture.cluster.clusterStatusChanges = { visibility: 'private' }
   directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
 })
 afterEach(async () => {
-  await fixture.api.stop()
   await rm(directory, { recursive: true, force: true })
 })
 
 function openWindow(columns = 80): TestWindow {
-  return new TestWindow({ columns, env: { PINSET_API: fixture.url, PINSET_TOKEN: LOCAL_TOKEN } })
+  return new TestWindow({ columns, env: { PINSET_API: shared.url, PINSET_TOKEN: LOCAL_TOKEN } })
 }
 
 function openTerminal(init: TerminalInit): Promise<TestTerminal> {
   const env = {
     NODE_OPTIONS: '--conditions=pinset-source',
-    PINSET_API: fixture.url,
+    PINSET_API: shared.url,
     PINSET_TOKEN: LOCAL_TOKEN,
     ...init.env,
   }
   return TestTerminal.open({ cwd: directory, ...init, env })
 }
 
-async function pin(name: string): Promise<string> {
-  const cid = await cidOf(name)
-  await fixture.cluster.pin({ ...PRIVATE, cid, name })
+/** Pins a file whose text is its name. The peers can fetch it. */
+async function pin(name: string, options: Partial<PinRequest> = {}): Promise<string> {
+  const cid = await shared.offer(name)
+  await cluster.pin({ ...PRIVATE, ...options, cid, name })
   return cid.toString()
+}
+
+/** As `pin`, but all peers fail to fetch the file. */
+async function pinInVain(name: string): Promise<string> {
+  const cid = await cidOf(`${name}, which does not fit`)
+  shared.failToFetch(cid)
+  await cluster.pin({ ...PRIVATE, cid, name })
+  return cid.toString()
+}
+
+/** The screen of a command that runs after the peers have done their work. */
+async function showSettled(line: string, columns = 80): Promise<string> {
+  await shared.untilSettled()
+  return withoutTimes(await openWindow(columns).run(line))
+}
+
+const onlyOn = (...userAllocations: PeerId[]): Partial<PinRequest> => {
+  return { replicationFactorMin: userAllocations.length, replicationFactorMax: userAllocations.length, userAllocations }
 }
 
 describe('a terminal window', () => {
@@ -91,6 +108,7 @@ describe('a terminal window', () => {
     const terminal = openWindow(200)
     await terminal.run(`pinset state export --pins-only ${directory}/pins`)
     await pin('new')
+    await shared.untilSettled()
     for (const response of ['\u0003', '', 'n', 'y']) {
       const ended = terminal.run(`pinset state import --replace ${directory}/pins`)
       expect(await terminal.until((screen) => screen.endsWith('? [y/N]'))).toContain(
@@ -98,7 +116,7 @@ describe('a terminal window', () => {
       )
       terminal.type(`${response}\r`)
       await ended
-      expect(fixture.cluster.records.size).toBe(response === 'y' ? 1 : 2)
+      expect((await records()).size).toBe(response === 'y' ? 1 : 2)
     }
   })
 
@@ -125,8 +143,7 @@ describe('a terminal window', () => {
   })
 
   it('says at the end of --wait that all peers have the pin', async () => {
-    const cid = await cidOf('site')
-    fixture.cluster.statuses.set(cid.toString(), ['pinning', 'pinned'])
+    const cid = await shared.offer('site')
     const terminal = openWindow()
 
     const screen = await terminal.run(`pinset pin add --no-status --wait --name site ${cid.toString()}`)
@@ -135,16 +152,16 @@ describe('a terminal window', () => {
 
   it('shows each pin in one line, sorted by name, in a window of any width', async () => {
     const [photos2, photos10] = [await pin('photos2'), await pin('photos10')]
-    const broken = await pin('backup of the old laptop')
-    fixture.cluster.statuses.set(broken, ['pin_error'])
+    const broken = await pinInVain('backup of the old laptop')
+    await shared.untilSettled()
     const wide = openWindow(100)
     const narrow = openWindow(60)
 
     expect(await wide.run('pinset status photos2 photos10 --filter pinned')).toBe(
       [
         `NAME      ${'CID'.padEnd(photos2.length)}  PINNED ON  SIZE`,
-        `photos2   ${photos2}  3 of 3     unknown`,
-        `photos10  ${photos10}  3 of 3     unknown`,
+        `photos2   ${photos2}  3 of 3     7 B`,
+        `photos10  ${photos10}  3 of 3     8 B`,
         '2 pins: 2 complete',
       ].join('\n'),
     )
@@ -152,8 +169,8 @@ describe('a terminal window', () => {
       [
         'NAME          CID               PINNED ON  SIZE',
         `backup of t…  ${broken.slice(0, 15)}…  0 of 3     unknown  p0: no …`,
-        `photos2       ${photos2.slice(0, 15)}…  3 of 3     unknown`,
-        `photos10      ${photos10.slice(0, 15)}…  3 of 3     unknown`,
+        `photos2       ${photos2.slice(0, 15)}…  3 of 3     7 B`,
+        `photos10      ${photos10.slice(0, 15)}…  3 of 3     8 B`,
         '3 pins: 2 complete, 1 failed; 1 pin has no reachable copy;',
         'see `pinset status NAME`',
       ].join('\n'),
@@ -165,20 +182,19 @@ describe('a terminal window', () => {
     const terminal = openWindow(140)
     expect((await terminal.run('pinset pin ls')).split('\n')[0]).toMatch(/^NAME +SIZE +CID +PEERS +ADDED$/u)
 
-    const cid = await cidOf('notes')
     const expireAtMs = Date.now() + 3 * 24 * 3_600_000
-    const replicated = { replicationFactorMin: 2, replicationFactorMax: 2, expireAtMs }
-    await fixture.cluster.pin({ ...PRIVATE, ...replicated, cid, name: 'notes' })
-    expect((await terminal.run('pinset pin ls')).split('\n')).toEqual([
+    await pin('notes', { ...onlyOn(PEERS[0], PEERS[1]), expireAtMs })
+    expect((await showSettled('pinset pin ls', 140)).split('\n')).toEqual([
       expect.stringMatching(/^NAME +SIZE +CID +PEERS +ADDED +EXPIRES$/u),
-      expect.stringMatching(new RegExp(`^everywhere +unknown +${everywhere} +all +2026-01-01 00:00:00 +never$`, 'u')),
-      expect.stringMatching(/^notes +unknown +baf\w+ +p0, p1 +2026-01-01 00:00:00 +in 3 days$/u),
+      expect.stringMatching(new RegExp(`^everywhere +10 B +${everywhere} +all +YYYY-MM-DD hh:mm:ss +never$`, 'u')),
+      expect.stringMatching(/^notes +5 B +baf\w+ +p0, p1 +YYYY-MM-DD hh:mm:ss +in 3 days$/u),
     ])
   })
 
   it('shows which pins are public', async () => {
     await pin('diary')
     await pin('site')
+    await shared.untilSettled()
     const terminal = openWindow(140)
     expect(await terminal.run('pinset pin set site --public')).toMatch(/^site@1 is public: /u)
     for (const command of ['pinset ls', 'pinset status']) {
@@ -188,80 +204,80 @@ describe('a terminal window', () => {
   })
 
   it('shows peers that do not have to keep a pin in one line', async () => {
-    const cid = await cidOf('photos')
-    const factors = { replicationFactorMin: 1, replicationFactorMax: 1 }
-    await fixture.cluster.pin({ ...PRIVATE, ...factors, cid, name: 'photos' })
-    const terminal = openWindow(100)
+    const cid = await pin('photos', onlyOn(PEERS[0]))
 
-    expect(await terminal.run('pinset status photos')).toBe(
+    expect(await showSettled('pinset status photos', 100)).toBe(
       [
-        `photos (${cid.toString()})`,
+        `photos (${cid})`,
         'PEER  STATUS  SINCE',
-        'p0    pinned  2026-01-01 00:00:00',
+        'p0    pinned  YYYY-MM-DD hh:mm:ss  6 B, checked YYYY-MM-DD hh:mm:ss',
         'not needed on p1, p2',
       ].join('\n'),
     )
   })
 
   it('shows a problem that several peers have only once', async () => {
-    const cid = await pin('photos')
-    fixture.cluster.statuses.set(cid, ['pin_error'])
-    expect(await openWindow().run('pinset status photos')).toBe(
+    const cid = await pinInVain('photos')
+    expect(await showSettled('pinset status photos')).toBe(
       [
         `photos (${cid})`,
         'PEER  STATUS  SINCE',
-        'p0    failed  2026-01-01 00:00:00',
-        'p1    failed  2026-01-01 00:00:00',
-        'p2    failed  2026-01-01 00:00:00',
+        'p0    failed  YYYY-MM-DD hh:mm:ss',
+        'p1    failed  YYYY-MM-DD hh:mm:ss',
+        'p2    failed  YYYY-MM-DD hh:mm:ss',
         'p0, p1, p2: no space left',
       ].join('\n'),
     )
   })
 
   it('shows everything about one pin, with the names of peers', async () => {
-    const cid = await cidOf('photos')
+    const cid = await cidOf('photos that nobody has')
     const options = { replicationFactorMin: 1, replicationFactorMax: 2, metadata: { owner: 'me' } }
-    const userAllocations = PEERS.slice(1, 2)
-    await fixture.cluster.pin({ ...PRIVATE, ...options, userAllocations, cid, name: 'photos' })
-    await fixture.cluster.pin({ ...PRIVATE, ...options, userAllocations, cid, name: 'my photos', owner: 'alice' })
+    const userAllocations = PEERS.slice(0, 2)
+    await cluster.pin({ ...PRIVATE, ...options, userAllocations, cid, name: 'photos' })
+    await cluster.pin({ ...PRIVATE, ...options, userAllocations, cid, name: 'my photos', owner: 'alice' })
     const terminal = openWindow(100)
 
-    expect(await terminal.run('pinset pin ls photos')).toBe(
+    expect(withoutTimes(await terminal.run('pinset pin ls photos'))).toBe(
       [
         'NAME         photos',
         `CID          ${cid.toString()}`,
         'SIZE         unknown',
         'PEERS        p0, p1',
         'REPLICATION  1 to 2 peers',
-        'PREFERRED    p1',
+        'PREFERRED    p0, p1',
         'VISIBILITY   private',
         'METADATA     owner=me',
         'KEPT FOR     my photos@1 of alice, photos@1',
-        'ADDED        2026-01-01 00:00:00',
+        'ADDED        YYYY-MM-DD hh:mm:ss',
         'EXPIRES      never',
       ].join('\n'),
     )
   })
 
   it('does not mention a stopped peer at a pin that this peer does not have to keep', async () => {
-    const cid = await cidOf('photos')
-    const factors = { replicationFactorMin: 1, replicationFactorMax: 1 }
-    await fixture.cluster.pin({ ...PRIVATE, ...factors, cid, name: 'photos' })
-    fixture.cluster.peersDown = PEERS.slice(2)
+    await pin('photos', onlyOn(PEERS[0]))
+    await shared.untilSettled()
+    await shared.turnOff(2)
     const terminal = openWindow(100)
 
     expect((await terminal.run('pinset status')).split('\n').slice(1)).toEqual([
-      expect.stringMatching(/^photos .* 1 of 1 +unknown$/u),
+      expect.stringMatching(/^photos .* 1 of 1 +6 B$/u),
       '1 pin: 1 complete',
     ])
     expect(await terminal.run('pinset status photos')).toMatch(/\nnot needed on p1, p2$/u)
   })
 
   it('says after Ctrl-C what happens to a peer that was about to be removed', async () => {
-    fixture.cluster.rmPeer = async function* () {
-      yield { pins: 3, copies: 0 }
-      await new Promise(() => {})
-    }
+    override(
+      cluster,
+      'rmPeer',
+      () =>
+        async function* () {
+          yield { pins: 3, copies: 0 }
+          await new Promise(() => {})
+        },
+    )
     const terminal = openWindow(160)
     const ended = terminal.run('pinset peers rm p2')
     await terminal.until((screen) => screen.includes('p2 stays until other peers have its pins: 3 pins to move'))
@@ -272,30 +288,34 @@ describe('a terminal window', () => {
   })
 
   it('names a stopped peer once, and does not show each pin as failed', async () => {
-    const cid = await pin('photos')
-    fixture.cluster.peerIds.length = 1
-    fixture.cluster.statuses.set(cid, ['cluster_error'])
+    await pin('photos', onlyOn(PEERS[1]))
+    await shared.untilSettled()
+    await shared.turnOff(1)
     const terminal = openWindow()
 
     expect((await terminal.run('pinset status')).split('\n').slice(1)).toEqual([
-      expect.stringMatching(/^photos .* 0 of 1 +unknown +p0 does not answer$/u),
-      '1 pin: 1 incomplete; 1 pin has no reachable copy; p0 does not answer',
+      expect.stringMatching(/^photos .* 0 of 1 +6 B +p1 does not answer$/u),
+      '1 pin: 1 incomplete; 1 pin has no reachable copy; p1 does not answer',
     ])
-    expect((await terminal.run('pinset status photos')).split('\n').slice(2)).toEqual(['p0    does not answer'])
+    expect((await terminal.run('pinset status photos')).split('\n').slice(2)).toEqual([
+      'p1    does not answer',
+      'not needed on p0, p2',
+    ])
   })
 
   it('shortens the CID before the reason why a pin is incomplete', async () => {
-    const cid = await pin('photos')
-    fixture.cluster.peerIds.length = 2
-    fixture.cluster.statuses.set(cid, ['cluster_error', 'cluster_error'])
+    await pin('photos', onlyOn(PEERS[1], PEERS[2]))
+    await shared.turnOff(1, 2)
 
-    expect(await openWindow().run('pinset status')).toContain('p0 does not answer; p1 does not')
+    expect(await openWindow().run('pinset status')).toContain('p1 does not answer; p2 does not')
   })
 
   it('does not call a pin incomplete while peers remove it', async () => {
-    const cid = await pin('photos')
-    fixture.cluster.peerIds.length = 1
-    fixture.cluster.statuses.set(cid, ['unpin_queued'])
+    await pin('photos')
+    await shared.untilSettled()
+    const info = await cluster.status(await cidOf('photos'), { local: true })
+    const peers = info.peers.map((peer) => ({ ...peer, status: 'unpin_queued' }))
+    override(cluster, 'statusAll', () => () => Readable.from([{ ...info, peers }]))
     const terminal = openWindow()
 
     expect(await terminal.run('pinset status')).toBe('1 pin: 1 being removed')
@@ -306,9 +326,9 @@ describe('a terminal window', () => {
   })
 
   it('shows the peers of the cluster, and how many may fail', async () => {
-    const { members } = fixture.cluster.clusterStatus()
-    const oneIsOff = members.map((member, at) => Object.assign({ ...member }, { reachable: at < 2 }))
-    fixture.cluster.clusterStatusChanges = { members: oneIsOff, quorum: { size: 2, reachable: 2, tolerates: 0 } }
+    const { members } = cluster.clusterStatus()
+    const oneIsOff = asVoters(members, 2)
+    shared.showClusterStatus({ members: oneIsOff, quorum: { size: 2, reachable: 2, tolerates: 0 } })
     const terminal = openWindow()
 
     expect(await terminal.run('pinset cluster status')).toBe(
@@ -318,18 +338,20 @@ describe('a terminal window', () => {
         'p1    voter   ready            /ip4/10.0.0.2/tcp/9096',
         'p2    voter   does not answer  /ip4/10.0.0.3/tcp/9096',
         '2 of 3 voters ready, 2 needed: no more may fail',
+        'all connections are direct',
       ].join('\n'),
     )
 
-    const twoAreOff = members.map((member, at) => Object.assign({ ...member }, { reachable: at < 1 }))
+    const twoAreOff = asVoters(members, 1)
     const quorum = { size: 2, reachable: 1, tolerates: 0 }
-    fixture.cluster.clusterStatusChanges = { members: twoAreOff, quorum, leader: null }
+    shared.showClusterStatus({ members: twoAreOff, quorum, leader: null })
     expect(await terminal.run('pinset cluster status')).toContain(
       '1 of 3 voters ready, 2 needed: nothing can be written until p1 or p2 answers',
     )
 
     const photos = await pin('photos')
-    fixture.cluster.unpin = () => new Promise(() => {})
+    hang(cluster, 'rmRequest')
+    hang(cluster, 'unpin')
     const ended = terminal.run(`pinset pin rm ${photos}`)
     await terminal.until((screen) => screen.includes('still waiting: 1 of 3 voters ready'))
     terminal.interrupt()
@@ -338,21 +360,19 @@ describe('a terminal window', () => {
 
   it('shows the pins, the free space and the tags of each peer', async () => {
     await pin('photos')
-    fixture.cluster.fetching.push(1)
-    fixture.cluster.peersDown = fixture.cluster.peerIds.slice(2)
-    const terminal = openWindow(112)
+    shared.showFetching(1)
+    await shared.turnOff(2)
+    const terminal = openWindow(140)
 
     const [title, ...rows] = (await terminal.run('pinset peers ls')).split('\n')
     expect(title).toMatch(/^NAME +PINS +FREE +TAGS +BUILD +ADDRESS +PEER ID$/)
-    expect(rows[0]).toMatch(/^p0 +0 pinned, 1 fetching \(1.2 MB so far\) +120 GB +site=berlin +0.1.0-fake +\/ip4/)
-    expect(rows[1]).toMatch(/^p1 +1 pinned +120 GB +0.1.0-fake +\/ip4/)
-    expect(rows[2]).toMatch(/^p2 +does not answer +12D3/)
+    expect(rows[0]).toMatch(/^p0 +0 pinned, 1 fetching \(1.2 MB so far\) +[\d.]+ .B +site=berlin +\d\S+ +\/ip4/)
+    expect(rows[1]).toMatch(/^p1 +1 pinned +[\d.]+ .B +no vote \(forced\), site=berlin +\d\S+ +\/ip4/)
+    expect(rows[2]).toMatch(/^p2 +no vote \(forced\) +does not answer +12D3/)
   })
 
   it('says that there are no pins', async () => {
-    const terminal = openWindow()
-
-    expect(await terminal.run('pinset status')).toBe(
+    expect(await showSettled('pinset status')).toBe(
       'nothing is pinned yet; add a file or a folder with `pinset add PATH`',
     )
   })
@@ -361,16 +381,17 @@ describe('a terminal window', () => {
 describe.skipIf(!hasTerminal)('a shell in a terminal', { timeout: 60_000 }, () => {
   it('uses 80 columns if the terminal does not know its width', async () => {
     const cid = await pin('site')
+    await shared.untilSettled()
     await using terminal = await openTerminal({ columns: 100 })
     terminal.type('stty cols 0; pinset status\r')
     expect(await terminal.until((screen) => screen.endsWith('\n$'))).toContain(
-      `site  ${cid.slice(0, 51)}…  3 of 3     unknown`,
+      `site  ${cid.slice(0, 54)}…  3 of 3     4 B`,
     )
   })
 
   it('shows progress in one line of a narrow window, and explains after Ctrl-C that the pin stays', async () => {
-    const cid = await cidOf('site')
-    fixture.cluster.statuses.set(cid.toString(), ['pin_error'])
+    const cid = await cidOf('a site from outside')
+    shared.showStatuses({ status: 'pin_error', error: 'no space left' })
     await using terminal = await openTerminal({ columns: 50, env: { CID: cid.toString() } })
     terminal.type('pinset pin add --wait --name site $CID\r')
 

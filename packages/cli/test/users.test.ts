@@ -1,39 +1,43 @@
-import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
-import { afterAll, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 
-import { cidOf, jsonLines, runCommand } from '../../../test/peers/index.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
+import { jsonLines, runCommand } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
-const fixture = await startApi({ requireLogin: true })
-afterAll(() => fixture.api.stop())
-const { cluster, url } = fixture
-const { token: adminToken } = await cluster.users.add({ name: 'admin', scope: 'admin', expireAtMs: null })
-const pinset = against(fixture)
-const env = { PINSET_TOKEN: adminToken }
+const shared = await shareCluster(1, { 'api.requireLogin': true })
+const { cluster, url, tokenOf } = shared
+const pinset = against(shared)
+
+beforeEach(async () => {
+  await shared.addUser('admin', 'admin')
+})
 
 describe('commands/users.ts', () => {
   it('add prints the token alone on standard output, and ls shows no token', async () => {
-    const added = await pinset(['users', 'add', 'ci', '--expire-in', '90d'], { env })
-    expect(added).toMatchObject({ code: 0, stdout: 'token-of-ci\n' })
+    const added = await pinset(['users', 'add', 'ci', '--expire-in', '90d'])
+    expect(added).toMatchObject({ code: 0, stdout: expect.stringMatching(/^pinset_\w{64}\n$/u) })
     expect(added.stderr).toMatch(/^ci may see, add and remove their own pins until 20\d\d-/)
-    const asJson = await pinset(['--json', 'users', 'add', 'backup', '--scope', 'read'], { env })
-    expect(jsonLines(asJson)[0]).toMatchObject({ name: 'backup', scope: 'read', token: 'token-of-backup' })
-    const list = await pinset(['users', 'ls'], { env })
+    const asJson = await pinset(['--json', 'users', 'add', 'backup', '--scope', 'read'])
+    expect(jsonLines(asJson)[0]).toMatchObject({
+      name: 'backup',
+      scope: 'read',
+      token: expect.stringMatching(/^pinset_/u),
+    })
+    const list = await pinset(['users', 'ls'])
     expect(list.stdout).toMatch(
-      /^admin\tadmin\tlocal\t0\t0 B\tnever\t.*\nci\tpin\tci\t0\t0 B\t20\d\d-.*\nbackup\tread\tbackup\t0\t0 B\tnever\t/,
+      /^admin\tadmin\tlocal\t0\t0 B\tnever\t.*\nbackup\tread\tbackup\t0\t0 B\tnever\t.*\nci\tpin\tci\t0\t0 B\t20\d\d-/,
     )
-    expect(list.stdout).not.toContain('token')
-    expect(await pinset(['users', 'rm', 'ci'], { env })).toEqual({ code: 0, stdout: 'removed ci\n', stderr: '' })
-    expect((await pinset(['users', 'rm', 'ci'], { env })).stderr).toBe('pinset: there is no user ci\n')
+    expect(list.stdout).not.toContain('pinset_')
+    expect(await pinset(['users', 'rm', 'ci'])).toEqual({ code: 0, stdout: 'removed ci\n', stderr: '' })
+    expect((await pinset(['users', 'rm', 'ci'])).stderr).toBe(
+      'pinset: there is no user "ci"; `pinset users ls` lists the users\n',
+    )
   })
 
   it('rm names the users that still have access to the same pins', async () => {
-    await pinset(['users', 'add', 'anna'], { env })
-    await pinset(['users', 'add', 'nightly', '--scope', 'add', '--owner', 'anna'], { env })
-    expect((await pinset(['users', 'rm', 'anna'], { env })).stderr).toContain(
-      'still have access to the pins of anna: nightly.',
-    )
+    await pinset(['users', 'add', 'anna'])
+    await pinset(['users', 'add', 'nightly', '--scope', 'add', '--owner', 'anna'])
+    expect((await pinset(['users', 'rm', 'anna'])).stderr).toContain('still have access to the pins of anna: nightly.')
   })
 
   it('the first mistake says what to do', async () => {
@@ -44,20 +48,21 @@ describe('commands/users.ts', () => {
     const { token } = await cluster.users.add({ name: 'reader', scope: 'read', expireAtMs: null })
     const tooFew = await pinset(['users', 'add', 'x'], { env: { PINSET_TOKEN: token } })
     expect(tooFew.stderr).toContain('pinset users add NAME --scope admin')
-    expect((await pinset(['users', 'add', 'x', '--scope', 'root'], { env })).stderr).toContain('read, add, pin, admin')
+    expect((await pinset(['users', 'add', 'x', '--scope', 'root'])).stderr).toContain('read, add, pin, admin')
   })
 
   it('status shows a user with many pins no counters of other owners', async () => {
-    await using own = await startApi({ requireLogin: true })
-    const { token } = await own.cluster.users.add({ name: 'many', scope: 'pin', expireAtMs: null })
-    for (let n = 0; n < 102; n++) {
-      await own.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`pin ${n}`), owner: n === 0 ? '' : 'many' })
-    }
-    expect((await against(own)(['status'], { env: { PINSET_TOKEN: token } })).stderr).toBe('101 pins: 101 complete\n')
+    const { token } = await cluster.users.add({ name: 'many', scope: 'pin', expireAtMs: null })
+    const texts = Array.from({ length: 102 }, (_, at) => `pin ${at}`)
+    await Promise.all(texts.map(shared.storeText))
+    await shared.pinAll(texts, (at) => ({ owner: at === 0 ? '' : 'many' }))
+    await shared.untilSettled()
+
+    expect((await pinset(['status'], { env: { PINSET_TOKEN: token } })).stderr).toBe('101 pins: 101 complete\n')
   })
 
   it('takes the name and the token from the URL too', async () => {
-    const api = url.replace('//', `//admin:${adminToken}@`)
-    expect(await runCommand(['--api', api, 'version'])).toMatchObject({ code: 0, stdout: '0.1.0-fake\n' })
+    const api = url.replace('//', `//admin:${tokenOf('admin')}@`)
+    expect(await runCommand(['--api', api, 'version'])).toMatchObject({ code: 0, stdout: `${cluster.version()}\n` })
   })
 })

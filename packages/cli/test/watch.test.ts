@@ -1,13 +1,14 @@
-import { type ClusterEvent, DEFAULT_PIN_OPTIONS, RevisionGoneError, silentLogger } from '@pinset/interface'
+import { type ClusterEvent, DEFAULT_PIN_OPTIONS, RevisionGoneError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, jsonLines, type Ran, runCommand } from '../../../test/peers/index.ts'
-import { createApi } from '../../api/src/index.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
-import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
+import { cidOf, jsonLines, OTHER_PEER_IDS, type Ran, runCommand } from '../../../test/peers/index.ts'
+import { override } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
-const [, second] = PEERS
+const shared = await shareCluster()
+const { cluster, startApi, peerIds: PEERS } = shared
+const [second, third] = OTHER_PEER_IDS
 
 /** Runs `pinset watch` until its output contains this text. Each step happens when its text is there. */
 async function watching(
@@ -33,15 +34,20 @@ async function watching(
 
 describe('pinset watch', () => {
   it('says what happens, without repetitions, until Ctrl-C', async () => {
-    await using fixture = await startApi()
-    const { cluster } = fixture
     const cid = await cidOf('photos')
     const pin = { ...DEFAULT_PIN_OPTIONS, cid, name: 'photos' }
     const arriving = { kind: 'status', peerId: second, cid, name: 'photos', status: 'pinning', error: '' } as const
-    const members = cluster.clusterStatus().members.map((each) => ({ ...each, reachable: each.peerId !== PEERS[2] }))
-    cluster.clusterStatusChanges = { members }
+    const members = [PEERS[0], second, third].flatMap((peerId, at) =>
+      cluster.clusterStatus().members.map((each) => ({ ...each, peerId, name: `p${at}`, reachable: at < 2 })),
+    )
+    const pinned = { kind: 'pin', revision: 1, pin: { ...pin, allocations: [], timestampMs: 1 }, isNew: true } as const
     const events: readonly ClusterEvent[] = [
-      { kind: 'pin', revision: 3, pin: { ...pin, allocations: [], timestampMs: 1 }, isNew: false, actor: 'anna' },
+      { kind: 'begin', revision: 0 },
+      { kind: 'members', members },
+      { kind: 'leader', leader: PEERS[0], term: 3 },
+      pinned,
+      { ...pinned, revision: 2, pin: { ...pinned.pin, metadata: { a: 'b' } }, isNew: false },
+      { ...pinned, revision: 3, isNew: false, actor: 'anna' },
       arriving,
       { ...arriving, progress: { blocks: 1, bytes: 1 } },
       { ...arriving, status: 'pinned' },
@@ -50,15 +56,12 @@ describe('pinset watch', () => {
       { kind: 'leader', leader: null, term: 4 },
       { kind: 'leader', leader: second, term: 5 },
       { kind: 'members', members: members.slice(1) },
+      { kind: 'unpin', revision: 4, cid, name: 'photos' },
+      { ...arriving, name: '', status: 'unpinned' },
     ]
-    const { sentences, stderr, code } = await watching(against(fixture), [
-      ['p0 leads', () => cluster.pin(pin)],
-      ['pinned photos', () => cluster.pin({ ...pin, metadata: { a: 'b' } })],
-      ['changed photos', () => events.forEach((event) => cluster.happen(event))],
-      ['was removed', () => cluster.unpin(cid)],
-      ['unpinned', () => cluster.happen({ ...arriving, name: '', status: 'unpinned' })],
-      ['has removed', () => {}],
-    ])
+    shared.showEvents(events)
+
+    const { sentences, stderr, code } = await watching(against(shared), [['has removed', () => {}]])
     const title = `photos (${cid.toString().slice(0, 15)}…)`
     expect(sentences).toEqual([
       'p2 does not answer',
@@ -81,40 +84,39 @@ describe('pinset watch', () => {
   })
 
   it('--json prints the events of the API', async () => {
-    await using fixture = await startApi()
-    const ran = await watching(against(fixture), [['"kind":"leader"', () => {}]], ['--json'])
-    expect(jsonLines(ran).map(({ kind }) => kind)).toEqual(['begin', 'members', 'leader'])
+    const ran = await watching(against(shared), [['"kind":"leader"', () => {}]], ['--json'])
+    expect(
+      jsonLines(ran)
+        .slice(0, 3)
+        .map(({ kind }) => kind),
+    ).toEqual(['begin', 'members', 'leader'])
   })
 
   it('--timeout ends it without an error', async () => {
-    await using fixture = await startApi()
-    const { code, stderr } = await against(fixture)(['watch', '--timeout', '50ms'])
+    const { code, stderr } = await against(shared)(['watch', '--timeout', '50ms'])
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
   })
 
   it('continues when the peer has restarted, and says when it may have missed something', async () => {
-    const before = await startApi()
-    const port = Number(new URL(before.url).port)
-    const cluster = new FakeCluster()
-    const api = createApi({ cluster, logger: silentLogger }, { port, stopGraceMs: 50 })
-    cluster.failures.set('watch', new RevisionGoneError('too old'))
+    await using before = await startApi()
+    await using stack = new AsyncDisposableStack()
     const restart = async (): Promise<void> => {
       await before.api.stop()
-      await api.start()
+      override(cluster, 'watch', (watch) => (options) => {
+        if (options?.after !== undefined) throw new RevisionGoneError('too old')
+        return watch(options)
+      })
+      stack.use(await startApi({ port: Number(new URL(before.url).port) }))
     }
-    const run: typeof runCommand = (argv, options) => runCommand(argv, { ...options, env: { PINSET_API: before.url } })
-    const ran = watching(run, [
+    const onNote = (note: string): void => {
+      if (note.includes('meantime')) void shared.pinAll(['later'])
+    }
+    const run: typeof runCommand = (argv, options) => against(before)(argv, { ...options, onNote })
+
+    const { stderr } = await watching(run, [
       ['p0 leads', restart],
-      ['p1 leads', () => {}],
+      ['pinned', () => {}],
     ])
-    const gone = async (): Promise<void> => {
-      while (!cluster.calls.some(({ method }) => method === 'watch')) await new Promise((wake) => setImmediate(wake))
-      cluster.failures.clear()
-      cluster.happen({ kind: 'leader', leader: second, term: 4 })
-    }
-    await gone()
-    const { stderr } = await ran
-    await api.stop()
     expect(stderr.split('\n')).toEqual([
       'the peer does not answer; trying again',
       'connected again',

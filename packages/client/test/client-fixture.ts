@@ -1,16 +1,6 @@
-/** A client of an API over a fake cluster. */
+/** What several tests of the client need. */
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
-
-import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { LOCAL_TOKEN } from '../../api/test/fake-users.ts'
-import { createClient } from '../src/index.ts'
-
-/** One API for all tests of a file. Each test begins with a new cluster. */
-export async function startSharedClient() {
-  const fixture = await startSharedApi()
-  return { ...fixture, client: createClient({ url: `${fixture.url}/`, token: LOCAL_TOKEN }) }
-}
 
 export async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const list: Item[] = []

@@ -4,16 +4,16 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
 
-import { cidOf } from '../../../test/peers/index.ts'
+import { cidOf, until } from '../../../test/peers/index.ts'
+import { recordCalls } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isWindows } from '../../../test/tools.ts'
-import { startApi } from '../../api/test/api-fixture.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
-import { startGateway } from '../../api/test/gateway-fixture.ts'
 import { carOf } from '../../ipfs-connector/test/samples.ts'
 import { createClient } from '../src/index.ts'
-import { all, startSharedClient } from './client-fixture.ts'
+import { all } from './client-fixture.ts'
 
-const { client, cluster } = await startSharedClient()
+const shared = await shareCluster()
+const { client, cluster, startApi, peerIds: PEERS } = shared
 
 async function* entries(...list: readonly AddEntry[]): AsyncGenerator<AddEntry> {
   yield* list
@@ -25,13 +25,14 @@ async function* content(...chunks: readonly Uint8Array[]): AsyncGenerator<Uint8A
 
 describe('adding and reading content', () => {
   it('add() uploads files and directories as it reads them, and cat() returns the same bytes', async () => {
+    const imports = recordCalls(cluster, 'createImportStream')
     const bytes = randomBytes(3_000_000)
     const pieces = Array.from({ length: 30 }, (_, index) => bytes.subarray(index * 100_000, (index + 1) * 100_000))
     const added = await all(
       client.add(entries({ path: 'd' }, { path: 'd/ü + %41.bin', content: content(...pieces, new Uint8Array()) }), {
         pin: { name: 'n', replicationFactorMin: 1, replicationFactorMax: 2 },
         cidVersion: 1,
-        chunker: 'size-1024',
+        chunker: 'size-65536',
       }),
     )
 
@@ -39,9 +40,9 @@ describe('adding and reading content', () => {
       ['d/ü + %41.bin', bytes.length],
       ['d', 0],
     ])
-    expect(added[1]?.allocations).toEqual(PEERS.slice(0, 2))
+    expect(added[1]?.allocations).toEqual(PEERS)
     expect(Buffer.concat(await all(client.cat(added[0]?.cid ?? (await cidOf('none'))))).equals(bytes)).toBe(true)
-    expect(cluster.calls[0]?.options).toMatchObject({ cidVersion: 1, chunker: 'size-1024' })
+    expect(imports[0]?.[1]).toMatchObject({ cidVersion: 1, chunker: 'size-65536' })
   })
 
   it('add() sends symbolic links, names that are not UTF-8, and the options of a profile', async () => {
@@ -64,13 +65,14 @@ describe('adding and reading content', () => {
   })
 
   it('addCar() sends the bytes of one CAR file without multipart', async () => {
-    const bytes = randomBytes(200_000)
-    const block = { cid: await cidOf('car'), bytes }
+    const imports = recordCalls(cluster, 'createImportStream')
+    const bytes = Buffer.from(randomBytes(100_000).toString('hex'))
+    const block = { cid: await cidOf(bytes.toString()), bytes }
     const car = carOf([block], [block])
     const [added] = await client.addCar([car.subarray(0, 5), car.subarray(5)], { pin: { name: 'car' } })
     expect(added).toMatchObject({ path: '', cid: block.cid })
     expect(Buffer.concat(await all(client.cat(block.cid))).equals(bytes)).toBe(true)
-    expect(cluster.calls[0]?.options).toMatchObject({ format: 'car' })
+    expect(imports[0]?.[1]).toMatchObject({ format: 'car' })
     expect(await all(client.pins())).toMatchObject([{ name: 'car' }])
   })
 
@@ -143,12 +145,10 @@ describe('adding and reading content', () => {
   })
 
   it('list() and archive() read a directory, and cat() refuses it', async () => {
-    await using gateway = await startGateway()
-    const reader = createClient({ url: gateway.url })
-    const root = CID.parse(await gateway.add({ 'photos/a b.jpg': 'picture', 'photos/old/c.jpg': 'older' }))
+    const root = CID.parse(await shared.storeFolder({ 'photos/a b.jpg': 'picture', 'photos/old/c.jpg': 'older' }))
 
     expect(
-      (await all(reader.list(root, { path: 'photos' }))).map(({ name, kind, contentBytes }) => [
+      (await all(client.list(root, { path: 'photos' }))).map(({ name, kind, contentBytes }) => [
         name,
         kind,
         contentBytes,
@@ -158,25 +158,24 @@ describe('adding and reading content', () => {
       ['old', 'directory', 0],
     ])
     const sizes: number[] = []
-    const tar = Buffer.concat(await all(reader.archive(root, { path: 'photos', onSize: (bytes) => sizes.push(bytes) })))
+    const tar = Buffer.concat(await all(client.archive(root, { path: 'photos', onSize: (bytes) => sizes.push(bytes) })))
     expect(tar.toString()).toContain('older')
     expect(sizes).toEqual([expect.any(Number)])
-    expect(Buffer.concat(await all(reader.archive(root, { format: 'car' }))).toString()).toContain('picture')
-    await expect(all(reader.cat(root, { path: 'photos' }))).rejects.toThrow(InvalidRequestError)
-    await expect(all(reader.list(root, { path: 'films' }))).rejects.toThrow(NotFoundError)
-    await expect(all(reader.cat(root, { path: '../../version' }))).rejects.toThrow(/without "\." and "\.\."/)
+    expect(Buffer.concat(await all(client.archive(root, { format: 'car' }))).toString()).toContain('picture')
+    await expect(all(client.cat(root, { path: 'photos' }))).rejects.toThrow(InvalidRequestError)
+    await expect(all(client.list(root, { path: 'films' }))).rejects.toThrow(NotFoundError)
+    await expect(all(client.cat(root, { path: '../../version' }))).rejects.toThrow(/without "\." and "\.\."/)
   })
 
   // Windows may accept the whole response at once. Then there is nothing to abort.
   it.skipIf(isWindows)('cat() closes its connection when its reader stops', async () => {
-    const cid = await cidOf('large')
-    cluster.files.set(cid.toString(), randomBytes(50_000_000))
-    for await (const chunk of client.cat(cid)) {
+    const folder = await shared.storeFolder({ large: new Uint8Array(50_000_000) })
+    const opened = recordCalls(cluster.content, 'open')
+    for await (const chunk of client.cat(folder, { path: 'large' })) {
       expect(chunk.length).toBeGreaterThan(0)
       break
     }
 
-    const { signal } = (cluster.calls[0]?.options ?? {}) as { signal: AbortSignal }
-    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+    await until(() => opened[0]?.[1]?.signal?.aborted === true)
   })
 })

@@ -3,7 +3,8 @@ import type { RequestListener } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf } from '../../../test/peers/index.ts'
-import { PEERS } from '../../api/test/fake-cluster.ts'
+import { fail, failAfter, hang } from '../../../test/peers/overrides.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import {
   ApiError,
   ApiUnreachableError,
@@ -18,9 +19,9 @@ import {
   RefusedError,
   RevisionTimeoutError,
 } from '../src/index.ts'
-import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
+import { all, toFailure, withServer } from './client-fixture.ts'
 
-const { client, cluster, url } = await startSharedClient()
+const { client, cluster, url, peerIds: PEERS } = await shareCluster()
 
 describe('errors.ts', () => {
   it.each([
@@ -33,7 +34,7 @@ describe('errors.ts', () => {
     [new RevisionTimeoutError('m'), 503],
     [new CommitOutcomeUnknownError('m'), 504],
   ])('%s comes back as its class, with status %d', async (error, status) => {
-    cluster.failures.set('pin', error)
+    fail(cluster, 'pin', error)
     const thrown = (await toFailure(client.pin(await cidOf('a')))) as Error
 
     expect(thrown).toBeInstanceOf(error.constructor)
@@ -52,26 +53,26 @@ describe('errors.ts', () => {
   })
 
   it('a conflict has the current index of the pin', async () => {
-    cluster.outcome = { kind: 'conflict', modifiedIndex: 7 }
-    const thrown = await toFailure(client.pin(await cidOf('a'), {}, { ifModifiedIndex: 3 }))
+    const { modifiedIndex } = await client.pin(await cidOf('a'))
+    const thrown = await toFailure(client.pin(await cidOf('a'), {}, { ifModifiedIndex: 0 }))
 
     expect(thrown).toBeInstanceOf(ApiError)
-    expect(thrown).toMatchObject({ status: 409, code: 'ERR_CONFLICT', modifiedIndex: 7 })
+    expect(thrown).toMatchObject({ status: 409, code: 'ERR_CONFLICT', modifiedIndex })
   })
 
   it('an incomplete stream throws after its last item', async () => {
-    cluster.failAfterItems = 2
+    failAfter(cluster, 'peers', { items: 1, error: new Error('the peers cannot be listed any further') })
     const seen: string[] = []
     const read = (async () => {
       for await (const peer of client.peers()) seen.push(peer.id)
     })()
 
     await expect(read).rejects.toThrow('the peers cannot be listed any further')
-    expect(seen).toEqual(PEERS.slice(0, 2))
+    expect(seen).toEqual(PEERS)
   })
 
   it('unparsed lines throw for an error, a line that is cut off, and the response of another server', async () => {
-    const { pin } = await client.pin('bafkqaaa')
+    const { pin } = await client.pin(await cidOf('a'))
     const line = JSON.stringify(PIN.write(pin))
     const read = (body: string): Promise<unknown> =>
       Array.fromAsync(createClient({ url: 'http://peer', fetch: async () => new Response(body) }).jsonLines.pins())
@@ -142,7 +143,7 @@ describe('errors.ts', () => {
   })
 
   it('a request ends with the original error of its signal or time limit', async () => {
-    cluster.hang = true
+    hang(cluster, 'pin')
     const cid = await cidOf('a')
 
     await expect(client.pin(cid, {}, { signal: AbortSignal.abort() })).rejects.toMatchObject({ name: 'AbortError' })

@@ -1,4 +1,4 @@
-/** The checks that the tests of `api` make for the core, for the routes of the features. These need a real peer. */
+/** The checks that the tests of `api` make for the core, for the routes of the features. */
 import { createApi, createRoutes } from '@pinset/api'
 import { CORE_REST, parameterSchema, REST, type RouteDefinition } from '@pinset/endpoints'
 import { NoLeaderError, silentLogger } from '@pinset/interface'
@@ -9,8 +9,6 @@ import type { AddressInfo } from 'node:net'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { json, lines, send, startPeer } from '../../../test/peers/index.ts'
-import { AS_ADMIN } from '../../api/test/api-fixture.ts'
-import { FakeCluster } from '../../api/test/fake-cluster.ts'
 import { bytesOf, exchange, mutate, randomFrom } from '../../api/test/mutated-requests.ts'
 import { responseValidator } from '../../api/test/open-api-validator.ts'
 import { sampleRequest, type SampleRequest } from '../../api/test/sample-request.ts'
@@ -85,7 +83,9 @@ describe.each(NAMES)('the route %s', (name) => {
   })
 
   it('takes every declared option', async () => {
-    const [, query] = (await sampleRequest(route, true)).path.split('?')
+    const [, query] = (await sampleRequest({ peerId: peer.peerId, token: peer.tokens.root }, route, true)).path.split(
+      '?',
+    )
     const response = await ask(name, query)
 
     expect(response.text).not.toMatch(/there is no option|is invalid/u)
@@ -148,13 +148,13 @@ describe('the routes of the features', () => {
       logChange: fail,
     }
     const { routes } = new Features({ consensus, tracker: {}, logger: silentLogger } as never)
-    const api = createApi({ cluster: new FakeCluster(), featureRoutes: routes, logger: silentLogger }, { port: 0 })
+    const api = createApi({ cluster: peer.cluster, featureRoutes: routes, logger: silentLogger }, { port: 0 })
     onTestFinished(() => api.stop())
     const { url } = await api.start()
 
     for (const name of NAMES.filter((each) => REST[each].method !== 'GET')) {
-      const { path, headers, ...request } = createSample(name)
-      const response = await send(`${url}${path}`, { ...request, headers: { ...headers, ...AS_ADMIN } })
+      const { path, ...request } = createSample(name)
+      const response = await send(`${url}${path}`, request)
       expect([response.status, response.headers['x-pinset-error']], name).toEqual([503, 'ERR_NO_LEADER'])
     }
   })

@@ -126,7 +126,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'a Kubo'])('a gateway, with
 
   it('tells the gateway no private CID', async () => {
     const [{ origin, requests }, secret, open] = [await startGateway(), await addFolder(), await addFolder()]
-    const { '': uploaded = '' } = await peer.add('root', 'name=diary', { page: 'secret' })
+    const { '': uploaded } = await peer.add('root', 'name=diary', { page: 'secret' })
     expect((await peer.ask('root', `POST /pins/ipfs/${uploaded}/page?origins=${origin}`)).status).toBe(200)
     await peer.ask('root', `POST /pins/${secret.folder}?visibility=private&origins=${origin}`)
     await expectStatus(secret.folder, '"status":"pinning"')
@@ -148,7 +148,7 @@ describe('the right to name a gateway @long', SLOW, () => {
    * @returns the responses.
    */
   async function nameEverywhere(user: UserName, origin: string): Promise<string[]> {
-    const { '': cid = '' } = await peer.add(user, 'name=first', { file: randomUUID() })
+    const { '': cid } = await peer.add(user, 'name=first', { file: randomUUID() })
     await expectPinned(cid)
     const id = String((await peer.ask(user, `POST /pins/${cid}?name=changed`)).headers['x-pinset-request'])
     const json = (name: string) => ({ body: JSON.stringify({ cid, name, origins: [origin] }) })

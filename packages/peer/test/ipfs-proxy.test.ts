@@ -12,16 +12,16 @@ import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidOf, until } from '../../../test/peers/index.ts'
-import { AS_ADMIN } from '../../api/test/api-fixture.ts'
-import { FakeCluster } from '../../api/test/fake-cluster.ts'
+import { AS_ADMIN, cidOf, until } from '../../../test/peers/index.ts'
+import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+
+const { cluster } = await shareCluster()
 
 describe('createIpfsProxy()', () => {
   let node: Server
   let respond: (request: IncomingMessage, res: ServerResponse) => void
   let asked: string[] = []
   let port: number
-  const cluster = new FakeCluster()
   const stack = new AsyncDisposableStack()
 
   beforeAll(async () => {
@@ -97,7 +97,7 @@ describe('createIpfsProxy()', () => {
 
   it('pin/add keeps an existing pin for ever, with its other options', async () => {
     const cid = await cidOf('photos')
-    const options = { name: 'photos', replicationFactorMin: 2, replicationFactorMax: 3, metadata: { owner: 'alice' } }
+    const options = { name: 'photos', replicationFactorMin: 1, replicationFactorMax: 3, metadata: { owner: 'alice' } }
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...options, cid, expireAtMs: Date.now() + 3_600_000 })
     for (const path of [
       `/api/v0/pin/add?arg=/ipfs/${cid.toString()}`,

@@ -53,7 +53,7 @@ const peer = await startPeer()
 afterAll(() => peer.stop())
 const { cluster, ask } = peer
 
-const { '': folder = '', 'hush.txt': file = '' } = await peer.add('bob', 'name=hush&meta-hush=hush', {
+const { '': folder, 'hush.txt': file = '' } = await peer.add('bob', 'name=hush&meta-hush=hush', {
   'hush.txt': 'hush',
 })
 await ask('bob', `POST /pins/${file}?name=hush-file&meta-hush=hush&visibility=public`)

@@ -15,9 +15,9 @@ const clientOf = (user: UserName) => createClient({ url: peer.urls.api, token: p
 const statusOf = async (user: UserName, line: string): Promise<number> => (await ask(user, line)).status
 const WAIT = { timeout: 15_000 }
 
-const { '': shared = '' } = await add('alice', 'name=of-alice&meta-a=1', { 'both.txt': 'both' })
+const { '': shared } = await add('alice', 'name=of-alice&meta-a=1', { 'both.txt': 'both' })
 await add('bob', 'name=of-bob&meta-b=2&visibility=public', { 'both.txt': 'both' })
-const { '': ofBob = '', 'b.txt': fileOfBob = '' } = await add('bob', 'name=only-bob', { 'b.txt': 'only bob' })
+const { '': ofBob, 'b.txt': fileOfBob = '' } = await add('bob', 'name=only-bob', { 'b.txt': 'only bob' })
 
 /** The stored requests for a CID. */
 const stored = async (cid: string) => (await cluster.find([CID.parse(cid)])).records[0]?.requests ?? []
@@ -66,7 +66,7 @@ describe('a CID that two owners pin', () => {
   })
 
   it('keeps the request of bob whatever alice does with hers', async () => {
-    const { '': cid = '' } = await add('bob', 'name=kept', { 'kept.txt': 'kept' })
+    const { '': cid } = await add('bob', 'name=kept', { 'kept.txt': 'kept' })
     const before = await stored(cid)
     for (const line of [
       `POST /pins/${cid}?if-modified-index=0&name=kept&expire-in=1h&mode=direct`,
@@ -85,10 +85,10 @@ describe('a CID that two owners pin', () => {
     'does not publish the next version of alice after her %s, if bob has published it',
     async (way) => {
       const files = { 'common.txt': way }
-      const { '': common = '' } = await add('bob', 'visibility=public', files)
+      const { '': common } = await add('bob', 'visibility=public', files)
       if (way === 'upload') await add('alice', `name=${way}`, files)
       else await ask('alice', `POST /pins${way === 'pin' ? `/${common}` : ''}?name=${way}`, { body: `${common}\n` })
-      const { '': next = '' } = await add('alice', `name=${way}`, { 'secret.txt': way })
+      const { '': next } = await add('alice', `name=${way}`, { 'secret.txt': way })
       expect(await stored(common)).toHaveLength(2)
       expect(await stored(next)).toMatchObject([{ visibility: 'private' }])
       for (const cid of [common, next]) await ask('root', `DELETE /pins/${cid}`)
@@ -96,10 +96,10 @@ describe('a CID that two owners pin', () => {
   )
 
   it('stays with the other owner when a list replaces the pins of one', async () => {
-    const { '': extra = '' } = await add('bob', 'name=extra', { 'extra.txt': 'extra' })
+    const { '': extra } = await add('bob', 'name=extra', { 'extra.txt': 'extra' })
     const before = await stored(shared)
     const list = (await ask('bob', 'GET /allocations')).text.split('\n').filter((line) => !line.includes(extra))
-    const { '': ofAlice = '' } = await add('alice', 'name=stays', { 'stays.txt': 'stays' })
+    const { '': ofAlice } = await add('alice', 'name=stays', { 'stays.txt': 'stays' })
     for (const query of ['replace=true&dry-run=true', 'replace=true']) {
       expect((await ask('bob', `POST /pins?${query}`, { body: list.join('\n') })).text).not.toMatch(/alice|stays/u)
     }
@@ -160,15 +160,15 @@ describe('events', () => {
     const after = cluster.clusterStatus().appliedIndex
     const stream = clientOf('alice').events({ after })[Symbol.asyncIterator]()
     if (kind === 'live') await stream.next()
-    const { '': foreign = '' } = await add('bob', 'name=bob-1', { 'a.txt': `foreign ${kind}` })
-    const { '': cid = '' } = await add('bob', 'name=bob-2', { 'a.txt': `shared ${kind}` })
+    const { '': foreign } = await add('bob', 'name=bob-1', { 'a.txt': `foreign ${kind}` })
+    const { '': cid } = await add('bob', 'name=bob-2', { 'a.txt': `shared ${kind}` })
     await ask('alice', `POST /pins/${cid}?name=mine`)
     await ask('bob', `POST /pins/${cid}?name=bob-3`)
     await ask('alice', `DELETE /pins/${cid}`)
     await ask('alice', `POST /pins/${cid}?name=again`)
     await ask('bob', `POST /pins/${cid}?name=bob-4`)
     for (const each of [foreign, cid]) await ask('root', `DELETE /pins/${each}`)
-    const { '': last = '' } = await add('alice', 'name=last', { 'a.txt': `last ${kind}` })
+    const { '': last } = await add('alice', 'name=last', { 'a.txt': `last ${kind}` })
     const changes: unknown[] = []
     for await (const event of { [Symbol.asyncIterator]: () => stream }) {
       expect(JSON.stringify(event)).not.toMatch(new RegExp(`bob|${foreign}`, 'u'))
@@ -207,8 +207,8 @@ describe('events', () => {
 
 describe('a token that can only add', () => {
   it('adds versions for its owner, and cannot remove, weaken, publish or read them', async () => {
-    const { '': first = '' } = await add('ci', 'name=site', { 'index.html': 'first' })
-    const { '': second = '' } = await add('ci', 'name=site', { 'index.html': 'second' })
+    const { '': first } = await add('ci', 'name=site', { 'index.html': 'first' })
+    const { '': second } = await add('ci', 'name=site', { 'index.html': 'second' })
     const versions = async () => [...(await stored(first)), ...(await stored(second))]
     const before = await versions()
     expect(before.map(({ owner }) => owner)).toEqual(['alice', 'alice'])

@@ -11,7 +11,7 @@ describe('an upload without a visibility', () => {
   it.each(['private', 'public'] as const)(
     'publishes nothing if its %s pin is removed at the same time',
     async (visibility) => {
-      const { '': root = '' } = await peer.add('root', `visibility=${visibility}`, { 'a.txt': visibility })
+      const { '': root } = await peer.add('root', `visibility=${visibility}`, { 'a.txt': visibility })
       const cid = parseCid(root)
 
       // The upload still finds the pin, but comes after its removal in the log.
@@ -26,7 +26,7 @@ describe('an upload without a visibility', () => {
 
 describe('a pin of an uploaded CID', () => {
   it('publishes nothing if the private pin is removed at the same time', async () => {
-    const { '': root = '' } = await peer.add('root', 'name=old', { 'a.txt': 'by its CID' })
+    const { '': root } = await peer.add('root', 'name=old', { 'a.txt': 'by its CID' })
     const cid = parseCid(root)
 
     const [, { outcome }] = await Promise.all([
