@@ -213,7 +213,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   /** Resolves when the command is applied on this peer. `ReplicaNode.propose` lists the errors. */
   async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
     this.#checkWritable()
-    const pending = this.#runtime.codec.toPending(command)
+    const { codec, leader } = this.#runtime
+    const pending = codec.toPending(command)
+    // The command is decoded when it is sent. An invalid command must not wait for a leader first.
+    if (leader === null) codec.fromPending(pending)
+
     return (await this.#requests.ask({ command: pending }, signal)) as Committed<Outcome>
   }
 
@@ -347,9 +351,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#checkRunning()
     await this.#reader.ready(options)
 
-    // Until the leader knows of an upgrade of this peer, it refuses the new commands.
+    // Until the leader knows of an upgrade of this peer, it refuses the new commands. Everything else works, so
+    // this wait has a deadline.
     const { codec, conditions, peerset } = this.#runtime
-    await conditions.until(() => (peerset.self?.supportedVersion ?? Infinity) >= codec.version, options)
+    await conditions.until(
+      () => (peerset.self?.supportedVersion ?? Infinity) >= codec.version,
+      this.#wait(options.signal),
+    )
   }
 
   peers(): MembershipAt {

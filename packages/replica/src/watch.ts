@@ -70,6 +70,7 @@ async function* readAfter<Command>(
   // A node that is still joining does not know its epoch.
   await runtime.conditions.until(() => runtime.appliedIndex > 0, { signal })
   const { epoch } = runtime.storage.identity
+  // Revision 0 is the start of every epoch.
   if (after.revision > 0 && after.epoch !== epoch) {
     throw new CompactedError('a recovery may have changed the history up to', runtime.appliedIndex)
   }

@@ -124,8 +124,8 @@ export class EntryCodec<Command> {
   }
 
   /**
-   * Encodes a command at once, because the program may change its object later. An `unchecked` machine
-   * promises not to change it.
+   * Encodes a command at once, because the program may change its object later. The command of an `unchecked` machine
+   * is returned as it is.
    *
    * @throws {InvalidRequestError} when the command cannot be encoded.
    */

@@ -53,7 +53,8 @@ export class ClusterNode implements AsyncDisposable {
 
   /**
    * Resolves when this node is a member, knows a leader, and has applied everything that was committed before the call.
-   * After an upgrade, the cluster also knows the new version of this node. Only the signal limits the wait.
+   * Only the signal limits this wait. After an upgrade, it then waits for up to `leaderWaitMs` until the cluster knows
+   * the new version of this node.
    */
   async ready(options?: AbortOptions): Promise<void> {
     checkOptions(options, ABORT_OPTIONS)

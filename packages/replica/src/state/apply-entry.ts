@@ -44,7 +44,7 @@ export class StateMachineError extends Error {
   /** @param where - such as `at entry 7`. */
   constructor(where: string, cause: unknown) {
     super(
-      `the state machine has failed ${where}: ${messageOf(cause)}. The log is kept; correct the program, and start this peer again`,
+      `the state machine has failed ${where}: ${messageOf(cause)}. The log is kept; correct the program, and start this peer again. A changed \`apply\` needs a new version`,
       { cause },
     )
   }

@@ -6,30 +6,30 @@ import type { StateMachine } from '../state-machine.ts'
 
 type Machine = Partial<Pick<StateMachine<unknown, unknown>, 'version' | 'fingerprint' | 'unchecked' | 'apply'>>
 
-interface Release {
+interface Build {
   readonly version: number
   /** Undefined: the machine is not checked. */
   readonly fingerprint: string | undefined
 }
 
-/** See `StateMachine.fingerprint`. White space does not count, because it differs between editors and systems. */
+/** See `StateMachine.fingerprint`. Indentation and line endings differ between editors and systems. */
 export function fingerprintOf({ fingerprint, unchecked, apply }: Machine): string | undefined {
   if (fingerprint !== undefined || unchecked === true) return fingerprint
-  return hash('sha256', String(apply).replaceAll(/\s/gu, '')).slice(0, 16)
+  return hash('sha256', String(apply).replaceAll(/\s*\n\s*/gu, '\n')).slice(0, 16)
 }
 
 /** @throws {InvalidRequestError} when a new node has the version of this machine, but another fingerprint. */
-export function checkNewcomerFingerprint(machine: Machine, newcomer: Release): void {
+export function checkNewcomerFingerprint(machine: Machine, newcomer: Build): void {
   checkFingerprint('the new node', newcomer, { version: machine.version ?? 1, fingerprint: fingerprintOf(machine) })
 }
 
-/** @throws {InvalidRequestError} when the releases have the same version, but different fingerprints. */
-export function checkFingerprint(node: string, release: Release, { version, fingerprint }: Release): void {
-  const isComparable = release.version === version && release.fingerprint !== undefined && fingerprint !== undefined
-  if (!isComparable || release.fingerprint === fingerprint) return
+/** @throws {InvalidRequestError} when the builds have the same version, but different fingerprints. */
+export function checkFingerprint(node: string, build: Build, { version, fingerprint }: Build): void {
+  const isComparable = build.version === version && build.fingerprint !== undefined && fingerprint !== undefined
+  if (!isComparable || build.fingerprint === fingerprint) return
 
   throw new InvalidRequestError(
     `${node} has a changed \`apply\` with the same version, so it could give other outcomes; increase the version of the state machine to ${version + 1}. ` +
-      `If every command still has the same effect, give the machine \`fingerprint: ${JSON.stringify(fingerprint)}\` instead`,
+      `If every command still has the same effect, give the machine \`fingerprint: ${JSON.stringify(fingerprint)}\` instead, until its next version`,
   )
 }
