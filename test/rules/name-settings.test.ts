@@ -20,7 +20,7 @@ const staying = async (name: string) => (await versions(name)).filter(({ success
 
 async function upload(name: string, text: string, query = '', user: UserName = 'alice'): Promise<string> {
   const cids = await peer.add(user, `name=${name}&${query}`, { 'index.html': text, id: name })
-  return String(cids[''])
+  return cids[''] ?? ''
 }
 
 async function must(...request: Parameters<typeof peer.ask>): Promise<void> {
@@ -149,7 +149,7 @@ describe('the settings of a name', () => {
 
   it('stay when an old version changes', async () => {
     for (const text of 'AB') await upload('older', text)
-    await alice.changeRequest(String((await versions('older'))[1]?.id), { visibility: 'public' })
+    await alice.changeRequest((await versions('older'))[1]?.id ?? '', { visibility: 'public' })
     await upload('older', 'secret')
     expect(await newest('older')).toMatchObject({ visibility: 'private' })
   })
