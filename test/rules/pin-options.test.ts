@@ -58,7 +58,7 @@ describe('options of pins on three peers @long', () => {
   beforeAll(async () => {
     cluster = await startCluster(3)
     peer = cluster.peers[0]
-    other = cluster.peers[1]
+    other = cluster.peers.at(1) as TestPeer
   })
   afterAll(() => cluster.stop())
 
