@@ -200,7 +200,7 @@ describe('pinset publish --pinset', () => {
     await untilProblem(peer, 'does not fit')
     record = await key.sign(await build([a]), 7)
     await untilProblem(peer, 'is older than')
-    expect(await kept(peer)).toEqual([a, b, secret].sort())
+    await untilKept(peer, [a, b, secret])
 
     // Each of these lists has more than half of the largest size, so only two stay.
     for (const sequence of [9, 10]) {

@@ -262,6 +262,19 @@ describe('a followed name', () => {
     expect(await poll(follow)).toContain('--max-pins')
   })
 
+  it('fetches the next version after one that is too large', async () => {
+    const { follow, point } = await offerName('shrinking')
+    const [large, small] = [await folderToCar({ a: randomBytes(5000) }), await folderToCar({ a: 'small' })]
+    for (const block of [...large.blocks, ...small.blocks]) offer(block)
+    await point(large.cid)
+    await poll({ ...follow, maxBytes: 1000 })
+    await until(async () => (await box.ask('root', `GET /pins/${large.cid}`)).text.includes('quota'))
+
+    await point(small.cid)
+    expect(await poll(follow)).toBe('')
+    await box.untilPinned(small.cid)
+  })
+
   it('keeps the newer version when the name returns to an earlier value', async () => {
     const { follow, point } = await offerName('returning')
     for (const text of ['old', 'new', 'old']) {

@@ -15,7 +15,7 @@ import {
   type PinsetView,
   QuotaExceededError,
 } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import { cidKey, isReservedOwner } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
@@ -240,7 +240,9 @@ export class QuotaGuard {
     const isComplete = own !== undefined && own.state !== 'partial'
     const hasRoom = (owner: string): boolean => {
       let bytes = own?.bytes ?? 0
-      for (const other of this.#charges.values()) {
+      for (const [key, other] of this.#charges) {
+        // A user can remove a pin that is too large. For a reserved owner, it would stop all later pins.
+        if (isReservedOwner(owner) && this.#stopped.has(key)) continue
         if (other !== own && (!isComplete || other.state === 'kept') && other.owners.includes(owner)) {
           bytes += other.bytes
         }

@@ -140,8 +140,9 @@ class ListPoll {
     try {
       for await (const listed of this.#readLines()) {
         count += 1
-        if (count > maxListed)
+        if (count > maxListed) {
           throw new SourceError(`${this.#source.title} has more than ${countText(maxListed, 'pin')}`)
+        }
 
         const cid = 'path' in listed ? await this.#resolve(listed) : listed.cid
         if (cid === undefined) continue

@@ -19,7 +19,7 @@ export function versionsOf({ name, isPublicList }: Pick<StoredFollow, 'name' | '
   return { owner: isPublicList ? INTERNAL_OWNER : followOwner({ name }), name }
 }
 
-/** The proof of the served version. A volunteer has it only after it has recorded the pins; until then, an older one. */
+/** The proof of the served version. While a volunteer records the pins of this version: the one before. */
 export async function findProof({ consensus, served }: PeerParts, follow: StoredFollow): Promise<Proof | undefined> {
   const name = versionsOf(follow)
   const [versions, choice] = await Promise.all([served.candidates(name), served.choose(name)])
