@@ -223,7 +223,7 @@ describe('endpoints/cluster.ts', () => {
         .sort(),
     )
     expect(Object.keys((response['members'] as object[])[0] ?? {}).sort()).toEqual(
-      'peerId name suffrage wanted vote mayBeAway site addresses reachable matchIndex appliedIndex respondedAtMs allocatedPins'
+      'peerId name suffrage wanted vote mayBeAway site addresses reachable matchIndex appliedIndex respondedAtMs waitedMs allocatedPins'
         .split(' ')
         .sort(),
     )
