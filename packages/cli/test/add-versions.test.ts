@@ -9,7 +9,7 @@ import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster()
-const { cluster, records } = shared
+const { cluster } = shared
 const pinset = against(shared)
 const directory = mkdtempSync(join(tmpdir(), 'pinset-cli-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -35,9 +35,9 @@ describe('add and versions', () => {
     write('site/index.html', 'three')
     expect(await firstNote('site')).toMatch(/^this is version 3 of site; the content is public: /u)
     expect(await firstNote('site', '--name', 'copy')).toMatch(/of copy; the content is public, because site@3 is/u)
-    expect([...(await records()).values()].at(-1)?.requests).toMatchObject([
-      { name: 'site', keep: 5 },
-      { name: 'copy' },
+    expect(await Array.fromAsync(shared.client.requests({ limit: 2 }))).toMatchObject([
+      { name: 'copy', keep: 0 },
+      { name: 'site', version: 3, keep: 5 },
     ])
   })
 
