@@ -13,7 +13,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-upload-relies-on-its-old-pin',
     file: `${cluster}/privacy/visibility-gate.ts`,
-    find: "request.name)) return 'undecided'",
+    find: 'request.name)) return KEEP_OR_HIDE',
     replace: "request.name)) return 'public'",
     harm: 'Files become public if they are added again while their pin is removed.',
     test: { file: 'packages/peer/test/upload-visibility.test.ts' },

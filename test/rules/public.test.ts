@@ -2,7 +2,16 @@
 import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
-import { type Files, folderToCar, json, multipart, startCluster, startPeer, until } from '../peers/index.ts'
+import {
+  blocksToCar,
+  type Files,
+  folderToCar,
+  json,
+  multipart,
+  startCluster,
+  startPeer,
+  until,
+} from '../peers/index.ts'
 
 const peer = await startPeer()
 afterAll(peer.stop)
@@ -48,7 +57,7 @@ describe('files such as .env', () => {
   it.each([
     'pin set NAME --public',
     'pin add CID --public',
-    'pin add CID --public --mode direct',
+    'pin add /ipfs/CID/app --public --mode direct',
     'pin add /ipfs/CID/app --public',
     'publish NAME --domain secrets.test',
     'publish NAME --ipns',
@@ -66,6 +75,14 @@ describe('files such as .env', () => {
     expect(await run('publish')).not.toContain(name)
 
     expect(await run(`${command} --allow-secrets`)).toMatch(/^0 /u)
+  })
+
+  it('stop `undelete --public`, unless the command allows them', async () => {
+    const cid = await add('name=removed', { '.env': 'removed' })
+    await peer.admin.unpin(cid)
+
+    expect(await run('undelete removed --public')).toMatch(/^2 .*--allow-secrets/su)
+    expect(await run('undelete removed --public --allow-secrets')).toMatch(/^0 .*as a public pin/u)
   })
 
   it('are found in a folder of several blocks', async () => {
@@ -127,6 +144,59 @@ describe('a public name', () => {
     await publishSite('wiki')
     await add('name=wiki-backup', { 'index.html': 'wiki' })
     expect(await isPublic(await add('name=wiki-backup', { 'index.html': 'wiki', notes: 'my own' }))).toBe(false)
+  })
+})
+
+describe('a public direct pin', () => {
+  const importLine = (line: string): Promise<unknown> => peer.ask('root', 'POST /pins', { body: `${line}\n` })
+  const ways: Record<string, (cid: string, name: string, files: Files) => Promise<unknown>> = {
+    'a public name': async (cid) => {
+      await add('name=open&visibility=public', { a: 'open' })
+      await peer.ask('root', `POST /pins/${cid}?name=open`)
+    },
+    'a public line': (cid) => importLine(JSON.stringify({ cid, visibility: 'public' })),
+    'a line with its name': (cid, name) => importLine(JSON.stringify({ cid, name })),
+    'a line with only its CID': (cid) => importLine(cid),
+    'its other CID version': (cid) => peer.admin.pin(CID.parse(cid).toV0()),
+    'an upload with its name': (_, name, files) => add(`name=${name}&cid-version=1`, files).catch(() => {}),
+  }
+
+  it.each(Object.entries(ways))('does not publish its files through %s', async (way, widen) => {
+    const [name, files] = [way.replaceAll(' ', '-'), { a: way }]
+    const cid = await add('no-pin=true&cid-version=1', files)
+    await peer.admin.pin(cid, { name, mode: 'direct', visibility: 'public' })
+
+    await widen(cid, name, files)
+    const { records } = await peer.cluster.find([CID.parse(cid), CID.parse(cid).toV0()])
+    expect(records.filter((each) => each?.pin.mode === 'recursive' && each.pin.visibility !== 'private')).toEqual([])
+  })
+
+  it('is refused beside a private recursive pin', async () => {
+    const cid = await add('name=album', { a: 'an album' })
+    await expect(peer.admin.pin(cid, { mode: 'direct', visibility: 'public' })).rejects.toThrow('all blocks')
+    expect((await peer.visit(`/ipfs/${cid}/a`)).status).toBe(404)
+  })
+})
+
+describe('a token that only adds', () => {
+  it('publishes no private pin, whoever has the wish', async () => {
+    await peer.add('alice', 'name=home&visibility=public', { a: 'a home page' })
+    const { '': cid } = await peer.add('alice', 'name=bills', { a: 'a bill' })
+    const header = multipart([{ path: 'header.car', content: blocksToCar([cid], []) }])
+
+    const responses = [
+      await peer.ask('ci', 'POST /add?format=car&name=home', header),
+      await peer.ask('ci', 'POST /add?format=car&visibility=public', header),
+      await peer.ask('ci', `POST /pins/${cid}?visibility=public`),
+    ]
+    for (const response of responses) expect(JSON.stringify(response)).toContain('cannot publish a private pin')
+    expect(await isPublic(cid)).toBe(false)
+  })
+
+  it('cannot prepare a name that publishes the uploads of its owner', async () => {
+    const { '': own } = await peer.add('ci', 'name=tax&visibility=public', { a: 'bait' })
+    const { '': later } = await peer.add('alice', 'name=tax', { a: 'a tax return' })
+    expect([await isPublic(own), await isPublic(later)]).toEqual([true, false])
   })
 })
 
@@ -245,6 +315,15 @@ describe('a published name', () => {
 
     await peer.admin.publish('dist', { domain: 'dist.test' })
     expect(await visit('dist')).toBe('another project')
+  })
+
+  it('serves no older version while the name is private', async () => {
+    await publishSite('ended')
+    await peer.admin.unpin(await add('name=ended&visibility=private', { 'index.html': 'the end' }))
+    expect(await visit('ended')).not.toBe('ended')
+
+    await peer.admin.publish('ended', { domain: 'ended.test' })
+    expect(await visit('ended')).toBe('ended')
   })
 
   it('has a problem while a deny rule blocks it', async () => {

@@ -159,7 +159,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
     onSuccess() {
       // The options of a plain pin by CID belong to this pin alone.
       const isPlain = way === 'cid' && choices.keep === undefined && !model.hasSettings(name)
-      if (!isPlain) model.choose(name, user === 'ci' && newest !== undefined ? { source } : choices)
+      if (!isPlain) model.choose(name, user === 'ci' && newest !== undefined ? { source } : settingsOf(choices))
 
       const permissions = { mayPublish, mayPublishSecrets: choices.allowSecrets, mayExpire: choices.expires }
       // The same content again is no new version, so it may keep its own visibility.
@@ -175,6 +175,12 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
       })
     },
   }
+}
+
+/** A token that only adds makes no name public. */
+function settingsOf(choices: Choices): Choices {
+  const { visibility, ...others } = choices
+  return choices.user === 'ci' && visibility === 'public' ? others : choices
 }
 
 function extend(plan: Plan | undefined, more: Omit<Plan, 'send'>): Plan | undefined {

@@ -31,6 +31,9 @@ export function withRequest(
   const staysPublic = unchanged.some(({ visibility }) => visibility === 'public')
   if (addsBlocks && staysPublic && given.visibility !== 'public') return null
 
+  const hidesAllBlocks = isRecursive(before.requests) && strongest(before)?.visibility === 'private'
+  if (hidesAllBlocks && given.mode === 'direct' && given.visibility === 'public') return null
+
   const own = strongest({ ...before, requests: before.requests.filter(({ owner }) => owner === given.owner) })
   const ofOthers = strongest(before)?.visibility === 'private' ? ({ visibility: 'private' } as const) : undefined
   const request = { ...given, visibility: given.visibility ?? (old ?? own ?? ofOthers)?.visibility }

@@ -2,17 +2,8 @@
  * What a token with the scope `add` may write. Whoever steals it must not be able to destroy or publish what its owner
  * has pinned.
  */
-import type {
-  AbortOptions,
-  Committed,
-  PinOptions,
-  PinOutcome,
-  PinRequest,
-  PinWriteOptions,
-  StoredRequest,
-} from '@pinset/interface'
-import { isWeaker, newestRequest, visibilityOf, withOptions } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import type { Committed, PinOutcome, PinRequest, PinWriteOptions, StoredRequest } from '@pinset/interface'
+import { isWeaker, newestRequest, withOptions } from '@pinset/model'
 
 import { ForbiddenError } from '../failure.ts'
 import { checkOwner, findOwn, type Owned } from './owner-view.ts'
@@ -28,7 +19,6 @@ export async function addRequest(
   const options = { ...given, onlyAdds: true }
   const { signal } = options
   checkOwner(owned, request.owner)
-  await checkStaysPrivate(owned, request, options)
   for (;;) {
     const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
     const present = newestRequest(record, (each) => each.name === name)
@@ -51,17 +41,6 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
   // Without a date, the request becomes the newest version.
   return { ...asked, ...next, visibility: asked.visibility, pinUpdate: null, createdMs: undefined }
-}
-
-/** @throws {ForbiddenError} when the request would publish a private pin of the owner. */
-export async function checkStaysPrivate(
-  owned: Owned,
-  { cid, visibility }: { readonly cid: CID } & Pick<PinOptions, 'visibility'>,
-  { signal }: AbortOptions = {},
-): Promise<void> {
-  if (visibility !== 'public') return
-  const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
-  if (record !== undefined && visibilityOf(record.pin) === 'private') throw onlyAdds('publish a private pin')
 }
 
 /** @param action - for example `remove a pin`. */

@@ -10,7 +10,7 @@ import type { Cluster, ClusterPeers, ClusterPins, ClusterRemoved, ClusterVersion
 import { ForbiddenError } from '../failure.ts'
 import { restrictOrigins } from '../origins.ts'
 import { createQuotaMeter } from '../upload/quota.ts'
-import { addRequest, checkStaysPrivate, onlyAdds } from './only-adding.ts'
+import { addRequest, onlyAdds } from './only-adding.ts'
 import { ownContent } from './owner-content.ts'
 import { countOwn, withOwnCounts } from './owner-counts.ts'
 import { ownEvents, withoutCounts } from './owner-events.ts'
@@ -126,7 +126,6 @@ function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
   return {
     async addVersion(given, options = {}) {
       const request = { ...restrictOrigins(given), owner: checkOwner(owned, given.owner) }
-      if (!mayChange) await checkStaysPrivate(owned, request, options)
       return await writeIf(owned, request.cid, options, (condition) =>
         cluster.addVersion(request, { ...condition, onlyAdds: !mayChange }),
       )

@@ -1,13 +1,20 @@
 /** `pinset undelete` and `pinset ls --removed`. */
 import type { RemovedRequest } from '@pinset/client'
 import { LISTED_REQUEST, REMOVED_REQUEST } from '@pinset/endpoints'
-import { DeniedError, messageOf, NotFoundError, QuotaExceededError, RefusedError } from '@pinset/interface'
+import {
+  DeniedError,
+  messageOf,
+  NotFoundError,
+  QuotaExceededError,
+  RefusedError,
+  SecretFilesError,
+} from '@pinset/interface'
 import { attempt, countText, ownerToName, parseCid, sizeText, visibilityOf } from '@pinset/model'
 
 import { refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import { OWNER_OPTION } from '../options/arguments.ts'
+import { ALLOW_SECRETS_OPTION, OWNER_OPTION } from '../options/arguments.ts'
 import { dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
@@ -15,11 +22,12 @@ const OPTIONS = {
   '--all': 'bring back all removed versions of a name, not only the newest',
   '-n, --name <name>': 'bring it back under this name',
   '--public': 'let everybody read it; otherwise it comes back private',
+  ...ALLOW_SECRETS_OPTION,
   ...OWNER_OPTION,
 } as const
 
 /** These errors concern one pin, so the command goes on with the others. */
-const REFUSALS = [DeniedError, NotFoundError, QuotaExceededError, RefusedError]
+const REFUSALS = [DeniedError, NotFoundError, QuotaExceededError, RefusedError, SecretFilesError]
 
 export const UNDELETE: Command = {
   summary: 'Bring back what was removed',
@@ -50,7 +58,8 @@ async function undelete(context: Context, wanted: readonly string[], flags: Flag
   const all = await Array.fromAsync(client.removed({ owner: await names.owner() }))
   const chosen = new Set(wanted.flatMap((text) => findMatches(all, text).slice(0, flags.all === true ? Infinity : 1)))
 
-  const options = { name: flags.name, visibility: flags.public === true ? 'public' : undefined } as const
+  const { name, allowSecrets } = flags
+  const options = { name, allowSecrets, visibility: flags.public === true ? 'public' : undefined } as const
   let failures = 0
   for (const removed of chosen) {
     try {

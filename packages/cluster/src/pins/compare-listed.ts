@@ -3,7 +3,7 @@
  * nothing.
  */
 import type { ListedPin, PinRecord, PinRequest, ReplicationFactors, StoredRequest } from '@pinset/interface'
-import { ownedBy, pinOptionsKey, visibilityOf } from '@pinset/model'
+import { ownedBy, pinOptionsKey } from '@pinset/model'
 
 import { withCopiesOf } from '../versions/decide-version.ts'
 
@@ -38,6 +38,16 @@ export function compareListed(
   record: PinRecord | undefined,
   context: ComparisonContext,
 ): Comparison {
+  const comparison = compareLine(listed, record, context)
+  const { matches, wanted } = comparison
+  const callerPublishes = listed.visibility === 'public' && listed.staysPrivate !== true
+  if (record === undefined || callerPublishes || wanted?.visibility !== 'public') return comparison
+
+  // The record may be out of date. Without a visibility, the state machine keeps that of the pin.
+  return { matches, wanted: { ...wanted, visibility: undefined } }
+}
+
+function compareLine(listed: ListedPin, record: PinRecord | undefined, context: ComparisonContext): Comparison {
   const requests = record?.requests ?? []
   if (listed.onlyIfAbsent === true) return compareBare(listed, requests, context)
   const named = requests.filter(({ owner, name }) => owner === (listed.owner ?? '') && name === listed.name)
@@ -51,9 +61,7 @@ export function compareListed(
   if (listed.visibility === 'undecided') wanted = { ...wanted, visibility: present?.visibility }
   wanted = withCopiesOf(present ?? ownedBy(record, listed.owner ?? '')?.pin, wanted)
   if (listed.visibility === undefined || listed.staysPrivate === true) {
-    const { visibility } = present ?? record.pin
-    // A new request must not take over `public` from another owner, because its later versions would inherit it.
-    if (visibilityOf({ visibility }) === 'private' || (present && visibility)) wanted = { ...wanted, visibility }
+    wanted = { ...wanted, visibility: (present ?? record.pin).visibility }
   }
   if (present === undefined) return { matches: [], wanted }
   // A line without a date was not written by an export, so it knows nothing of versions.

@@ -7,18 +7,21 @@ import {
   type Consensus,
   type ListedPin,
   type PinManyOptions,
+  type PinRecord,
   type PinRequest,
   type PinVisibility,
   type PinWriteOptions,
+  type ReadOptions,
   RefusedError,
   SecretFilesError,
+  type Visibility,
 } from '@pinset/interface'
-import { decidedVisibilityOf, ownedBy, visibilityOf } from '@pinset/model'
+import { bothVersionsOf, decidedVisibilityOf, ownedBy, visibilityOf } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import { explainNoLeader } from '../catch-up.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
-import { isHidden, type PrivateContent, type Verdict } from './private-content.ts'
+import type { PrivateContent, Verdict } from './private-content.ts'
 import { SecretFiles, type SecretFilesComponents } from './secret-files.ts'
 
 export interface VisibilityGateComponents extends SecretFilesComponents {
@@ -26,6 +29,15 @@ export interface VisibilityGateComponents extends SecretFilesComponents {
   readonly privateContent: Pick<PrivateContent, 'check' | 'mayBePrivate'>
   readonly tracker: Pick<PinTracker, 'uploads'>
 }
+
+/** A visibility, and who asks for it. Only the caller can publish private content by its CID. */
+interface Wish {
+  readonly visibility: Visibility
+  readonly from: 'caller' | 'list' | 'name'
+}
+
+/** The state machine changes no existing pin for this value, and hides a pin that somebody has removed meanwhile. */
+const KEEP_OR_HIDE = 'undecided'
 
 export class VisibilityGate {
   readonly #components: VisibilityGateComponents
@@ -40,7 +52,8 @@ export class VisibilityGate {
   async logPin(given: PinRequest, options: PinWriteOptions = {}): ReturnType<Consensus['logPin']> {
     if (options.isUpload === true) return await this.#logUpload(given, options)
 
-    const request = this.#needsDecision(given) ? await this.admit(given, options) : given
+    const needsAdmission = options.onlyAdds === true || this.#needsDecision(given)
+    const request = needsAdmission ? await this.admit(given, options) : given
     // A repeated call may get another decision.
     const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
     return await this.#components.consensus.logPin(request, writing)
@@ -65,15 +78,13 @@ export class VisibilityGate {
    * The request with the visibility that `logPin` would record. Writes nothing, so call it before other changes that a
    * refusal must prevent.
    *
-   * @throws {RefusedError} when a public name would publish private content, and the caller has not asked for that.
+   * @throws {RefusedError} when a public name or a token that only adds would publish private content.
    * @throws {SecretFilesError} when content would become public, and may have files such as `.env`.
    */
   async admit(request: PinRequest, options: PinWriteOptions = {}): Promise<PinRequest> {
-    if (findWish(request) === 'private') return { ...request, visibility: 'private' }
-    if (options.isUpload === true) return { ...request, visibility: await this.#decideUpload(request, options) }
-
-    const [verdict] = await this.#findVerdicts([request], options)
-    return { ...request, visibility: await this.#decidePin(request, verdict, options) }
+    const visibility = await this.#decide(request, options)
+    if (visibility === 'public' && options.onlyAdds === true) await this.#checkNoPrivatePin(request, options)
+    return { ...request, visibility }
   }
 
   async #logUpload(given: PinRequest, options: PinWriteOptions): ReturnType<Consensus['logPin']> {
@@ -99,6 +110,21 @@ export class VisibilityGate {
     return this.#components.privateContent.check(cids, options).catch(explainNoLeader)
   }
 
+  /** The pins of the content, in both CID versions. */
+  async #findPins({ cid }: PinRequest, options: ReadOptions): Promise<readonly PinRecord[]> {
+    const { records } = await this.#components.consensus.find(bothVersionsOf(cid), options)
+    return records.filter((record) => record !== undefined)
+  }
+
+  /** Undefined: the state machine keeps the visibility of the pin, and a new pin is public. */
+  async #decide(request: PinRequest, options: PinWriteOptions): Promise<PinVisibility | undefined> {
+    if (findWish(request)?.visibility === 'private') return 'private'
+    if (options.isUpload === true) return await this.#decideUpload(request, options)
+
+    const [verdict] = await this.#findVerdicts([request], options)
+    return await this.#decidePin(request, verdict, options)
+  }
+
   /** A CID does not show its caller what is in it. So only the request itself can ask to publish private content. */
   async #decidePin(
     request: ListedPin,
@@ -106,14 +132,31 @@ export class VisibilityGate {
     options: AbortOptions = {},
   ): Promise<PinVisibility | undefined> {
     const wish = findWish(request)
-    if (wish === 'private' || !isHidden(verdict)) return wish
-    if (wish === undefined || request.staysPrivate === true) return verdict
-    if (request.visibility === 'public') return await this.#publish(request, options)
+    if (wish?.visibility === 'private' || verdict === 'foreign') return wish?.visibility
+    if (wish?.from === 'caller') return verdict === 'public' ? 'public' : await this.#publish(request, options)
+    if (verdict === 'public') return await this.#joinPublicPin(request, wish, options)
+    if (wish?.from !== 'name') return verdict
 
     const state = verdict === 'private' ? 'is private' : 'may be private, because a peer or a private pin is missing'
-    throw new RefusedError(
-      `nothing was changed: ${subjectOf(request)} is public, but ${request.cid.toString()} ${state}; choose a public version or another name, or pin this CID with an explicit visibility`,
-    )
+    throw notForPublicName(request, state)
+  }
+
+  /** The CID has a public pin, and the caller has not asked for `public`. So no other block may become public. */
+  async #joinPublicPin(
+    request: PinRequest,
+    wish: Wish | undefined,
+    { signal }: AbortOptions,
+  ): Promise<PinVisibility | undefined> {
+    const records = await this.#findPins(request, { signal })
+    const addsBlocks = request.mode === 'recursive' && isOnlyFirstBlockPublished(records)
+    if (wish?.from === 'name') {
+      if (addsBlocks) throw notForPublicName(request, 'is public only in its first block')
+      return 'public'
+    }
+
+    // The state machine guards the pin of this CID, but does not look at the other CID version.
+    const isGuarded = records.some(({ pin }) => pin.cid.equals(request.cid))
+    return addsBlocks && !isGuarded ? 'private' : undefined
   }
 
   /** For an upload, the wish may also come from its name, its user or the cluster. */
@@ -124,17 +167,27 @@ export class VisibilityGate {
     const isPublic = record !== undefined && visibilityOf(record.pin) === 'public'
 
     const own = ownedBy(record, request.owner ?? '')?.requests ?? []
-    let wish = findWish(request)
+    let wish = findWish(request)?.visibility
     if (wish === undefined) {
       if (own.length > 0 && !isPublic) return 'private'
-      // `undecided` leaves a request as it is, and hides the pin if somebody removes this request meanwhile.
-      if (options.isNew !== true && own.some(({ name }) => name === request.name)) return 'undecided'
+      if (options.isNew !== true && own.some(({ name }) => name === request.name)) return KEEP_OR_HIDE
       wish = options.defaultVisibility ?? (await consensus.defaultVisibility({ signal }))
     }
     if (wish !== 'public') return 'private'
 
     // A pin without a size has had no content yet, so nobody has checked it.
     return isPublic && record.pin.bytes !== undefined ? 'public' : await this.#publish(request, options)
+  }
+
+  /** @throws {RefusedError} when the owner has a private pin of this content. */
+  async #checkNoPrivatePin(request: PinRequest, { signal }: AbortOptions): Promise<void> {
+    const records = await this.#findPins(request, { consistency: 'linearizable', signal })
+    const own = records.flatMap((record) => ownedBy(record, request.owner ?? '') ?? [])
+    if (own.some(({ pin }) => visibilityOf(pin) === 'private')) {
+      throw new RefusedError(
+        'this token can only add, so it cannot publish a private pin; use a token with the scope "pin"',
+      )
+    }
   }
 
   /** The step from private to public. Nobody can take back what an outsider has read. */
@@ -154,9 +207,21 @@ export class VisibilityGate {
   }
 }
 
-/** What the caller has chosen, or else what the name has. */
-function findWish(request: PinRequest): PinRequest['inheritedVisibility'] {
-  return decidedVisibilityOf(request) ?? request.inheritedVisibility
+function findWish(request: ListedPin): Wish | undefined {
+  const visibility = decidedVisibilityOf(request)
+  if (visibility !== undefined) return { visibility, from: request.staysPrivate === true ? 'list' : 'caller' }
+  return request.inheritedVisibility && { visibility: request.inheritedVisibility, from: 'name' }
+}
+
+function isOnlyFirstBlockPublished(records: readonly PinRecord[]): boolean {
+  if (records.some(({ pin }) => pin.mode === 'recursive' && visibilityOf(pin) === 'public')) return false
+  return records.some(({ requests }) => requests.some(({ visibility }) => visibility === 'public'))
+}
+
+function notForPublicName(request: PinRequest, state: string): RefusedError {
+  return new RefusedError(
+    `nothing was changed: ${subjectOf(request)} is public, but ${request.cid.toString()} ${state}; choose a public version or another name`,
+  )
 }
 
 function subjectOf({ cid, name }: PinRequest): string {

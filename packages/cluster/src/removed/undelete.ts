@@ -47,7 +47,7 @@ export async function undelete(
 }
 
 /** Leaves out what would remove the request again, or publish it. */
-function renew(removed: SizedRequest, { name, visibility = 'private' }: UndeleteOptions): SizedRequest {
+function renew(removed: SizedRequest, { name, visibility = 'private', allowSecrets }: UndeleteOptions): SizedRequest {
   // Nobody can add a request for a feature, so the administrators get it.
   const owner = isReservedOwner(removed.owner) ? '' : removed.owner
   return {
@@ -55,6 +55,7 @@ function renew(removed: SizedRequest, { name, visibility = 'private' }: Undelete
     owner,
     name: name ?? removed.name,
     visibility,
+    allowSecrets,
     expireAtMs: null,
     successor: undefined,
     pinUpdate: null,

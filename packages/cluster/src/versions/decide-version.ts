@@ -46,7 +46,9 @@ export function decide(read: ReadName, options: Options): Decision {
   const { kind, given, same } = read
   const settings = nextSettings(read, options)
   if (kind === 'change') {
-    const request = { ...withOptions(same as StoredRequest, optionsOf(given)), pinUpdate: null }
+    const present = same as StoredRequest
+    const visibility = visibilityInPlace(present, given)
+    const request = { ...withOptions(present, optionsOf(given)), visibility, pinUpdate: null }
     return { request, settings, isNew: false, prunes: given.keep !== undefined }
   }
 
@@ -86,7 +88,11 @@ function nextSettings(read: ReadName, { onlyAdds = false }: Options): NameSettin
   // The visibility and the copies of an old version are its own.
   const isNewest = newest?.cid.equals(given.cid) === true && newest.createdMs === given.createdMs
   const isOld = kind === 'change' ? !isNewest : Boolean(given.createdMs)
-  return withSettings(settings, isOld ? { keep, source } : { ...given, visibility: decidedVisibilityOf(given) })
+  if (isOld) return withSettings(settings, { keep, source })
+
+  // A public name would publish the later uploads of the owner.
+  const visibility = onlyAdds && given.visibility === 'public' ? undefined : decidedVisibilityOf(given)
+  return withSettings(settings, { ...given, visibility })
 }
 
 function completePin(read: ReadName): PinRequest {
@@ -111,7 +117,7 @@ function completeVersion(read: ReadName): PinRequest {
 
 function complete({ given, owner, name, settings }: ReadName, base: PinOptions, earlier?: StoredRequest): PinRequest {
   const ofEarlier = earlier?.visibility === 'private' ? 'private' : undefined
-  const inheritedVisibility = settings?.visibility ?? given.inheritedVisibility ?? ofEarlier
+  const inheritedVisibility = settings?.visibility ?? ofEarlier
   const ofName = { ...base, ...withFactors(base, settings ?? {}) }
   return { ...withOptions(ofName, optionsOf(given)), cid: given.cid, owner, name, inheritedVisibility }
 }
@@ -148,7 +154,13 @@ function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Op
 
   const metadata = onlyAdds ? { ...next.metadata, ...newest.metadata } : { ...newest.metadata, ...next.metadata }
   const kept = { createdMs: newest.createdMs, version: number, isPartial: next.isPartial === true && newest.isPartial }
-  return replaceInPlace({ ...next, ...kept, visibility, metadata })
+  return replaceInPlace({ ...next, ...kept, visibility: visibilityInPlace(newest, next), metadata })
+}
+
+/** The visibility of a direct pin is no wish for the other blocks. */
+function visibilityInPlace(present: PinOptions, given: Partial<PinOptions>): PinOptions['visibility'] {
+  const addsBlocks = present.mode === 'direct' && given.mode === 'recursive'
+  return given.visibility ?? (addsBlocks ? undefined : present.visibility)
 }
 
 /** An existing version keeps its visibility, unless the caller gives another one. */

@@ -1,6 +1,6 @@
 /** Computes the next row of a pin. */
 import type { IndexedRequest, Membership, PeerId, PinRecord, StoredRequest, Visibility } from '@pinset/interface'
-import { decidedVisibilityOf, mergeRequests, requestIdOf } from '@pinset/model'
+import { decidedVisibilityOf, mergeRequests, requestIdOf, visibilityOf } from '@pinset/model'
 
 import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
 
@@ -57,8 +57,8 @@ export function requestToStore(
 }
 
 /**
- * If only other owners have published the CID, the request gets no visibility. That counts as public too, but later
- * versions do not inherit it.
+ * If only other owners have published the CID, the request gets no visibility. That counts as public too, but records
+ * no wish of this owner.
  */
 function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] {
   const own = row.requests.filter((request) => request.owner === owner)
@@ -72,6 +72,12 @@ export function publishesMore(given: LoggedRequest, row: PinRow, replaced: Store
 
   const hidden = given.visibility === 'private' ? replaced : undefined
   return row.requests.some((each) => each.visibility === 'public' && each !== hidden)
+}
+
+/** Whether `given` asks to publish only the first block of a private recursive pin. A pin has one visibility. */
+export function publishesPart(given: LoggedRequest, { requests }: PinRow): boolean {
+  if (given.mode !== 'direct' || given.visibility !== 'public') return false
+  return modeOf(requests) === 'recursive' && requests.every((each) => visibilityOf(each) === 'private')
 }
 
 /** The row with `request` in the place of `replaced`. */
@@ -128,7 +134,7 @@ export function withUpdate(
   return { ...row, requests, bytes, allocations: allocations.slice(0, mostPeers(requests)).sort() }
 }
 
-/** A request that becomes public gets no visibility, like each pin from outside. So no later version inherits it. */
+/** A request that becomes public gets no visibility, like each pin from outside. */
 export function withDecision(row: PinRow, decision: Visibility): PinRow {
   const visibility = decision === 'private' ? decision : undefined
   return { ...row, requests: row.requests.map((each) => (isUndecided(each) ? { ...each, visibility } : each)) }

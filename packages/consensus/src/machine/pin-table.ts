@@ -23,7 +23,15 @@ import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-
 import { NameWriter } from './name-table.ts'
 import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
 import { listIndexKeys } from './pin-index.ts'
-import { type PinRow, publishesMore, recordOfRow, replacedBy, requestToStore, selectedBy } from './pin-row.ts'
+import {
+  type PinRow,
+  publishesMore,
+  publishesPart,
+  recordOfRow,
+  replacedBy,
+  requestToStore,
+  selectedBy,
+} from './pin-row.ts'
 import { isUndecided, withDecision, withoutRequests, withRequest, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
 import { countPin, notePrivateRemoval } from './totals.ts'
@@ -102,6 +110,7 @@ export class PinWriter {
     if (replaced === undefined && isDenied(this.#command, given)) return refused(REFUSALS.denied)
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
     if (row !== undefined && publishesMore(given, row, replaced)) return refused(REFUSALS.publishesMore)
+    if (row !== undefined && publishesPart(given, row)) return refused(REFUSALS.publishesPart)
 
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)

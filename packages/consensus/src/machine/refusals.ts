@@ -7,6 +7,7 @@ import { QUOTA_REFUSALS } from '@pinset/interface'
 export const REFUSALS = Object.freeze({
   recursiveToDirect: 'the pin is recursive and cannot become direct; unpin it first',
   publishesMore: 'only the first block is public, and this would publish all blocks; make the direct pin private first',
+  publishesPart: 'this CID has a private recursive pin, so this would publish all blocks; keep the direct pin private',
   keyOfAnotherRequest: 'the idempotency key was used for another request; make a new key for each request',
   keyAhead: 'the time in the idempotency key is more than 5 minutes ahead of the cluster; set the clock of the client',
   tooManyRequests: 'this CID has too many pin requests; remove old versions of it, or use less metadata',

@@ -92,7 +92,7 @@ export const REQUESTS = {
       'Bring back a removed request of `owner`, if a peer has its content. By default it is private, with its old name',
     scope: 'pin',
     deadline: 'none',
-    query: { ...NAME_OPTIONS, visibility: PIN_OPTIONS.visibility },
+    query: { ...NAME_OPTIONS, visibility: PIN_OPTIONS.visibility, 'allow-secrets': PIN_OPTIONS['allow-secrets'] },
     response: json(LISTED_REQUEST),
   }),
   names: get('/names', {

@@ -97,6 +97,8 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isUpload?: boolean
   /** A feature of the cluster writes for itself, so it may add requests of a reserved owner. No API passes this on. */
   readonly isFeature?: boolean | undefined
+  /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
+  readonly onlyAdds?: boolean | undefined
   /** For an upload: see `User.visibility`. It never publishes a private pin of the owner. */
   readonly defaultVisibility?: Visibility | undefined
   /**

@@ -39,4 +39,6 @@ export interface UndeleteOptions {
   readonly name?: string | undefined
   /** @default 'private', also if it was public */
   readonly visibility?: Visibility | undefined
+  /** See `PinOptions.allowSecrets`. */
+  readonly allowSecrets?: boolean | undefined
 }

@@ -61,24 +61,19 @@ export interface VersionOptions {
 }
 
 /** A CID, and only the options that the caller has chosen. Replication factors of 0 count as not chosen. */
-export interface VersionRequest
-  extends Partial<PinOptions>, VersionOptions, Pick<PinRequest, 'inheritedVisibility' | 'version'> {
+export interface VersionRequest extends Partial<PinOptions>, VersionOptions, Pick<PinRequest, 'version'> {
   readonly cid: CID
   /** Puts the version in its old place. Its options do not become settings, and it replaces no other version. */
   readonly createdMs?: number | undefined
   /** See `PinRequest.bytes`. */
   readonly bytes?: number | undefined
-  /** See `PinRequest.inheritedVisibility`. */
-  readonly inheritedVisibility?: Visibility | undefined
 }
 
 /** The options of a write that adds a version. */
 export interface VersionWriteOptions extends Pick<
   PinWriteOptions,
-  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isFeature' | 'isUpload' | 'signal'
+  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isFeature' | 'isUpload' | 'onlyAdds' | 'signal'
 > {
-  /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
-  readonly onlyAdds?: boolean | undefined
   /** Add the version although it has no byte of data, and the newest version has some. */
   readonly allowEmpty?: boolean | undefined
   /**

@@ -1,9 +1,10 @@
 /** Notices published names that serve nothing, or not their newest complete version. Needs no visitor for that. */
 import type { Cluster, Logger, OwnedName, Startable } from '@pinset/interface'
+import { nameKey } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { raceSignal } from 'race-signal'
 
-import { type Choice, keyOf, type ServedVersions } from './served-versions.ts'
+import type { Choice, ServedVersions } from './served-versions.ts'
 
 const ROUND_MS = 500
 const TIME_SHARE = 0.1
@@ -45,7 +46,7 @@ export class NameProblems {
 
   /** A sentence without its subject, such as `serves nothing, because …`. Reads only memory. */
   find(name: OwnedName): string | undefined {
-    return this.#problems.size === 0 ? undefined : this.#problems.get(keyOf(name))
+    return this.#problems.size === 0 ? undefined : this.#problems.get(nameKey(name))
   }
 
   async #checkAll(names: readonly OwnedName[], signal: AbortSignal): Promise<void> {
@@ -54,7 +55,7 @@ export class NameProblems {
     const denylist = this.#components.cluster.denylist()
 
     for (const name of names) {
-      const key = keyOf(name)
+      const key = nameKey(name)
       let check = this.#checks.get(key)
       if (check?.changes !== this.#components.served.countChanges(name) || performance.now() >= check.repeatAtMs) {
         check = await raceSignal(this.#check(name, check), signal)

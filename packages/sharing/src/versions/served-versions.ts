@@ -6,7 +6,7 @@
 import { COMPLETE, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
 import type { DomainStatus } from '@pinset/endpoints'
 import type { Consensus, ListedRequest, OwnedName, PeerId, PinsetChange, Rpc, Startable } from '@pinset/interface'
-import { cidKey, countNodes, listRequests, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
 /** How long a choice is cached: if it is the newest version, and if a newer version waits for copies. */
@@ -79,7 +79,7 @@ export class ServedVersions implements Startable {
 
   /** Concurrent calls share their work, so it has a time limit instead of a signal. */
   choose(name: OwnedName): Promise<Choice> {
-    const cached = this.#names.memo(keyOf(name))
+    const cached = this.#names.memo(nameKey(name))
     if (cached.choice !== undefined && performance.now() < cached.untilMs) return cached.choice
 
     cached.untilMs = Infinity
@@ -99,7 +99,7 @@ export class ServedVersions implements Startable {
 
   /** The versions among which `choose` chooses, the newest first. Asks no other member. */
   async candidates(name: OwnedName): Promise<readonly ListedRequest[]> {
-    const cached = this.#names.memo(keyOf(name))
+    const cached = this.#names.memo(nameKey(name))
     cached.versions ??= this.#readVersions(name)
     const all = await cached.versions.catch((error: unknown) => {
       forget(cached)
@@ -110,7 +110,7 @@ export class ServedVersions implements Startable {
 
   /** This number grows whenever the versions of the name may have changed. Reads only memory. */
   countChanges(name: OwnedName): number {
-    return this.#names.memo(keyOf(name)).changes
+    return this.#names.memo(nameKey(name)).changes
   }
 
   #forgetChanged(changes: readonly PinsetChange[]): void {
@@ -119,7 +119,7 @@ export class ServedVersions implements Startable {
     for (const change of changes) {
       for (const requests of [change.before?.requests, change.kind === 'pin' ? change.requests : undefined]) {
         for (const request of requests ?? []) {
-          if (request.name !== '') forget(this.#names.peek(keyOf(request)))
+          if (request.name !== '') forget(this.#names.peek(nameKey(request)))
         }
       }
     }
@@ -140,16 +140,17 @@ export class ServedVersions implements Startable {
 
   async #readVersions({ owner, name }: OwnedName): Promise<readonly ListedRequest[]> {
     await using view = await this.#components.consensus.state()
-    // The settings go with the last version. Nobody has published the pins that take the name afterwards.
     const [settings] = await view.settings([{ owner, name }])
-    if (settings?.visibility === undefined) return []
 
     const versions: ListedRequest[] = []
     for await (const version of listRequests(view, { owner, name })) {
       if (versions.length === 0 || isWhole(version)) versions.push(version)
       if (versions.length === MAX_CIDS_PER_REQUEST) break
     }
-    return versions
+    if (settings?.visibility === 'public') return versions
+
+    // Only a public name is served. A private newest version stays, so that the problem can name it.
+    return versions.slice(0, 1).filter((newest) => isWhole(newest) && visibilityOf(newest) === 'private')
   }
 
   async #newestWithCopy(versions: readonly ListedRequest[], chosenMs: number): Promise<ListedRequest | undefined> {
@@ -197,10 +198,6 @@ function untilPrivate(usable: readonly ListedRequest[]): readonly ListedRequest[
   return hidden === -1 ? usable : usable.slice(0, hidden)
 }
 
-export function keyOf({ owner, name }: OwnedName): string {
-  return `${owner}\0${name}`
-}
-
 function forget(cached: CachedName | undefined): void {
   if (cached === undefined) return
   cached.versions = undefined
@@ -215,7 +212,7 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
 /** @param usable - the newest version that could be served if it had copies. */
 function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
   if (newest === undefined) {
-    return 'the name has no version that was published; add one and publish it again, or unpublish it'
+    return 'the name has no version, or is not public any more; publish it again, or unpublish it'
   }
   if (usable !== undefined && visibilityOf(usable) === 'private') {
     return `version ${usable.version} is private; unpublish the name if the site has ended`
