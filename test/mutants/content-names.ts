@@ -18,8 +18,8 @@ export const nameMutants: readonly Mutant[] = [
   {
     id: 'content-names-version-ignores-the-visibility',
     file: `${versions}/decide-version.ts`,
-    find: 'settings?.visibility ?? given',
-    replace: 'given',
+    find: 'settings?.visibility ?? ofEarlier',
+    replace: 'ofEarlier',
     harm: 'The next upload takes a published site down.',
     test: { file, name: 'keeps a site up' },
   },

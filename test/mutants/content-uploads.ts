@@ -66,8 +66,8 @@ export const uploadMutants: readonly Mutant[] = [
   {
     id: 'content-removed-comes-back-public',
     file: UNDELETE,
-    find: "visibility = 'private' }",
-    replace: "visibility = removed.visibility === 'public' ? 'public' : 'private' }",
+    find: "visibility = 'private',",
+    replace: "visibility = removed.visibility === 'public' ? 'public' : 'private',",
     harm: 'Content that was taken down becomes public again.',
     test: { file: REMOVED, name: 'only on request' },
   },
