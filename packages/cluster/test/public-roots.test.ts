@@ -58,6 +58,11 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
 /** Replaces the request of a pin, without a moment in which it has none. A request itself cannot become direct. */
 async function replacePin(consensus: SoloConsensus, pin: Pin): Promise<void> {
   const [record] = (await consensus.find([pin.cid])).records
+  // The log refuses a public direct request beside a private recursive one, so the visibility changes first.
+  for (const request of record?.requests ?? []) {
+    if (request.mode !== pin.mode) await consensus.logPin({ ...request, visibility: pin.visibility })
+  }
+
   await consensus.put(pin, { isNew: true })
   if (record !== undefined) await consensus.logUnpins(record.requests.map(requestIdOf))
 }
