@@ -8,7 +8,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { json, lines, send, startPeer } from '../../../test/peers/index.ts'
+import { cidOf, json, lines, send, startPeer } from '../../../test/peers/index.ts'
 import { bytesOf, exchange, mutate, randomFrom } from '../../api/test/mutated-requests.ts'
 import { responseValidator } from '../../api/test/open-api-validator.ts'
 import { sampleRequest, type SampleRequest } from '../../api/test/sample-request.ts'
@@ -111,6 +111,8 @@ describe.each(NAMES)('the route %s', (name) => {
 
       expect(response).not.toMatch(/^HTTP\/1\.1 500/u)
       const mayHaveChanged = response === '' || /HTTP\/1\.1 (?:2\d\d|504)/u.test(response)
+      // A write may outlast its connection. The log applies it before this one, and so before the next request.
+      if (mayHaveChanged) await peer.cluster.unpin(await cidOf('not pinned'))
       expect(
         mayHaveChanged || (await readRows()) === before,
         JSON.stringify([bytes.toString('latin1'), response]),
