@@ -195,6 +195,7 @@ describe('a followed list', () => {
     const [denied, absent, undecided] = [inline('denied'), await cidText('nobody has this'), inline('undecided')]
     expect(await box.run(['deny', 'add', denied])).toMatchObject({ code: 0 })
     await poll(offerList('mixed', a, { cid: b, name: 'site' }, { cid: c, name: 'album' }))
+    await untilComplete(offerList('mixed'))
 
     const versions = [
       { cid: absent, name: 'site' },
@@ -206,6 +207,26 @@ describe('a followed list', () => {
     await poll(follow)
 
     expect(await kept(follow)).toEqual(new Set([absent, b, c]))
+  })
+
+  it.each([
+    ['each poll finds a new version', { name: 'nightly' }],
+    ['the quota is full', { name: 'full', maxPins: 2 }],
+  ])('removes old versions although %s', async (_, options) => {
+    const offerVersion = (cid: string): NewFollow => ({ ...offerList(options.name, { cid, name: 'db' }), ...options })
+    const [first, second] = [inline(`${options.name} 1`), inline(`${options.name} 2`)]
+    for (const cid of [first, second]) {
+      await poll(offerVersion(cid))
+      await untilComplete(offerVersion(cid))
+    }
+
+    await poll(offerVersion(await cidText('late 3')))
+    await outlastRemovedPins()
+    const follow = offerVersion(await cidText('late 4'))
+    await poll(follow)
+
+    expect(await kept(follow)).not.toContain(first)
+    expect(await kept(follow)).toContain(second)
   })
 
   it.each([
@@ -251,6 +272,33 @@ describe('a followed name', () => {
     await until(async () => (await record()).includes(inline('three')) && (await kept(follow)).size === 2)
     await poll(follow)
     expect(await kept(follow)).toEqual(new Set([inline('three')]))
+  })
+
+  it('stays private after an administrator has hidden it', async () => {
+    const { follow, point } = await offerName('hidden')
+    await point(inline('hidden 1'))
+    await poll(follow)
+    await box.must(['pin', 'set', 'hidden', '--owner', 'follow:hidden', '--private'])
+
+    await poll({ ...follow, keep: 3 })
+    await point(inline('hidden 2'))
+    await poll(follow)
+
+    expect(await requestsOf(follow)).toMatchObject([{ visibility: 'private' }, { visibility: 'private' }])
+  })
+
+  it('keeps the versions of an earlier follow, until a person accepts the loss', async () => {
+    const { follow, point } = await offerName('again')
+    await point(inline('last copy'))
+    await poll(follow)
+    await box.admin.rmFollow(follow.name)
+    await point(inline('restored'))
+
+    expect(await poll(follow)).toContain('--reassign')
+    expect(await requestsOf(follow)).toMatchObject([{ successor: null }, { successor: null }])
+
+    await poll({ ...follow, replace: true })
+    await until(async () => !(await kept(follow)).has(inline('last copy')))
   })
 
   it('takes no version beyond its quota', async () => {
@@ -301,6 +349,26 @@ describe('a volunteer', () => {
     await read('ab')
     expect(await read('ac')).toEqual(new Set(cidsOf('abc')))
     expect(await read('acd')).toEqual(new Set(cidsOf('acd')))
+  })
+
+  it('does not take a pin outside of its share for a lost one', async () => {
+    const { follow, point } = await offerName('atlas')
+    const cid = inline('atlas')
+    async function read(sizes: Record<string, number>): Promise<string> {
+      const { block } = await updateList(undefined, new Map(Object.entries(sizes)), offer)
+      await point(`${block.cid.toString()}/pinset-list-v1`)
+      return await poll({ ...follow, maxBytes: 1000, keepRemovedMs: KEEP_MS })
+    }
+
+    await read({ [cid]: 1 })
+    await read({ [cid]: 1001 })
+    await outlastRemovedPins()
+    await poll(follow)
+    expect(await kept(follow)).toContain(cid)
+
+    await box.admin.rmFollow(follow.name)
+    expect(await read({ [inline('globe')]: 1 })).toContain('went back')
+    expect(await read({ [cid]: 1001, [inline('globe')]: 1 })).not.toContain('went back')
   })
 })
 

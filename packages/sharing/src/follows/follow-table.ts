@@ -125,7 +125,8 @@ export function rowKey(name: string, id: string): string {
   return `${name}/${id}`
 }
 
-const NOTHING_SEEN: Seen = { records: [], values: [], history: '', wentBack: false }
+/** A new follow cannot know whether the pins of an earlier one are the last copies. */
+const NOTHING_SEEN: Seen = { records: [], values: [], history: '', wentBack: true }
 const DONE = { kind: 'done' } as const
 
 /** The result of a poll is refused if the follow has changed since this poll began. */

@@ -109,7 +109,8 @@ export class Follows implements Startable {
 
   /**
    * Checks the source, and follows it. The first poll begins at once. For the same name and source, the call changes
-   * only the given options, and `replace` accepts that the source went back.
+   * only the given options, and `replace` accepts that the source went back. Without `replace`, a new follow removes
+   * no pins that an earlier one has left.
    *
    * @throws {SourceError} when the source cannot be read now.
    * @throws {NotFoundError} when the name of the source has no record.
@@ -161,9 +162,14 @@ export class Follows implements Startable {
     }
     checkOptions(given, isPublicList)
 
-    if (present === undefined) await forgetPolls({ peer: this.#components, follow: given, signal })
+    let isConfirmed = replace && same !== undefined
+    if (present === undefined) {
+      const scope = { peer: this.#components, follow: given, signal }
+      await forgetPolls(scope)
+      isConfirmed = replace || !(await hasPins(scope))
+    }
+
     const follow = { name, source, token, origins, isPublicList, everyMs, keep, keepRemovedMs, maxBytes, maxPins }
-    const isConfirmed = replace && same !== undefined
     return await consensus.logChange(FOLLOW_EXTENSION, { kind: 'add', follow, isConfirmed }, options)
   }
 
@@ -250,6 +256,11 @@ export class Follows implements Startable {
     await volunteer.run(poll)
     return volunteer.pauseMs
   }
+}
+
+async function hasPins({ peer, follow, signal }: RowScope): Promise<boolean> {
+  await using view = await peer.consensus.state({ signal })
+  return (await view.usage(followOwner(follow))).pins > 0
 }
 
 async function forgetPolls(scope: RowScope): Promise<void> {

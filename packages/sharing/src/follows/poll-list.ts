@@ -11,9 +11,10 @@ import {
   MAX_CIDS_ASKED,
   messageOf,
   type PinRequest,
+  type PinRequestId,
   SourceError,
 } from '@pinset/interface'
-import { cidKey, countText, inBatches, isReservedOwner } from '@pinset/model'
+import { cidKey, countText, inBatches, isReservedOwner, listRequests, requestIdOf } from '@pinset/model'
 import { isSliceOver, pause } from '@pinset/resources'
 import { isPrivateHost, openSource, originToMultiaddr, publicOrigins, readList, type Source } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
@@ -45,8 +46,12 @@ class ListPoll {
   readonly #listed = new Set<string>()
   /** The pins of the list that had no verified copy when they were read, by `toKey`. */
   readonly #lacking = new Map<string, LackingPin>()
-  /** The names with a listed version that has not arrived. Their old versions stay. */
+  /** The names with a listed version that has not arrived. */
   readonly #incomplete = new Set<string>()
+  /** The results of `#findLastCopy`, by name. */
+  readonly #lastCopies = new Map<string, PinRequestId | undefined>()
+  /** The names of the lines whose path has failed. Such a line may mean any pin with its name, even the empty name. */
+  readonly #unresolved = new Set<string>()
   /** Why a part of the list is unknown. */
   #failure: string | undefined
 
@@ -61,7 +66,7 @@ class ListPoll {
     await this.#seeHistory()
     for (const refused of await poll.pin(this.#findChanges())) {
       this.#lacking.delete(listedKey(refused))
-      this.#keepOldVersions(refused)
+      this.#noteIncomplete(refused)
     }
     // Another cluster may have taken the address meanwhile.
     await this.#seeHistory()
@@ -69,7 +74,7 @@ class ListPoll {
 
     if (this.#failure !== undefined) throw new SourceError(this.#failure)
     if (this.#listed.size === 0) throw new SourceError(`${this.#source.title} has no pins, so nothing was changed`)
-    await removeUnlisted(poll, await Array.fromAsync(this.#findUnlisted()), ({ name }) => this.#incomplete.has(name))
+    await removeUnlisted(poll, await Array.fromAsync(this.#findUnlisted()), (request) => this.#isNeeded(request))
   }
 
   async #seeHistory(): Promise<void> {
@@ -91,7 +96,7 @@ class ListPoll {
         const record = records[at]
         const isNew = findPresent(request, record) === undefined
         if (!this.#admit(request, isNew, free)) {
-          this.#keepOldVersions(request)
+          this.#noteIncomplete(request)
           continue
         }
 
@@ -99,7 +104,7 @@ class ListPoll {
         if (isLacking) {
           const known = record?.pin.mode === mode ? record.pin.bytes : undefined
           this.#lacking.set(listedKey(request), { cid, mode, ...(known !== undefined && { bytes: known }) })
-          this.#keepOldVersions(request)
+          this.#noteIncomplete(request)
           if (!isNew && this.#source.getBlock === undefined) this.#poll.overdue += 1
         }
         yield* findChange(request, record, isLacking)
@@ -129,7 +134,7 @@ class ListPoll {
   }
 
   /** A pin without a name is no version of another pin. */
-  #keepOldVersions({ name }: PinRequest): void {
+  #noteIncomplete({ name }: PinRequest): void {
     if (name !== '') this.#incomplete.add(name)
   }
 
@@ -177,7 +182,7 @@ class ListPoll {
     }
   }
 
-  /** Undefined: the path fails. Then any pin with its name may be meant, also if this name is empty. */
+  /** Undefined: the path cannot be resolved now. */
   async #resolve({ path, name, origins }: ListedPath): Promise<CID | undefined> {
     const signal = AbortSignal.any([this.#poll.signal, AbortSignal.timeout(RESOLVE_MS)])
     const options = { origins: this.#source.origins ?? origins, allowsPrivate: this.#allowsPrivate, signal }
@@ -186,7 +191,7 @@ class ListPoll {
     } catch (error) {
       this.#poll.signal.throwIfAborted()
       this.#poll.skip(path, messageOf(error))
-      this.#incomplete.add(name)
+      this.#unresolved.add(name)
       return undefined
     }
   }
@@ -212,6 +217,31 @@ class ListPoll {
       const isListed = [request.createdMs, undefined].some((date) => this.#listed.has(toKey(request, date)))
       if (!isListed) yield request
     }
+  }
+
+  /** A name keeps its last copy until all of its listed versions have arrived. */
+  async #isNeeded(request: IndexedRequest): Promise<boolean> {
+    const { name } = request
+    if (this.#unresolved.has(name)) return true
+    if (!this.#incomplete.has(name)) return false
+
+    if (!this.#lastCopies.has(name)) this.#lastCopies.set(name, await this.#findLastCopy(name))
+    return this.#lastCopies.get(name) === requestIdOf(request)
+  }
+
+  /** The newest version that has arrived. A partial or direct version counts only if there is no other. */
+  async #findLastCopy(name: string): Promise<PinRequestId | undefined> {
+    const { peer, owner, signal } = this.#poll
+    const denylist = readDenylist(peer.consensus)
+    await using view = await peer.consensus.state({ signal })
+
+    let newestPart: PinRequestId | undefined
+    for await (const { id, cid, bytes, mode, isPartial } of listRequests(view, { owner, name, signal })) {
+      if (bytes === null || denylist.denies(cid)) continue
+      if (mode === 'recursive' && !isPartial) return id
+      newestPart ??= id
+    }
+    return newestPart
   }
 }
 

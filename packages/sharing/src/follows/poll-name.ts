@@ -50,9 +50,10 @@ export async function pollName(poll: Poll): Promise<void> {
   }
 
   const version = { ...versionsOf(follow), ...settings, cid, origins: listGateways(follow), isNewSource: true }
+  const visibility = (await hasVisibility(poll)) ? undefined : 'public'
   const { outcome } = await peer.cluster
     .addVersion(
-      { ...version, visibility: 'public', mode: 'recursive', ifNewest: newest?.cid ?? null },
+      { ...version, visibility, mode: 'recursive', ifNewest: newest?.cid ?? null },
       { isFeature: true, getBlock: source.getBlock, signal },
     )
     .catch(explainQuota)
@@ -70,6 +71,13 @@ export async function findNewest(
   await using view = await consensus.state({ consistency: 'linearizable', signal })
   for await (const version of listRequests(view, { ...name, signal })) return version
   return undefined
+}
+
+/** A followed name begins as a public one. Afterwards, only an administrator changes that. */
+async function hasVisibility({ peer, follow, signal }: Poll): Promise<boolean> {
+  await using view = await peer.consensus.state({ signal })
+  const [settings] = await view.settings([versionsOf(follow)])
+  return settings?.visibility !== undefined
 }
 
 /** No gateway is asked for private content, and the owner of the name must not publish it. */

@@ -34,7 +34,7 @@ const REASONS = new Map<string, string>([
   [QUOTA_REFUSALS.bytes, OVER_BYTES],
 ])
 const WENT_BACK =
-  'the source was restored or replaced, or went back, so nothing is removed. Copy back what it lacks, or accept the loss: repeat `pinset follow` with --reassign'
+  'the source was restored or replaced, or went back, or an earlier follow has left pins, so nothing is removed. Copy back what the source lacks, or accept the loss: repeat `pinset follow` with --reassign'
 
 /** One poll of one follow. Its writes to the follow's tables throw `RefusedError` after a change of the follow. */
 export class Poll {
@@ -145,7 +145,7 @@ export class Poll {
   }
 }
 
-/** Whose rows are meant. The follow need not exist. */
+/** The part of a `Poll` that reading and deleting rows needs. So both also work after a follow has ended. */
 export interface RowScope extends AbortOptions {
   readonly peer: Pick<PeerParts, 'consensus'>
   readonly follow: Pick<StoredFollow, 'name'>

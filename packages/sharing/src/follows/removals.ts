@@ -13,16 +13,16 @@ import { forgetRows, type Poll, readRows, type RowScope } from './poll.ts'
  * The last step of a poll that has read the whole list.
  *
  * @param unlisted - all requests of the follow that the list lacks.
- * @param isNeeded - whether one of them has to stay for now.
+ * @param isNeeded - whether one of them has to stay although its time is over.
  */
 export async function removeUnlisted(
   poll: Poll,
   unlisted: readonly IndexedRequest[],
-  isNeeded: (request: IndexedRequest) => boolean = () => false,
+  isNeeded: (request: IndexedRequest) => Promise<boolean> = async () => false,
 ): Promise<void> {
   const { name, revision, keepRemovedMs } = poll.follow
   if (unlisted.length === 0) await poll.see({ wentBack: false })
-  const leaving = poll.seen.wentBack || keepRemovedMs === 0 ? [] : unlisted.filter((request) => !isNeeded(request))
+  const leaving = poll.seen.wentBack || keepRemovedMs === 0 ? [] : unlisted
 
   const { passedMs, latestMs } = poll.peer.consensus.time()
   const dates = await readRows(poll, UNLISTED)
@@ -33,7 +33,7 @@ export async function removeUnlisted(
     const id = requestIdOf(request)
     const sinceMs = dates.get(id)?.sinceMs
     if (sinceMs === undefined) undated.push(id)
-    else if (sinceMs + keepRemovedMs <= passedMs) due.push(request)
+    else if (sinceMs + keepRemovedMs <= passedMs && !(await isNeeded(request))) due.push(request)
     else obsolete.delete(id)
   }
 

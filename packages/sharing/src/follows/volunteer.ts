@@ -47,6 +47,8 @@ interface Plan {
   readonly wanted: Set<string>
   /** The CIDs outside of the share that may have a pin, in the order in which they have left it. */
   readonly surplus: Set<string>
+  /** The part of `surplus` that the list lacks. The rest goes only for room. */
+  readonly unlisted: Set<string>
 }
 
 /** The result of step 1. */
@@ -88,7 +90,7 @@ export class Volunteer {
     await keepProof(poll, list.index, records)
 
     const surplus = await readSurplus(poll, plan)
-    const unlisted = surplus.map(({ request }) => request)
+    const unlisted = surplus.map(({ request }) => request).filter(({ cid }) => plan.unlisted.has(cidText(cid)))
     await removeUnlisted(poll, unlisted)
     poll.overdue = unknownSizes - surplus.filter(({ record }) => record.pin.bytes === undefined).length
   }
@@ -162,12 +164,14 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
   for await (const { cid } of view.requests({ by: 'owner', owner }, { signal })) {
     if (!wanted.has(cidText(cid))) surplus.push(cidText(cid))
   }
-  return { root, denylist: readDenylist(consensus), share, wanted, surplus: new Set(surplus.toReversed()) }
+
+  const unlisted = new Set(surplus.filter((cid) => !all.has(cid)))
+  return { root, denylist: readDenylist(consensus), share, wanted, surplus: new Set(surplus.toReversed()), unlisted }
 }
 
 /** Looks only at the changes of the list. Undefined: the share needs the whole list. */
 async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefined> {
-  const { share, wanted, surplus } = plan
+  const { share, wanted, surplus, unlisted } = plan
   const changes = share === undefined || list.changes.size === 0 ? list.changes : await share.update(list.changes)
   if (changes === undefined) return undefined
 
@@ -176,11 +180,16 @@ async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefine
     from.delete(cid)
     to.add(cid)
   }
+
+  for (const [cid, bytes] of list.changes) {
+    if (bytes === null && surplus.has(cid)) unlisted.add(cid)
+    else unlisted.delete(cid)
+  }
   return { ...plan, root: list.root }
 }
 
 /** The requests outside of the share. The plan forgets those that are gone. */
-async function readSurplus({ peer, owner, signal }: Poll, { surplus }: Plan): Promise<FoundRequest[]> {
+async function readSurplus({ peer, owner, signal }: Poll, { surplus, unlisted }: Plan): Promise<FoundRequest[]> {
   const found: FoundRequest[] = []
   for await (const names of inBatches([...surplus], MAX_CIDS_ASKED)) {
     const cids = names.map((name) => parseCid(name))
@@ -188,7 +197,10 @@ async function readSurplus({ peer, owner, signal }: Poll, { surplus }: Plan): Pr
     for (const [at, name] of names.entries()) {
       const record = records[at]
       const own = record?.requests.flatMap((request) => (request.owner === owner ? { request, record } : [])) ?? []
-      if (own.length === 0) surplus.delete(name)
+      if (own.length === 0) {
+        surplus.delete(name)
+        unlisted.delete(name)
+      }
       found.push(...own)
     }
   }
