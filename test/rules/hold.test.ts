@@ -1,4 +1,5 @@
 /** A backup is restored while its cluster has gone on. The tests of the first group are the steps of one story. */
+import { signedPath } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
@@ -130,6 +131,17 @@ describe('a restored cluster', () => {
     await expect(peer.admin.publish('blog', { domain: 'blog.test' })).rejects.toThrow(RESUME)
   })
 
+  it('serves the previews of its own web page, but no older ones', async () => {
+    const [pin] = await Array.fromAsync(peer.admin.requests({ name: 'site' }))
+    const shown = { requestId: String(pin?.id), path: 'index.html', expireAtMs: Date.now() + 60_000 }
+    const preview = (epoch: number): string => signedPath(peer.tokens.root, { ...shown, epoch }, 'index.html')
+    const { epoch } = peer.cluster.clusterStatus()
+
+    expect((await send(`${peer.urls.api}${preview(epoch)}`)).text).toBe('old site')
+    expect((await send(`${peer.urls.api}${preview(1)}`)).status).toBe(503)
+    expect((await peer.visit(preview(epoch))).status).toBe(503)
+  })
+
   it('gives no block to other IPFS nodes', async () => {
     await outsider.ask('root', `POST /pins/${cids.site}?origins=${await findAddress(peer)}`)
 
@@ -203,6 +215,25 @@ describe('a restored cluster', () => {
 
 describe('the hold @long', () => {
   const probe = async (peer: TestPeer): Promise<number> => (await peer.visit('/ipfs/bafkqaaa')).status
+
+  it('leaves the IPNS name to the live cluster during a trial of a restore', async () => {
+    using routing = await startRoutingServer()
+    const settings = { 'ipfs.routing': [routing.url] }
+    await using live = await startPeer({ settings })
+    await addPage(live, 'name=site', 'saved')
+    const { ipnsName } = (await live.admin.addPublication({ name: 'site' })).publication
+    await using trial = await restore(live, { settings })
+    const newer = await addPage(live, 'name=site', 'newer')
+    await until(() => routing.has(ipnsName, newer))
+
+    await trial.restart()
+    await addPage(trial, 'name=site', 'only a trial')
+    // A job would have run before this pin expires.
+    const { '': timer } = await live.add('root', 'name=timer&expire-in=2s', { a: 'timer' })
+    await until(async () => !(await isPinned(live, timer)))
+
+    expect(routing.has(ipnsName, newer)).toBe(true)
+  })
 
   it('covers a peer that joins, and begins again after each restore or recovery', async () => {
     await using old = await startPeer()

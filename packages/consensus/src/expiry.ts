@@ -10,7 +10,7 @@ const WAITS =
   'Expired pins stay for up to 24 more hours, because the clock has jumped ahead, or this peer was off. If the clock is wrong, set it now'
 
 export function expiry(
-  consensus: Pick<Consensus, 'isOnHold' | 'state' | 'logUnpin'>,
+  consensus: Pick<Consensus, 'state' | 'logUnpin'>,
   clocks: { agreedMs(): number; passedMs(): number },
   { clock, logger }: Pick<ReplicaComponents, 'clock' | 'logger'>,
 ): LeaderTask {
@@ -22,9 +22,6 @@ export function expiry(
   }
 
   return async ({ signal }) => {
-    // A lost change may have put off a date.
-    while (consensus.isOnHold()) await delay(clock, INTERVAL_MS, signal)
-
     for (let wasWaiting = false; ;) {
       const agreedMs = clocks.agreedMs()
       const beforeMs = Math.max(0, clocks.passedMs())

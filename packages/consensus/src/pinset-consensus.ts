@@ -6,6 +6,7 @@ import {
   type Consensus,
   type ConsensusEvents,
   type FoundPins,
+  type LeaderTask,
   type PinDefaults,
   type PinManyOptions,
   type PinOutcome,
@@ -138,6 +139,32 @@ export class PinsetConsensus
 
   isOnHold(): boolean {
     return this.#extensions.includes(HOLD_EXTENSION) && isEpochOnHold(this.#storage.identity, this)
+  }
+
+  /**
+   * The task starts only after the hold, because it may act on an outdated state. A running peer never enters a hold.
+   *
+   * @param options.runsOnHold - for a task that a restored cluster needs to get its content back.
+   */
+  override whileLeading(leaderTask: LeaderTask, { runsOnHold = false } = {}): void {
+    super.whileLeading(async (leading) => {
+      if (!runsOnHold && this.isOnHold()) await this.#untilResumed(leading.signal)
+      await leaderTask(leading)
+    })
+  }
+
+  async #untilResumed(signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const check = (): void => {
+      if (signal.aborted || !this.isOnHold()) resolve()
+    }
+    const unsubscribe = this.events.on('entries:apply', check)
+    signal.addEventListener('abort', check)
+
+    await promise
+    unsubscribe()
+    signal.removeEventListener('abort', check)
+    signal.throwIfAborted()
   }
 
   async logDefaults(defaults: Partial<PinDefaults>, options: AbortOptions = {}): Promise<Written> {

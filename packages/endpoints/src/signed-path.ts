@@ -17,10 +17,11 @@ import { base64url } from 'multiformats/bases/base64'
  * @param key - a token, or its SHA-256 hash.
  * @param name - what the recipient sees. Only its part after the last slash is used.
  */
-export function signedPath(key: string | Uint8Array, { requestId, path, expireAtMs }: SignedUrl, name: string): string {
+export function signedPath(key: string | Uint8Array, signedUrl: SignedUrl, name: string): string {
+  const { requestId, path, expireAtMs, epoch = 0 } = signedUrl
   const tokenHash = typeof key === 'string' ? sha256(utf8ToBytes(key)) : key
   const title = name.split('/').findLast((part) => !/^\.{0,2}$/u.test(part)) ?? 'shared'
-  const text = `${Math.ceil(expireAtMs).toString(36)}/${requestId}/${path}`
+  const text = `${Math.ceil(expireAtMs).toString(36)}/${epoch.toString(36)}/${requestId}/${path}`
   const encrypted = createCipher(tokenHash, title).encrypt(utf8ToBytes(text))
   // The id of the token tells a peer which user to check.
   const signature = base64url.baseEncode(concatBytes(tokenHash.subarray(0, TOKEN_ID_BYTES), encrypted))
@@ -31,8 +32,13 @@ export function signedPath(key: string | Uint8Array, { requestId, path, expireAt
 export function decryptSignedUrl(tokenHash: Uint8Array, signature: Uint8Array, name: string): SignedUrl | undefined {
   const bytes = attempt(() => createCipher(tokenHash, name).decrypt(signature.subarray(TOKEN_ID_BYTES)))
   if (bytes === undefined) return undefined
-  const [expiry = '', requestId = '', ...names] = new TextDecoder().decode(bytes).split('/')
-  return { requestId, path: names.join('/'), expireAtMs: Number.parseInt(expiry, 36) || 0 }
+  const [expiry = '', epoch = '', requestId = '', ...names] = new TextDecoder().decode(bytes).split('/')
+  return {
+    requestId,
+    path: names.join('/'),
+    expireAtMs: Number.parseInt(expiry, 36) || 0,
+    epoch: Number.parseInt(epoch, 36) || 0,
+  }
 }
 
 /** The first bytes of the hash are public, so the key is derived from it. */

@@ -94,6 +94,8 @@ export interface SignedUrl {
   /** The signed URL opens only this file or folder in the pin, such as `album/one.jpg`. Empty: the whole pin. */
   readonly path: string
   readonly expireAtMs: number
+  /** The API serves the signed URL also during the hold of this epoch. The web page sets it for its own URLs. */
+  readonly epoch?: number
 }
 
 /** A new user with its token. */

@@ -112,10 +112,11 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   owned.push(async () => endJournal())
 
   // The leader asks all peers, also itself. So this peer must respond first.
-  consensus.whileLeading(allocator.leaderTask)
+  const decidePins = decideUndecidedPins({ consensus, cluster, privateContent: content.privateContent, logger })
+  consensus.whileLeading(allocator.leaderTask, { runsOnHold: true })
+  consensus.whileLeading(decidePins, { runsOnHold: true })
   consensus.whileLeading(releaseOldVersions({ consensus, rpc, logger }))
   consensus.whileLeading(forgetOldRemovals({ consensus, logger }))
-  consensus.whileLeading(decideUndecidedPins({ consensus, cluster, privateContent: content.privateContent, logger }))
 
   const diskCheck = waitForWritableDisk([storage, content.tracker], [directory.consensus, directory.path], {
     report: () => ended.resolve('is-writable'),

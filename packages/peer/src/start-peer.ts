@@ -68,7 +68,7 @@ export interface RunningPeer {
   /**
    * Runs this function whenever this peer leads, so on one machine of the cluster only. For a moment, two machines may
    * run it; `term` is then higher on the new leader. The function must end when its signal is aborted, because `stop()`
-   * waits for it.
+   * waits for it. It does not run while a restored cluster is on hold.
    */
   whileLeading(leaderTask: LeaderTask): void
   /** Stops the APIs, consensus and the IPFS node, and unlocks the directory. Idempotent. */

@@ -11,10 +11,19 @@ import {
   type IpfsContent,
   NoLeaderError,
   NotFoundError,
+  OnHoldError,
   type SignedUrl,
   type User,
 } from '@pinset/interface'
-import { checkNotOnHold, cidOfRequestId, type FoundRequest, ownedBy, requestWithId, seesAllOwners } from '@pinset/model'
+import {
+  checkNotOnHold,
+  cidOfRequestId,
+  type FoundRequest,
+  ON_HOLD,
+  ownedBy,
+  requestWithId,
+  seesAllOwners,
+} from '@pinset/model'
 import { readNode, resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import type { IncomingMessage } from 'node:http'
@@ -26,7 +35,10 @@ import { type Rules, withoutDenied } from './denial.ts'
 import { noSuchName } from './entries.ts'
 import { type Policy, serve } from './serve.ts'
 
-export type SignedUrlCluster = Pick<Cluster, 'catchUp' | 'content' | 'denylist' | 'find' | 'isOnHold' | 'users'>
+export type SignedUrlCluster = Pick<
+  Cluster,
+  'catchUp' | 'clusterStatus' | 'content' | 'denylist' | 'find' | 'isOnHold' | 'users'
+>
 
 const DEFAULT_LIFETIME_MS = 7 * 24 * 3_600_000
 /** A running download checks its signed URL again after this time. */
@@ -41,6 +53,8 @@ const HEADERS = {
 
 export const createSignedUrl: Handlers<typeof CONTENT>['link'] = async (call) => {
   const { cluster, params, query, signal } = call
+  checkNotOnHold(cluster)
+
   const { path = '' } = query
   const expireAtMs = query.expireAtMs ?? Date.now() + DEFAULT_LIFETIME_MS
   const found = await findShared(cluster, params.id, undefined, signal)
@@ -86,6 +100,7 @@ export function checkSignature(
  * Like `serve`, always in a sandbox. Call `takeSignature` first.
  *
  * @throws {ForbiddenError} when the signed URL is wrong or has ended.
+ * @throws {OnHoldError} when the cluster is on hold, and the signed URL was not made during this hold.
  */
 export async function serveSignedUrl(
   { raw, signal }: Pick<Call, 'raw' | 'signal'>,
@@ -94,7 +109,10 @@ export async function serveSignedUrl(
   { maxHeapBytes }: Pick<Policy, 'maxHeapBytes'> = {},
 ): Promise<ApiResponse<never>> {
   const check = async (): Promise<{ root: CID; above: string[] }> => {
-    const { requestId, path, signer } = checkSignature(cluster, signature, raw)
+    const { requestId, path, signer, epoch } = checkSignature(cluster, signature, raw)
+    // A change that the restore has lost may have ended an older signed URL.
+    if (cluster.isOnHold() && epoch !== cluster.clusterStatus().epoch) throw new OnHoldError(ON_HOLD)
+
     const found = await findShared(cluster, requestId, seesAllOwners(signer.scope) ? undefined : signer.owner, signal)
     if (found === undefined) throw ended('has ended, because its content was removed')
     return { root: found.request.cid, above: splitNames(path) }
@@ -120,19 +138,13 @@ export async function serveSignedUrl(
   return { ...response, headers: { ...response.headers, ...HEADERS } }
 }
 
-/**
- * Undefined: there is no such request, or its pin has only the first block.
- *
- * @throws {OnHoldError} when the cluster is on hold.
- */
+/** Undefined: there is no such request, or its pin has only the first block. */
 async function findShared(
   cluster: SignedUrlCluster,
   requestId: string,
   onlyOwner: string | undefined,
   signal: AbortSignal,
 ): Promise<FoundRequest | undefined> {
-  checkNotOnHold(cluster)
-
   const cid = cidOfRequestId(requestId)
   if (cid === null) return undefined
   const find = async (): Promise<FoundRequest | undefined> => {

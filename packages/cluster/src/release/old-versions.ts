@@ -19,7 +19,7 @@ const MAX_PAUSE_MS = 10_000
 const MAX_REQUESTS_PER_ROUND = 100_000
 
 export interface OldVersionsComponents extends VerifyCopiesComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'isOnHold' | 'logPin' | 'logUnpin' | 'peers' | 'state'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'logPin' | 'logUnpin' | 'peers' | 'state'>
   readonly logger: Logger
 }
 
@@ -36,8 +36,6 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
       }),
     ]
     const worker = new Worker({ task: 'remove old versions', logger, subscribe }, async () => {
-      if (consensus.isOnHold()) return MIN_PAUSE_MS
-
       // Only with the signal of the leadership, a write is not forwarded to the next leader.
       seen = await releaseVerified(components, seen, leading)
       return Math.min(MIN_PAUSE_MS * 2 ** rounds++, MAX_PAUSE_MS)

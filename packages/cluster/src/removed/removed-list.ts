@@ -47,7 +47,7 @@ export function forgetOldRemovals({ consensus, logger }: { consensus: Host; logg
   return async ({ signal }) => {
     const init = { task: 'forget old removed pins', logger, firstAfterMs: FORGET_EVERY_MS, retryMs: FORGET_EVERY_MS }
     const worker = new Worker(init, async () => {
-      if (!consensus.isOnHold()) await forgetRemovals(consensus, Math.floor(keptSinceMs(consensus)), signal)
+      await forgetRemovals(consensus, Math.floor(keptSinceMs(consensus)), signal)
       return FORGET_EVERY_MS
     })
     await worker.runUntil(signal)

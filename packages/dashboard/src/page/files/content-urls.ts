@@ -3,9 +3,13 @@
  */
 import { signedPath } from '@pinset/endpoints'
 import type { ListedRequest } from '@pinset/interface'
+import { computed } from '@preact/signals'
 
-import { client, session } from '../app.ts'
+import { client, cluster, session } from '../app.ts'
 import { DAY_MS } from '../text.ts'
+
+/** With the epoch, a URL works also while a restored cluster is on hold. */
+const epoch = computed(() => cluster.status.value?.epoch ?? 1)
 
 /** A file or a folder in a pin. */
 export interface Content {
@@ -59,7 +63,9 @@ export function downloadUrlOf({ pin, path, name }: Content, format?: Archive): s
 function signed({ pin, path, name }: Content): string {
   const token = session.token.value
   if (token === null) return `${client.url}/ipfs/${pin.cid.toString()}${encodePath(path)}`
-  return `${client.url}${signedPath(token, { requestId: pin.id, path, expireAtMs: endOfTomorrow() }, name)}`
+
+  const signedUrl = { requestId: pin.id, path, expireAtMs: endOfTomorrow(), epoch: epoch.value }
+  return `${client.url}${signedPath(token, signedUrl, name)}`
 }
 
 function encodePath(path: string): string {
