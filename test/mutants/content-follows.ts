@@ -145,8 +145,8 @@ export const followMutants: readonly Mutant[] = [
   {
     id: 'content-follow-drops-listed-pins',
     file: `${follows}/volunteer.ts`,
-    find: 'plan.unlisted.has(cidText(cid))',
-    replace: 'true',
+    find: '=> plan.unlisted.has(cidText(cid))',
+    replace: '=> true',
     harm: 'A volunteer removes a listed pin although it has room.',
     test: { file: rules, name: 'for a lost one' },
   },

@@ -214,7 +214,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-undecided-line-ends-old-version',
     file: 'packages/sharing/src/follows/poll-list.ts',
-    find: 'this.#keepOldVersions(request)\n          continue',
+    find: 'this.#noteIncomplete(request)\n          continue',
     replace: 'continue',
     harm: 'The old version goes although its successor is not recorded.',
     test: { file: 'test/rules/follows.test.ts', name: 'although others fail' },

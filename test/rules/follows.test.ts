@@ -360,11 +360,14 @@ describe('a volunteer', () => {
       return await poll({ ...follow, maxBytes: 1000, keepRemovedMs: KEEP_MS })
     }
 
+    const absent = await cidText('a lost atlas')
     await read({ [cid]: 1 })
-    await read({ [cid]: 1001 })
+    await untilComplete(follow)
+    await read({ [cid]: 1, [absent]: 1 })
+    await read({ [cid]: 1001, [absent]: 1001 })
     await outlastRemovedPins()
     await poll(follow)
-    expect(await kept(follow)).toContain(cid)
+    expect(await kept(follow)).toEqual(new Set([cid]))
 
     await box.admin.rmFollow(follow.name)
     expect(await read({ [inline('globe')]: 1 })).toContain('went back')

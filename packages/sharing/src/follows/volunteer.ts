@@ -31,7 +31,7 @@ import { Share } from '../public-list/share.ts'
 import { listGateways, openBlocks, resolveSource } from './name-source.ts'
 import { findChange, type Poll } from './poll.ts'
 import { keepProof } from './proofs.ts'
-import { evict, removeUnlisted } from './removals.ts'
+import { evict, removeUnlisted, unpin } from './removals.ts'
 import { alignPause, SCHEDULE_HEADER } from './schedule.ts'
 
 /** Even the smallest quota allows a list of this size. */
@@ -47,7 +47,7 @@ interface Plan {
   readonly wanted: Set<string>
   /** The CIDs outside of the share that may have a pin, in the order in which they have left it. */
   readonly surplus: Set<string>
-  /** The part of `surplus` that the list lacks. The rest goes only for room. */
+  /** The part of `surplus` that the list lacks. Other copies go only for room. */
   readonly unlisted: Set<string>
 }
 
@@ -92,7 +92,12 @@ export class Volunteer {
     const surplus = await readSurplus(poll, plan)
     const unlisted = surplus.map(({ request }) => request).filter(({ cid }) => plan.unlisted.has(cidText(cid)))
     await removeUnlisted(poll, unlisted)
-    poll.overdue = unknownSizes - surplus.filter(({ record }) => record.pin.bytes === undefined).length
+
+    // A listed pin outside of the share is worth keeping, but not worth fetching.
+    const lacking = surplus.filter(({ record }) => record.pin.bytes === undefined).map(({ request }) => request)
+    const unwanted = lacking.filter(({ cid }) => !plan.unlisted.has(cidText(cid)))
+    if (!poll.seen.wentBack) await unpin(poll, unwanted)
+    poll.overdue = unknownSizes - lacking.length
   }
 
   /** Asks the source for its list, and sets the time of the next poll. */
