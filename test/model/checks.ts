@@ -39,13 +39,13 @@ export async function checkPins(world: World): Promise<void> {
 }
 
 /** The cluster has removed all pins that it is going to remove. */
-function assertSettled({ isOnHold }: Model, listed: readonly Listed[]): void {
+function assertSettled({ isOnHold, state }: Model, listed: readonly Listed[]): void {
   if (isOnHold) return
 
   for (const { pin, successor } of listed) {
     const next = listed.find(({ id }) => id === successor)
     assert(successor === null || (next && !isComplete(next.pin)), `a replaced version stays: ${describe(pin)}`)
-    assert(pin.expiresMs > Date.now(), `an expired pin stays: ${describe(pin)}`)
+    assert(pin.expiresMs > state.passedMs, `an expired pin stays: ${describe(pin)}`)
   }
 }
 
@@ -110,7 +110,7 @@ function visitSite({ home, ipnsNames }: World, address: Address): Promise<Conten
 async function checkSite(world: World, address: Address): Promise<void> {
   const { model } = world
   const name = model.state.sites.get(address)
-  const versions = model.pins.filter((pin) => pin.name === name && isComplete(pin))
+  const versions = model.pins.filter((pin) => pin.name === name && isComplete(pin) && !model.hasExpired(pin))
   const promised = model.promisedAt(address)
 
   const first = await visitSite(world, address)

@@ -12,6 +12,8 @@ interface Follow {
   readonly copies: Map<Content, number>
   /** The copies that the source lacks only because it went back to a backup. */
   readonly lastCopies: Set<Content>
+  /** The copies that the source has once removed. The follower may not have seen them come back. */
+  readonly withdrawn: Set<Content>
 }
 
 export class FollowerModel {
@@ -38,16 +40,24 @@ export class FollowerModel {
       .filter((content) => role !== 'mirror' || (content !== 'empty' && !this.oncePrivate.has(content)))
   }
 
-  noteRestore(): void {
-    for (const { copies, lastCopies } of this.follows.values()) {
-      for (const content of copies.keys()) lastCopies.add(content)
+  /** Call this before the source goes back. What its owners had removed by then may still leave. */
+  noteLoss(): void {
+    this.noteSource()
+    for (const { copies, lastCopies, withdrawn } of this.follows.values()) {
+      for (const content of copies.keys()) {
+        if (!withdrawn.has(content)) lastCopies.add(content)
+      }
     }
   }
 
   /** Call this after each step. Content that the source has again is no last copy. */
   noteSource(): void {
-    for (const [role, { lastCopies }] of this.follows) {
-      for (const content of this.#offered(role)) lastCopies.delete(content)
+    for (const [role, { copies, lastCopies, withdrawn }] of this.follows) {
+      const offered = this.#offered(role)
+      for (const content of copies.keys()) {
+        if (offered.includes(content)) lastCopies.delete(content)
+        else withdrawn.add(content)
+      }
     }
   }
 
@@ -71,6 +81,7 @@ export class FollowerModel {
         assert(isReplaced || mayNeedRoom, `a follower has dropped a copy too early: ${content} of the ${role}`)
       }
       follow.copies.delete(content)
+      follow.withdrawn.delete(content)
     }
 
     for (const content of role === 'box' ? [] : pinned) {

@@ -91,6 +91,8 @@ class State {
   /** When each pin was removed. */
   readonly removed = new Map<Pin, number>()
   hasPublicList = false
+  /** Pins that expire earlier must be gone. The time since a backup counts only after the cluster has run for a day. */
+  passedMs = 0
 }
 
 export class Model {
@@ -137,6 +139,10 @@ export class Model {
     return (this.state.maxPins.get(ownerOf(name)) ?? Infinity) - own.length
   }
 
+  hasExpired(pin: Pin): boolean {
+    return pin.expiresMs <= this.nowMs
+  }
+
   isWanted(content: Content): boolean {
     return this.pins.some((pin) => partsOf(pin.content).includes(content))
   }
@@ -159,7 +165,7 @@ export class Model {
     const name = this.state.sites.get(address)
     if (name === undefined || this.settings(name).visibility !== 'public') return undefined
 
-    const newest = this.versions(name).findLast((pin) => !pin.isPartial)
+    const newest = this.versions(name).findLast((pin) => !pin.isPartial && !this.hasExpired(pin))
     return newest?.visibility === 'public' && this.isServed(newest.content) ? newest.content : undefined
   }
 
@@ -276,7 +282,7 @@ export class Model {
 
   #mayLeave(pin: Pin): boolean {
     if (this.isOnHold) return false
-    if (pin.expiresMs <= this.nowMs) return true
+    if (this.hasExpired(pin)) return true
     return this.state.replaced.has(keyOf(pin)) && this.#newerThan(pin).some(isComplete)
   }
 

@@ -130,6 +130,15 @@ const FOLLOWED: readonly Step[] = [
   { kind: 'follow', role: 'volunteer' },
   { kind: 'follow', role: 'box' },
 ]
+/** Half of these seeds go on like this. Random steps seldom leave a last copy alone for days. */
+const WENT_BACK: readonly Step[] = [
+  { kind: 'add', content: 'blue' },
+  { kind: 'restore' },
+  { kind: 'resume' },
+  { kind: 'poll' },
+  { kind: 'passDays', days: 4 },
+  { kind: 'poll' },
+]
 const FOR_FOLLOWERS = new Set<Kind>(['poll', 'passDays', 'restore', 'publishList', 'deny', 'denyAtFriend'])
 
 /** An odd seed leaves out some kinds of steps, and prefers others. The full mix would undo many states at once. */
@@ -153,6 +162,7 @@ export function generateSteps(seed: number, count: number): Step[] {
 
   // JSON drops the choices that are undefined.
   const steps = JSON.parse(JSON.stringify(sample(fc.oneof(...kinds), count))) as Step[]
+  if (seed % 20 === 14) return [...FOLLOWED, ...WENT_BACK, ...steps]
   return isFollowed ? [...FOLLOWED, ...steps] : steps
 }
 

@@ -21,6 +21,6 @@ export const MODEL_SEEDS: Readonly<Record<string, number>> = {
   'content-hold-serves-followers': 4,
   'content-hold-replaces-a-newer-record': 4,
   'content-follow-shares-its-name': 4,
-  'content-follow-misses-a-restore': 4,
+  'content-follow-misses-a-restore': 14,
   'content-follow-evicts-without-need': 4,
 }

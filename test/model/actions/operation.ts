@@ -45,9 +45,10 @@ export const fillStore: Action = (world) => {
   }
 }
 
-export const passDays: Action = ({ home }, { days }) => ({
+export const passDays: Action = ({ home, model }, { days }) => ({
   async send() {
     clock.pass(days * DAY_MS)
+    model.state.passedMs = Date.now()
     await home.untilConnected()
   },
 })
@@ -71,8 +72,8 @@ export const restore: Action = (world) => {
     async send() {
       await checkFollower(world)
       model.nowMs = Date.now()
+      follower.noteLoss()
       model.restore(backup)
-      follower.noteRestore()
       await home.restore(backupFile)
 
       const contents = [...new Set(model.pins.map(({ content }) => content))].filter((content) => content !== 'absent')

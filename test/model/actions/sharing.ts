@@ -35,6 +35,7 @@ export const publish: Action = (world, choices) => {
     mayRefuse: {
       'a file .env would become public': published.some(({ content }) => content === 'secret') && !allowSecrets,
       'absent content cannot be checked': published.some(({ content }) => content === 'absent'),
+      'the public list has this name': address === 'ipns' && choices.name === 'pinset-list',
       'the newest version is partial': newest !== shown,
       'the pin has expired': published.some(({ expiresMs }) => expiresMs < model.nowMs),
     },
@@ -113,7 +114,7 @@ export const follow: Action = (world, { role, maxPins }) => {
       return await sendFollow(world, world.friend, role, maxPins)
     },
     async onSuccess() {
-      follower.follows.set(role, { maxPins, copies: new Map(), lastCopies: new Set() })
+      follower.follows.set(role, { maxPins, copies: new Map(), lastCopies: new Set(), withdrawn: new Set() })
       await checkFollower(world)
     },
   }

@@ -123,7 +123,8 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
   // A public name is a wish to publish uploads. It is no wish to publish what is private in the cluster already.
   const mayPublish = choices.visibility === 'public' || (visibility === 'public' && way === 'upload')
   const empties = content === 'empty' && newest !== undefined && !isRepeated && !choices.allowEmpty
-  const isGuarded = Boolean(keep) || settings.source !== undefined || settings.visibility === 'public'
+  const staysPublic = settings.visibility === 'public' && visibility === 'public'
+  const isGuarded = Boolean(keep) || settings.source !== undefined || staysPublic
   const setsOptions = [choices.visibility, choices.keep, choices.copies, choices.expires].some(
     (each) => each !== undefined,
   )
