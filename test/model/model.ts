@@ -107,6 +107,8 @@ export class Model {
   readonly stored = new Map<Content, number>()
   /** Followers may have copied this content. */
   readonly oncePublic = new Set<Content>()
+  /** This content has had a pin that was no numbered version. */
+  readonly oncePlain = new Set<Content>()
   /** Public content, also after its removal. Until somebody keeps it privately, a plain pin of it is public. */
   readonly #madePublic = new Set<Content>()
   #wishes: Wish[] = []

@@ -206,6 +206,7 @@ describe('a restored cluster', () => {
   it('gets the newer pins of the old disk with the commands that `import-blocks` names', async () => {
     const file = join(await peer.writeFiles({}), 'old.backup')
     await peer.must(['state', 'export', '--data', old.directory, file])
+    expect((await peer.run(['state', 'import', '--pins-only', file])).stderr).toContain('add --merge')
     await peer.must(['state', 'import', '--pins-only', '--merge', file])
 
     expect((await peer.run(['state', 'import-blocks', old.directory])).stderr).not.toContain('not copied')
@@ -233,6 +234,30 @@ describe('the hold @long', () => {
     await until(async () => !(await isPinned(live, timer)))
 
     expect(routing.has(ipnsName, newer)).toBe(true)
+  })
+
+  it('takes no version with a future date for a new one', async () => {
+    await using old = await startPeer()
+    const signed = await addPage(old, 'name=site', 'signed')
+    const { ipnsName } = (await old.admin.addPublication({ name: 'site' })).publication
+    await addPage(old, 'name=blog', 'blog')
+    const blog = (await old.admin.addPublication({ name: 'blog' })).publication.ipnsName
+
+    // A cluster on hold signs nothing, so its backup has an unsigned version.
+    await using held = await restore(old)
+    const cid = await addPage(held, 'visibility=public', 'unsigned')
+    const line = { cid, name: 'site', version: 2, timestamp: '2100-01-01T00:00:00Z' }
+    const imported = await held.run(['state', 'import', '--merge'], { stdin: `${JSON.stringify(line)}\n` })
+    expect(imported).toMatchObject({ code: 0 })
+
+    await using peer = await restore(held)
+    await addPage(peer, 'visibility=public', 'unsigned')
+    await peer.admin.resume()
+    for (const round of ['first', 'second']) {
+      const next = await addPage(peer, 'name=blog', round)
+      await until(async () => (await findPublication(peer, blog))?.value === `/ipfs/${next}`)
+    }
+    expect(await findPublication(peer, ipnsName)).toMatchObject({ value: `/ipfs/${signed}` })
   })
 
   it('covers a peer that joins, and begins again after each restore or recovery', async () => {

@@ -154,6 +154,17 @@ describe('the settings of a name', () => {
     expect(await newest('older')).toMatchObject({ visibility: 'private' })
   })
 
+  it('cancel no removal in a refused request', async () => {
+    for (const text of 'AB') await alice.pin(cidText(`waiting ${text}`), { name: 'waiting', keep: 1 })
+    const last = await newest('waiting')
+
+    const refused = await peer.ask('alice', `POST /pins/${cidText('waiting B')}?name=waiting&keep=5&mode=direct`)
+    expect([refused.status, (await staying('waiting')).length]).toEqual([409, 1])
+
+    await alice.changeRequest(String(last?.id), { keep: 5 })
+    expect(await staying('waiting')).toHaveLength(2)
+  })
+
   it('stay for a token that only adds', async () => {
     await upload('guarded', 'one', 'keep=3')
     await upload('guarded', 'two', 'visibility=public', 'ci')
@@ -207,6 +218,47 @@ describe('an import', () => {
     expect((await staying('backup')).map(({ keep }) => keep)).toEqual([1, 1, 1, 1])
   })
 
+  it('loses no pin to the first retention of a later version', async () => {
+    await importList(['a', 'b'].map((text) => ({ cid: cidText(`moved ${text}`), name: 'moved' })))
+    await expect(upload('moved', 'tonight', 'keep=1&new-source=true')).rejects.toThrow('pinset pin set')
+    await upload('moved', 'tonight')
+    await expect(alice.pin(cidText('moved c'), { name: 'moved', keep: 1 })).rejects.toThrow('pinset pin set')
+    expect(await staying('moved')).toHaveLength(3)
+
+    await peer.run(['pin', 'set', 'moved', '--keep', '1'], { user: 'alice' })
+    await upload('moved', 'tomorrow', 'keep=1')
+    expect(await staying('moved')).toHaveLength(1)
+  })
+
+  it('continues a name with the same source and settings', async () => {
+    const lineOf = (text: string, source = 'nas:/a') => ({
+      cid: cidText(`continued ${text}`),
+      name: 'continued',
+      name_settings: { source, keep: 9 },
+    })
+    await importList([lineOf('a')])
+    expect(await importList([lineOf('a'), lineOf('b')])).toMatchObject({ code: 0 })
+    expect(await importList([lineOf('c', 'laptop:/a')])).toMatchObject({ code: 2 })
+    expect(await importList([{ ...lineOf('a'), metadata: { is: 'changed' } }])).toMatchObject({ code: 2 })
+  })
+
+  it('does not empty a public name', async () => {
+    const live = await upload('shop', 'open', 'visibility=public')
+    const { '': cid } = await peer.add('alice', 'name=failed-build&visibility=public', { 'index.html': '' })
+    const ran = await importList([{ cid, name: 'shop' }], '--merge')
+    expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('is empty') })
+
+    await importList([{ cid, name: 'shop', timestamp: '2020-01-01T00:00:00Z' }], '--merge')
+    expect(await cidsOf('shop')).toEqual([live, cid])
+  })
+
+  it('does not merge because it replaces', async () => {
+    const live = await upload('home', 'mine', 'visibility=public', 'bob')
+    const body = `${JSON.stringify({ cid: cidText('unrelated'), name: 'home' })}\n`
+    expect((await peer.ask('bob', 'POST /pins?replace=true', { body })).text).toContain('--merge')
+    expect(await Array.fromAsync(peer.client('bob').requests(), ({ cid }) => cid.toString())).toEqual([live])
+  })
+
   it('brings no retention to a name that exists, and makes no name public', async () => {
     const settings = { keep: 1, visibility: 'public' }
     await upload('diary', 'one')
@@ -239,7 +291,8 @@ describe('an import', () => {
   it.each(['an export', 'a backup'])('restores the settings from %s @long', async (kind) => {
     await using source = await startPeer()
     await source.run(['state', 'import', '--name', 'photos'], { stdin: listOfCids(600) })
-    await source.add('root', 'name=photos&keep=999&source=nas:/a&replication=1&visibility=private', { a: 'a' })
+    await source.add('root', 'name=photos&source=nas:/a&replication=1&visibility=private', { a: 'a' })
+    await source.must(['pin', 'set', 'photos', '--keep', '999'])
     const file = `${source.directory}/list`
     await source.run(['state', 'export', file, ...(kind === 'an export' ? ['--pins-only'] : [])])
 
@@ -301,6 +354,7 @@ describe('a rename', () => {
   it('loses nothing when it is interrupted, and continues after a restart @long', async () => {
     await using own = await startPeer()
     await own.run(['state', 'import', '--name', 'a'], { stdin: listOfCids(450) })
+    await own.must(['pin', 'set', 'a', '--keep', '999'])
     const { revision } = await own.admin.pin(cidText('newest'), { name: 'a', keep: 999 })
     const list = (name: string) => Array.fromAsync(own.admin.requests({ name }))
 
@@ -313,6 +367,7 @@ describe('a rename', () => {
     const [left, moved] = [await list('a'), await list('b')]
     expect([left.length + moved.length, left[0]?.keep, moved[0]?.keep]).toEqual([451, 999, 0])
 
+    await expect(own.admin.pin(cidText('early'), { name: 'b' })).rejects.toThrow('pinset rename')
     await own.admin.rename('a', 'b')
     const all = await list('b')
     expect([all.length, all[0]?.keep, await list('a')]).toEqual([451, 999, []])

@@ -67,6 +67,22 @@ describe('a removed pin', () => {
     expect(await run('undelete backup --name taken')).toMatchObject(refusal('something else'))
   })
 
+  it.each(['mode=direct', 'expire-in=1h'])('is listed beside a weaker pin: %s', async (query) => {
+    const name = `weaker-${query.slice(0, 4)}`
+    const cid = await add(`name=${name}`, name)
+    await run(`rm ${name}`)
+    await peer.ask('alice', `POST /pins/${cid}?name=${name}&visibility=private&${query}`)
+    expect([(await listVersions(name)).length, (await listRemoved(name)).length]).toEqual([1, 1])
+  })
+
+  it('takes the last place under a retention only once', async () => {
+    for (const text of 'ABC') await add('name=race', `race ${text}`)
+    for (const line of ['rm race@1', 'rm race@2', 'pin set race --keep 2']) await run(line)
+
+    await Promise.allSettled((await listRemoved('race')).map((each) => alice.undelete(each)))
+    expect(await listVersions('race')).toHaveLength(2)
+  })
+
   it('becomes public only on request', async () => {
     const leak = await add('name=leak&visibility=public', 'a mistake')
     await run('rm leak')

@@ -1,6 +1,7 @@
 /** Checks requests for pins and content, and passes them on. */
 import {
   type AbortOptions,
+  type Cluster,
   type ClusterPins,
   type ClusterVersions,
   type Consensus,
@@ -26,17 +27,20 @@ import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { isHidden } from './privacy/private-content.ts'
+import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, RETRY, splitList, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
 import { listStatuses } from './status/pin-status.ts'
 import { clusterVersions, unpinAfter } from './versions/cluster-versions.ts'
+import { checkListNotEmpty } from './versions/empty-version.ts'
 import type { VersionComponents } from './versions/request-store.ts'
 import { pinByCid } from './versions/write-version.ts'
 
+type Versions = ClusterVersions & Pick<Cluster, 'undelete'>
 type Selection = AbortOptions & { readonly local?: boolean | undefined }
 
-export function clusterPins(components: ClusterComponents, init: ClusterInit): ClusterPins & ClusterVersions {
+export function clusterPins(components: ClusterComponents, init: ClusterInit): ClusterPins & Versions {
   const { consensus } = components
   const selectMembers = ({ local = false }: Selection): readonly Member[] =>
     consensus.peers().membership.members.filter(({ peerId }) => !local || peerId === init.peerId)
@@ -103,7 +107,7 @@ type Write = 'setReplication' | 'setDefaultVisibility' | 'checkPinOptions' | 'pi
 function createWrites(
   components: ClusterComponents,
   init: ClusterInit,
-): Pick<ClusterPins, Write | 'createImportStream'> & ClusterVersions {
+): Pick<ClusterPins, Write | 'createImportStream'> & Versions {
   const { consensus, counters, gate, ipfs, tracker } = components
   const reserve = new LogReserve(components, init.peerId)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
@@ -124,6 +128,7 @@ function createWrites(
   }
   return {
     ...clusterVersions(versions),
+    undelete: (target, options) => undelete({ ...components, versions }, target, options),
     async setReplication(factors, options) {
       checkReplication(factors)
       if (factors.min === 0 || factors.max === 0) {
@@ -143,6 +148,7 @@ function createWrites(
         find: (...query) => consensus.find(...query),
         logPins: async (pins, writing) => {
           await checkReservedOwners(consensus, pins, options)
+          await checkListNotEmpty(components, pins, writing)
           await reserve.check(options)
           return await counters.write(gate.logPins(pins, writing))
         },

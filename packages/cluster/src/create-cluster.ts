@@ -22,7 +22,6 @@ import {
 import { withConnections } from './monitor/connections.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
 import { listRemoved } from './removed/removed-list.ts'
-import { undelete } from './removed/undelete.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
@@ -31,7 +30,6 @@ import { undelete } from './removed/undelete.ts'
 export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
   const { backups, consensus, dialer, invitations, ipfsConnections, reports, secret, tracker, users, watch } =
     components
-  const pins = clusterPins(components, init)
   const feed = new EventFeed(components)
   const alerts = new Alerts()
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
@@ -61,10 +59,9 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       for (const end of ends.splice(0)) end()
     },
     ...clusterPeers(components, init),
-    ...pins,
+    ...clusterPins(components, init),
     ...clusterVisibility(components, init.peerId),
     removed: (filter) => listRemoved(consensus, filter),
-    undelete: (target, options) => undelete({ ...components, pins }, target, options),
     invitations,
     users,
     denylist: () => readDenylist(consensus),

@@ -58,6 +58,7 @@ export const importLine: Action = (world, choices) => {
     mayRefuse: {
       'the name has settings, and this content': clashes,
       'the name is published': [...model.state.sites.values()].includes(name) && !merge,
+      'a public name would become empty': content === 'empty' && model.settings(name).visibility === 'public',
       'the content is denied': model.state.denied.has(content),
       'the quota is used up': model.room(name) <= 0,
       'private content would become public unasked':
@@ -68,6 +69,7 @@ export const importLine: Action = (world, choices) => {
       return withRefusedLines(await home.ask(user, 'POST /pins', { query: { owner, merge }, body }))
     },
     onSuccess() {
+      model.oncePlain.add(content)
       if (!clashes) model.wish({ name, content, is: 'present' })
     },
   }

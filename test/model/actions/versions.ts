@@ -125,6 +125,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
   const empties = content === 'empty' && newest !== undefined && !isRepeated && !choices.allowEmpty
   const staysPublic = settings.visibility === 'public' && visibility === 'public'
   const isGuarded = Boolean(keep) || settings.source !== undefined || staysPublic
+  const mayHavePlainPins = model.versions(name).some((pin) => model.oncePlain.has(pin.content))
   const setsOptions = [choices.visibility, choices.keep, choices.copies, choices.expires].some(
     (each) => each !== undefined,
   )
@@ -147,6 +148,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
       'private content would become public unasked': publishes && !mayPublish,
       'a file .env would become public': visibility === 'public' && content === 'secret' && !choices.allowSecrets,
       'absent content cannot be checked': content === 'absent' && visibility === 'public',
+      'the first retention would remove plain pins': Boolean(keep) && !settings.keep && mayHavePlainPins,
       'the version is empty': empties,
       'the same content comes from another source': source !== undefined && isRepeated,
       'the user may only add': user === 'ci' && (setsOptions || visibility === 'public'),
@@ -160,6 +162,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
     onSuccess() {
       // The options of a plain pin by CID belong to this pin alone.
       const isPlain = way === 'cid' && choices.keep === undefined && !model.hasSettings(name)
+      if (isPlain || isUnnamed(name)) model.oncePlain.add(content)
       if (!isPlain) model.choose(name, user === 'ci' && newest !== undefined ? { source } : settingsOf(choices))
 
       const permissions = { mayPublish, mayPublishSecrets: choices.allowSecrets, mayExpire: choices.expires }

@@ -40,7 +40,7 @@ async function openDirectory({ io, signal }: Context, directory: string): Promis
   const blocks = await salvageBlocks({ directory: store.blocks, signal })
   return {
     title: directory,
-    advice: `run \`pinset state export --data ${quoted(directory)} old.backup\`, \`pinset state import --pins-only --merge old.backup\`, and this command again`,
+    advice: `run \`pinset state export --data ${quoted(directory)} old.backup\`, \`pinset state import --pins-only old.backup\`, and this command again`,
     getBlock: async (cid) => (await blocks.get(cid)) ?? Buffer.of(),
     async listPins() {
       // A backup on the disk may lack the newest pins.

@@ -1,6 +1,6 @@
 /**
  * Decides what a list may do to names with settings. A list never changes settings. It gives its own only to a name
- * without versions, and it writes into a name that has settings only with `merge`.
+ * without versions, and it needs `merge` for a name whose settings may belong to other content.
  */
 import type {
   DecidedName,
@@ -22,6 +22,8 @@ interface Line {
   readonly request: ListedPin
   /** What the line would write. */
   readonly wanted: PinRequest
+  /** The line changes no version that exists. */
+  readonly isNew: boolean
 }
 
 export interface DecidedLines<Change extends Line> {
@@ -48,7 +50,6 @@ export class ListedNames {
 
   async decide<Change extends Line>(view: PinsetView, changes: readonly Change[]): Promise<DecidedLines<Change>> {
     const names = await this.#read(view, changes)
-    const mayMerge = this.#options.merge === true || this.#options.replace === true
 
     const accepted: Change[] = []
     const refused: DecidedLines<Change>['refused'][number][] = []
@@ -57,7 +58,7 @@ export class ListedNames {
       const name = names.get(nameKey(wanted))
       if (name === undefined || (name.isOwn && haveSameSettings(name.settings, listedSettings(request.nameSettings)))) {
         accepted.push(change)
-      } else if (mayMerge) {
+      } else if (this.#mayMerge(change, name)) {
         accepted.push({ ...change, wanted: underSettings(wanted, name.settings) })
       } else {
         refused.push({ ...change, reason: clashText(name) })
@@ -72,6 +73,15 @@ export class ListedNames {
     for (const key of recorded.map(nameKey)) {
       if (own.has(key) && this.#created.size < MAX_CREATED_NAMES) this.#created.add(key)
     }
+  }
+
+  #mayMerge({ request, isNew }: Line, { settings }: ListedName): boolean {
+    const { merge = false, replace = false } = this.#options
+    if (settings?.visibility === 'public') return merge
+
+    // For example, an interrupted import goes on.
+    const isSameFolder = Boolean(settings?.source) && haveSameSettings(settings, listedSettings(request.nameSettings))
+    return merge || replace || (isNew && isSameFolder)
   }
 
   /** The names that have settings in the pinset or in the list, by `nameKey`. */

@@ -1,7 +1,15 @@
 /** Reads the removed requests of the last 7 days, and forgets the older ones. */
 import { type ExtensionHost, type SizedRequest, sizedRequestCodec } from '@pinset/consensus/internal'
-import type { AbortOptions, Consensus, LeaderTask, Logger, RemovedFilter, RemovedRequest } from '@pinset/interface'
-import { inBatches, requestIdOf } from '@pinset/model'
+import type {
+  AbortOptions,
+  Consensus,
+  LeaderTask,
+  Logger,
+  PinRecord,
+  RemovedFilter,
+  RemovedRequest,
+} from '@pinset/interface'
+import { inBatches, keepsLess, requestIdOf } from '@pinset/model'
 import type { RangeOptions, RangeRow, Table } from '@pinset/replica'
 import { Worker } from '@pinset/resources'
 import { setImmediate } from 'node:timers/promises'
@@ -9,6 +17,12 @@ import { setImmediate } from 'node:timers/promises'
 import { type Batch, BATCHES, batchKey, keyToBatchNumber, QUEUES, REMOVED_EXTENSION } from './removed-table.ts'
 
 type Host = Consensus & ExtensionHost
+
+interface Removal {
+  readonly request: SizedRequest
+  readonly batchNumber: number
+  readonly removedMs: number
+}
 
 const KEPT_MS = 7 * 86_400_000
 const FORGET_EVERY_MS = 600_000
@@ -19,13 +33,15 @@ const CIDS_PER_READ = 256
 export async function* listRemoved(consensus: Host, filter: RemovedFilter = {}): AsyncGenerator<RemovedRequest> {
   const { signal } = filter
   for await (const page of inBatches(readRemoved(consensus, filter), CIDS_PER_READ)) {
-    const cids = page.map(({ cid }) => cid)
+    const cids = page.map(({ request }) => request.cid)
     const { records } = await consensus.find(cids, { signal })
-    const isBack = ({ owner, name }: RemovedRequest, at: number): boolean =>
-      records[at]?.requests.some((each) => each.owner === owner && each.name === name) === true
-
-    yield* page.filter((removed, at) => !isBack(removed, at))
+    yield* page.filter(({ request }, at) => !isBack(request, records[at])).map(toRemovedRequest)
   }
+}
+
+function isBack(removed: SizedRequest, record: PinRecord | undefined): boolean {
+  const named = record?.requests.filter(({ owner, name }) => owner === removed.owner && name === removed.name) ?? []
+  return named.some((each) => each.createdMs === removed.createdMs || !keepsLess(each, removed))
 }
 
 /** The request as it was before its removal. */
@@ -66,7 +82,7 @@ export async function forgetRemovals(consensus: Host, beforeMs: number, signal?:
   }
 }
 
-async function* readRemoved(consensus: Host, filter: RemovedFilter): AsyncGenerator<RemovedRequest> {
+async function* readRemoved(consensus: Host, filter: RemovedFilter): AsyncGenerator<Removal> {
   const { owner, name, cid, minRevision, consistency, signal } = filter
   const range = { ...(owner !== undefined && { prefix: batchKey(owner) }), minRevision, consistency, signal }
   const isSelected = (request: SizedRequest): boolean =>
@@ -74,7 +90,7 @@ async function* readRemoved(consensus: Host, filter: RemovedFilter): AsyncGenera
 
   for await (const { key, value: batch } of readRows(consensus, BATCHES, { ...range, reverse: true })) {
     for (const request of decodeIfRecent(consensus, batch).filter(isSelected).toReversed()) {
-      yield toRemovedRequest(request, keyToBatchNumber(key), batch.removedMs)
+      yield { request, batchNumber: keyToBatchNumber(key), removedMs: batch.removedMs }
     }
     // Raft runs in the same thread.
     await setImmediate(undefined, { signal })
@@ -103,7 +119,7 @@ function keptSinceMs(consensus: Host): number {
   return consensus.time().passedMs - KEPT_MS
 }
 
-function toRemovedRequest(request: SizedRequest, batchNumber: number, removedMs: number): RemovedRequest {
+function toRemovedRequest({ request, batchNumber, removedMs }: Removal): RemovedRequest {
   const { owner, name, version, cid, createdMs, isPartial, bytes = null } = request
   const id = `${batchNumber}-${requestIdOf(request)}`
   return { id, owner, name, version, cid, createdMs, removedMs, isPartial, bytes }

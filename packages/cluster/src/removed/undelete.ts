@@ -18,9 +18,12 @@ import { findRequests, isReservedOwner, nameOf, requestIdOf, requestWithId, take
 
 import type { ClusterComponents } from '../components.ts'
 import { HAS_BLOCKS, HAS_DAGS } from '../rpc/methods.ts'
+import type { Wanted } from '../versions/read-name.ts'
+import type { VersionComponents } from '../versions/request-store.ts'
+import { writeVersion } from '../versions/write-version.ts'
 import { findRemoved } from './removed-list.ts'
 
-type Components = Pick<ClusterComponents, 'consensus' | 'rpc'> & { readonly pins: Pick<Cluster, 'pin'> }
+type Components = Pick<ClusterComponents, 'consensus' | 'rpc'> & { readonly versions: VersionComponents }
 type Options = NonNullable<Parameters<Cluster['undelete']>[1]>
 
 const OTHER_NAME = 'bring it back under another name, with --name'
@@ -63,7 +66,7 @@ function renew(removed: SizedRequest, { name, visibility = 'private', allowSecre
 }
 
 async function writeRequest(
-  { consensus, pins }: Components,
+  { consensus, versions }: Components,
   old: OwnedName,
   request: SizedRequest,
   options: Options,
@@ -76,20 +79,30 @@ async function writeRequest(
     return { request: toListedRequest({ ...present, settings }, present.request.version), revision: view.revision }
   }
 
-  if (settings !== undefined) checkSettings(old, request, settings)
-  await checkRetention(view, request, settings?.keep ?? 0, options)
-  await checkNumber(view, request, options)
   await view.close()
 
-  const { outcome, revision } = await pins.pin(request, options)
+  const { outcome, revision } = await writeVersion(versions, (current) => findWanted(current, old, request, options), {
+    ...options,
+    minRevision: view.revision,
+  })
   if (outcome.kind !== 'pinned') {
     const reason = outcome.kind === 'refused' ? outcome.reason : 'its name has changed meanwhile; try again'
     throw new RefusedError(`${request.cid.toString()} did not come back: ${reason}`)
   }
   return {
-    request: toListedRequest({ request: outcome.request, record: outcome, settings }, request.version),
+    request: toListedRequest({ ...outcome, record: outcome }, request.version),
     revision,
   }
+}
+
+/** Runs for each attempt of the write, so the checks still hold when the request is written. */
+async function findWanted(view: PinsetView, old: OwnedName, request: SizedRequest, options: Options): Promise<Wanted> {
+  const [settings] = await view.settings([request])
+  if (settings !== undefined) checkSettings(old, request, settings)
+  await checkRetention(view, request, settings?.keep ?? 0, options)
+  await checkNumber(view, request, options)
+
+  return { kind: 'pin', given: request }
 }
 
 /** @throws {RefusedError} when these settings were chosen for other content, or would publish the request. */

@@ -1,8 +1,16 @@
 /** An empty version usually comes from a failed build, or from a disk that is not mounted. It must replace nothing. */
-import { RefusedError, type VersionWriteOptions } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type NameConditions,
+  type PinRequest,
+  RefusedError,
+  type VersionWriteOptions,
+} from '@pinset/interface'
+import { nameKey } from '@pinset/model'
 import { isEmptyDag } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
+import { findNewest } from './read-name.ts'
 import type { VersionComponents } from './request-store.ts'
 
 type Components = Pick<VersionComponents, 'ipfs'>
@@ -33,6 +41,28 @@ export async function checkNotEmpty(
   throw new RefusedError(
     `the new version of ${name} is empty, so it was not added; check its source, whose disk may not be mounted. If it should be empty, upload it with \`pinset add --allow-empty\` or the option allow-empty`,
   )
+}
+
+/**
+ * A list runs no retention, so its empty versions can harm only what a public name serves.
+ *
+ * @throws {RefusedError} when an empty pin would become the newest version of a public name.
+ */
+export async function checkListNotEmpty(
+  components: Pick<VersionComponents, 'consensus' | 'ipfs'>,
+  pins: readonly PinRequest[],
+  { names = [], signal }: NameConditions & AbortOptions = {},
+): Promise<void> {
+  for (const owned of names.filter(({ settings }) => settings?.visibility === 'public')) {
+    await using view = await components.consensus.state({ signal })
+    const newest = (await findNewest(view, owned, { signal })).found?.request
+    if (newest === undefined) continue
+
+    const newer = pins.filter(
+      (pin) => nameKey(pin) === nameKey(owned) && (pin.createdMs || Infinity) >= newest.createdMs,
+    )
+    for (const { name, cid } of newer) await checkNotEmpty(components, { name, cid, newest: newest.cid }, { signal })
+  }
 }
 
 function isNextEmpty(

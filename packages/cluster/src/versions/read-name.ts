@@ -113,7 +113,7 @@ interface Newest {
 }
 
 /** Reads one version, because clients of IPFS Cluster may give the same name to millions of pins. */
-async function findNewest(view: PinsetView, { owner, name }: OwnedName, options: AbortOptions): Promise<Newest> {
+export async function findNewest(view: PinsetView, { owner, name }: OwnedName, options: AbortOptions): Promise<Newest> {
   const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), 1))
   return { found: (await findRequests(view, entries))[0], number: 0 }
 }

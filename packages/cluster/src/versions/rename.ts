@@ -9,6 +9,7 @@ import {
   type NameSettings,
   NO_SETTINGS,
   PIN_LIMITS,
+  type PinsetView,
   RefusedError,
   type WriteOptions,
   type Written,
@@ -18,7 +19,7 @@ import type { CID } from 'multiformats/cid'
 
 import { reservedOwner } from '../checks/reserved-owners.ts'
 import { checkText } from '../checks/validate-pin.ts'
-import { countVersions } from './read-name.ts'
+import { countVersions, type ReadName } from './read-name.ts'
 import type { VersionComponents } from './request-store.ts'
 import { noVersion } from './retention.ts'
 
@@ -49,6 +50,18 @@ export async function rename(components: VersionComponents, target: Target, opti
   }
 }
 
+/** @throws {RefusedError} when a rename to this name is unfinished, so that the name lacks its settings. */
+export async function checkNotRenaming(
+  view: PinsetView,
+  { owner, name, settings }: ReadName,
+  { signal }: AbortOptions,
+): Promise<void> {
+  const old = settings?.renamedFrom
+  if (old === undefined || (await countVersions(view, { owner, name: old }, { signal, limit: 1 })) === 0) return
+
+  throw new RefusedError(`the rename of ${old} to ${name} is unfinished; run \`pinset rename\` again first`)
+}
+
 async function plan({ consensus }: VersionComponents, target: Target, { signal }: AbortOptions): Promise<Plan> {
   const { owner, name, to } = target
   await using view = await consensus.state({ consistency: 'linearizable', signal })
@@ -75,13 +88,16 @@ async function move(
   { cids, settings, revision: readRevision }: Plan,
   { actor, signal }: Options,
 ): Promise<Written | undefined> {
+  const visibility = settings?.visibility === 'private' ? 'private' : undefined
+  const unfinished: NameSettings = { ...NO_SETTINGS, visibility, renamedFrom: name }
+
   let revision = readRevision
   for (let left = Math.ceil(cids.length / CIDS_IN_STEP); left > 0; left -= 1) {
     const isLast = left === 1
     const step = { owner, name, to, isLast, cids: cids.slice((left - 1) * CIDS_IN_STEP, left * CIDS_IN_STEP) }
     const names = [
       { owner, name, settings, versions: 0 },
-      { owner, name: to, settings: isLast ? settings : { ...NO_SETTINGS, renamedFrom: name }, versions: 0 },
+      { owner, name: to, settings: isLast ? settings : unfinished, versions: 0 },
     ]
 
     const written = await consensus.logRename(step, { names, ifNameUnchangedSince: revision, actor, signal })

@@ -17,8 +17,6 @@ import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
 
 export interface VersionComponents {
   readonly consensus: Pick<Consensus, 'find' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
-  /** `admit` throws if the request must not become public. */
-  readonly gate: { admit(request: PinRequest, options: PinWriteOptions): Promise<unknown> }
   readonly ipfs: Pick<IpfsContent, 'open'>
   /** Checks the options of a request, and writes it to the log. */
   readonly record: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>

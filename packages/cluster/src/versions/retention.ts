@@ -9,10 +9,14 @@ import {
   NotFoundError,
   type OwnedName,
   type PinOptions,
+  type PinsetView,
+  RefusedError,
+  type VersionWriteOptions,
   type WriteOptions,
 } from '@pinset/interface'
-import { inBatches, isWeaker, keepsLess, listRequests } from '@pinset/model'
+import { inBatches, isWeaker, keepsLess, listRequests, versionsIn } from '@pinset/model'
 
+import type { ReadName } from './read-name.ts'
 import { setSuccessor, type VersionComponents } from './request-store.ts'
 
 const MAX_CONCURRENT_WRITES = 32
@@ -65,8 +69,31 @@ export async function* prune(
 }
 
 /**
- * Call this before a name gets a higher `keep`. The versions that wait for a later
- * version lose their successor. So a person can undo a wrong `keep` while the versions are still there.
+ * Imports and plain pins use a name as a label, so they may be unrelated to a new version. Only a change of the name
+ * puts them under a retention.
+ *
+ * @throws {RefusedError} when a new version brings the first `keep` to a name with such pins.
+ */
+export async function checkFirstRetention(
+  view: PinsetView,
+  { kind, given, owner, name, settings }: ReadName,
+  { isFeature = false, signal }: VersionWriteOptions,
+): Promise<void> {
+  const isFirst = Boolean(given.keep) && !settings?.keep
+  if (!isFirst || kind === 'change' || isFeature) return
+
+  for await (const { request } of versionsIn(view, { owner, name }, { signal })) {
+    if (request.version === 0 && !request.cid.equals(given.cid)) {
+      throw new RefusedError(
+        `${name} has pins from an import or by CID, which --keep would remove; choose another name. If they are old versions, first set --keep with \`pinset pin set\``,
+      )
+    }
+  }
+}
+
+/**
+ * The versions that wait for a later version lose their successor. So a person can undo a wrong `keep` while the
+ * versions are still there.
  */
 export async function cancelRemovals(
   { consensus }: VersionComponents,

@@ -1,9 +1,10 @@
 /**
- * The one way to write a version: read the name, decide, and write only if the name has not changed meanwhile. The
- * state machine accepts no other write into a name with settings.
+ * Writes one version: reads the name, decides, and writes only if the name has not changed meanwhile. The state machine
+ * demands this condition for each new version of a name with settings, also from lists and renames.
  */
 import {
   type ClusterPins,
+  CommitOutcomeUnknownError,
   type Committed,
   type NameSettings,
   type PinOutcome,
@@ -18,13 +19,13 @@ import {
 import { requestIdOf } from '@pinset/model'
 
 import { explainNoLeader } from '../catch-up.ts'
-import { checkReservedOwners } from '../checks/reserved-owners.ts'
 import { checkSettings } from '../checks/validate-pin.ts'
 import { decide, type Decision, hasFactors } from './decide-version.ts'
 import { checkNotEmpty } from './empty-version.ts'
 import { choosesSettings, countVersions, type ReadName, readName, type Wanted } from './read-name.ts'
+import { checkNotRenaming } from './rename.ts'
 import type { VersionComponents } from './request-store.ts'
-import { applyRetention, cancelRemovals } from './retention.ts'
+import { applyRetention, cancelRemovals, checkFirstRetention } from './retention.ts'
 
 type Options = VersionWriteOptions &
   Pick<PinWriteOptions, 'idempotencyKey' | 'isNew' | 'original'> &
@@ -43,8 +44,8 @@ export async function pinByCid(
 
   let minRevision: number | undefined
   if (!choosesSettings(given) && given.pinUpdate === null && !ifModifiedIndex) {
-    const isComplete = given.name === '' && hasFactors(given)
-    const attempt = { ...options, isAttempt: true, ifModifiedIndex: isComplete ? ifModifiedIndex : 0 }
+    const needsNoRead = given.name === '' && hasFactors(given)
+    const attempt = { ...options, isAttempt: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
     try {
       const first = await components.record(given, attempt)
       if (first.outcome.kind !== 'conflict') return first
@@ -79,16 +80,20 @@ export async function writeVersion(
     await using view = await components.consensus.state({ consistency, minRevision, signal }).catch(explainNoLeader)
     const read = await readName(view, await findWanted(view), options)
 
-    // With a key, the log responds, because the call may be a repetition.
+    // A repeated call must get its first outcome, which only the state machine knows.
     const unmet = findUnmetCondition(read, options)
     if (unmet !== undefined && options.idempotencyKey === undefined) return { outcome: unmet, revision: view.revision }
 
     const decision = decide(read, options)
+    await checkNotRenaming(view, read, options)
+    await checkFirstRetention(view, read, options)
+
     const conditions = { ...(await conditionsOf(view, read, decision, options)), isAttempt: unmet === undefined }
     await view.close()
 
     const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
     if (outcome.kind === 'pinned') {
+      await keepMore(components, read, options)
       await removeReplaced(components, decision, outcome.request, options)
       const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
       return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
@@ -111,7 +116,7 @@ function findUnmetCondition({ given, record, newest }: ReadName, options: Option
   return isExpected ? undefined : { kind: 'not-newest', newest: newest?.cid ?? null }
 }
 
-/** The conditions under which the decision is still right. Plain pins need none, so they never wait for each other. */
+/** The conditions under which the decision is still right. Plain pins need none, unless they bring a date. */
 async function conditionsOf(
   view: PinsetView,
   read: ReadName,
@@ -119,7 +124,7 @@ async function conditionsOf(
   options: Options,
 ): Promise<PinWriteOptions> {
   const { owner, name, revision } = read
-  if (read.isPlain) return {}
+  if (read.isPlain && !read.given.createdMs) return {}
 
   const needsPin = !isNew || name === '' || read.kind === 'rollback'
   const ifModifiedIndex = options.ifModifiedIndex ?? (needsPin ? (read.record?.modifiedIndex ?? 0) : undefined)
@@ -139,13 +144,6 @@ async function commit(
 ): Promise<Committed<PinOutcome>> {
   checkSettings(settings)
   await checkSameContent(components, read, settings, options)
-
-  const keepsMore = (settings?.keep || Infinity) > (read.settings?.keep || Infinity)
-  if (keepsMore) {
-    await checkReservedOwners(components.consensus, [request], { ...options, isNew })
-    await components.gate.admit(request, { ...options, isNew })
-    await cancelRemovals(components, read, options)
-  }
 
   const holders = options.isUpload === true ? read.newestPin?.allocations : request.holders
   return await components.record({ ...request, holders }, { ...options, isNew })
@@ -171,6 +169,26 @@ async function checkSameContent(
   // Clients of IPFS Cluster and Kubo cannot allow an empty version. They choose none of these settings.
   const isGuarded = next !== undefined && (next.source !== '' || next.keep > 0 || next.visibility === 'public')
   if (isGuarded) await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
+}
+
+/**
+ * Cancels the waiting removals after a higher `keep`. A change to the same `keep` does so too, so it can be repeated.
+ *
+ * @throws {CommitOutcomeUnknownError} when some removals may go on.
+ */
+async function keepMore(components: VersionComponents, read: ReadName, options: Options): Promise<void> {
+  const { kind, name, given, settings } = read
+  if (name === '' || given.keep === undefined) return
+
+  const [before, after] = [settings?.keep || Infinity, given.keep || Infinity]
+  if (after < before || (after === before && kind !== 'change')) return
+
+  await cancelRemovals(components, read, options).catch((cause: unknown) => {
+    throw new CommitOutcomeUnknownError(
+      `${name} is written, but its old versions may still be removed; set --keep again with \`pinset pin set\``,
+      { cause },
+    )
+  })
 }
 
 /** Never rejects, because the version is written. After a failure, the name only has more old versions. */

@@ -166,7 +166,10 @@ export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'isFeatu
    * list is refused, remove nothing. If a request comes twice, only the first one counts.
    */
   readonly replace?: boolean | undefined
-  /** Also add and change versions of names that have settings. The settings stay. `replace` includes this. */
+  /**
+   * Also add and change versions of names that have settings. The settings stay. `replace` includes this, except for
+   * public names.
+   */
   readonly merge?: boolean | undefined
   /** Only report what would change. */
   readonly dryRun?: boolean | undefined
