@@ -161,7 +161,7 @@ describe('the settings of a name', () => {
     const refused = await peer.ask('alice', `POST /pins/${cidText('waiting B')}?name=waiting&keep=5&mode=direct`)
     expect([refused.status, (await staying('waiting')).length]).toEqual([409, 1])
 
-    await alice.changeRequest(String(last?.id), { keep: 5 })
+    await alice.changeRequest(last?.id ?? '', { keep: 5 })
     expect(await staying('waiting')).toHaveLength(2)
   })
 

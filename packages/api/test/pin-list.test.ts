@@ -122,7 +122,13 @@ describe('POST /pins', () => {
 
   it('restores an export with owners, dates and versions, and gives it to another owner', async () => {
     await shared.post(`/pins/${b}`)
-    const version = { name: 'site', owner: 'alice', version: 3, keep: 2, source: 'nas:/site', partial: true }
+    const version = {
+      name: 'site',
+      owner: 'alice',
+      version: 3,
+      name_settings: { keep: 2, source: 'nas:/site' },
+      partial: true,
+    }
     const [newer] = lines(await shared.get('/requests'))
     const successor = newer?.['id']
     const listed = [

@@ -141,7 +141,10 @@ export class Publisher implements Startable {
   #mayBeOutdated(publication: StoredPublication, { cid, createdMs }: ListedRequest): boolean {
     const epoch = this.#findEpoch()
     if (publication.epoch === epoch) return false
-    return publication.isList || cid.toString() === publication.cid || createdMs < epoch
+
+    // A date in the future does not show when the version was added.
+    const isNew = createdMs >= epoch && createdMs <= Date.now()
+    return publication.isList || cid.toString() === publication.cid || !isNew
   }
 
   /**
