@@ -20,6 +20,9 @@ export const publish: Action = (world, choices) => {
   const { address, allowSecrets } = choices
   const user = choices.owner === undefined ? 'root' : choices.user
   const name = nameOf(choices)
+  // An administrator may give the public list a domain, but the model does not know its versions.
+  if (name === 'pinset:internal/pinset-list') return undefined
+
   const newest = model.newest(name)
   const shown = model.versions(name).findLast((pin) => !pin.isPartial)
   const published = [newest, shown].filter((pin) => pin !== undefined)
