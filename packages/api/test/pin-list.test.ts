@@ -149,6 +149,21 @@ describe('POST /pins', () => {
     ])
   })
 
+  it('imports all versions of an older export, whose lines have `keep` and `source`', async () => {
+    const versions = [
+      { cid: a, name: 'older', owner: 'alice', version: 1 },
+      { cid: b, name: 'older', owner: 'alice', version: 2 },
+    ]
+    const list = versions.map((line) => JSON.stringify({ ...line, keep: 1, source: 'nas:/site' })).join('\n')
+    expect(refusedOf(await pinList(list))).toEqual([])
+
+    const exported = await shared.get('/state')
+    expect(lines(exported)).toEqual(
+      expect.arrayContaining(versions.map((line): unknown => expect.objectContaining(line))),
+    )
+    expect(exported.text).not.toMatch(/"keep"|"source"|"successor"/u)
+  })
+
   it('lets a user with the scope pin import and replace only their own requests, without sizes', async () => {
     await shared.addUser('alice', 'pin')
     for (const cid of [a, b]) await pinList(cid, '?owner=bob')

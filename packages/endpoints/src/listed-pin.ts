@@ -130,6 +130,12 @@ function withOwnFields(similar: PinRequest, { cid, name, timestamp }: PinFields)
 }
 
 /**
+ * Older exports have `keep` and `source` on each version. They do not become settings of the name, because an outdated
+ * `keep` would remove versions.
+ */
+const IGNORED_FIELDS = new Set(['bytes', 'keep', 'source'])
+
+/**
  * Ignores fields that are null or empty, except the owner. The cluster sets the allocations and the size. It may not
  * know the pin that was updated.
  *
@@ -142,7 +148,7 @@ function requestFromJson(given: PinFields, defaults: PinFields): ListedPin | nul
   const json: Record<string, unknown> = { ...defaults }
   for (const name in given) {
     const value = given[name] ?? null
-    if (value === null || (value === '' && name !== 'owner') || name === 'bytes') continue
+    if (value === null || (value === '' && name !== 'owner') || IGNORED_FIELDS.has(name)) continue
     if (!Object.hasOwn(defaults, name) && !Object.hasOwn(REQUEST_FIELDS, name)) throw unknownField(name, defaults)
     json[name] = value
   }
