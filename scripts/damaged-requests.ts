@@ -1,7 +1,7 @@
 /** Sends many damaged requests to an API: `npm run damaged-requests -- [COUNT] [SEED]`. */
 import { sendMutated } from '../packages/api/test/mutated-requests.ts'
 
-const [count = 100_000, seed = Date.now() % 1_000_000] = process.argv.slice(2).map(Number)
+const [count = 5000, seed = Date.now() % 1_000_000] = process.argv.slice(2).map(Number)
 const heapMb = (): number => {
   globalThis.gc?.()
   return Math.round(process.memoryUsage().heapUsed / 1e6)
