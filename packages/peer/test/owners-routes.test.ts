@@ -22,7 +22,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   api: {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover retry recoverAll
-      usage exportRequests requests names changeRequest rmRequest prune rename rollback domains file signedFile link list blocks
+      usage exportRequests requests names changeRequest rmRequest removed undelete prune rename rollback domains file signedFile link list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'follows publications metrics',
@@ -58,6 +58,14 @@ const { '': folder, 'hush.txt': file = '' } = await peer.add('bob', 'name=hush&m
 })
 await ask('bob', `POST /pins/${file}?name=hush-file&meta-hush=hush&visibility=public`)
 await peer.admin.publish('hush-file', { domain: 'hush.example.org', owner: 'bob' })
+await ask('bob', `POST /pins/${file}?name=hush-removed&visibility=public`)
+for await (const { id } of peer.client('bob').requests({ name: 'hush-removed' })) {
+  await peer.client('bob').rmRequest(id)
+}
+const [removal] = await Array.fromAsync(cluster.removed({ owner: 'bob' }))
+if (removal === undefined) throw new Error('bob needs a removed pin')
+const removalId = removal.id
+
 const unknown = await cidText('nobody pins this')
 const requestsOfBob = async () =>
   (await cluster.find([CID.parse(file), CID.parse(folder)])).records.map((record) =>
@@ -66,8 +74,9 @@ const requestsOfBob = async () =>
 const before = await requestsOfBob()
 
 function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid: string): [string, RawRequest] {
-  const id = before[0]?.map(requestIdOf)[0]?.replace(file, cid) ?? ''
-  const link = { requestId: id, path: '', expireAtMs: Date.now() + 600_000 }
+  const requestId = before[0]?.map(requestIdOf)[0]?.replace(file, cid) ?? ''
+  const id = route === REST.undelete && cid === file ? removalId : requestId
+  const link = { requestId, path: '', expireAtMs: Date.now() + 600_000 }
   const [, , signature = ''] = signedPath(peer.tokens[user], link, cid).split('/')
   const values: Readonly<Record<string, string>> = { cid, id, signature, name: 'ping', '*': cid }
   const path = route.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
@@ -76,6 +85,8 @@ function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid:
   if (route.path.endsWith('/update')) query.append('arg', cid)
   if (route.path === '/events') query.set('after', String(firstRevision))
   if (route.path.startsWith('/names/')) query.set('name', cid === file ? 'hush-file' : 'nothing')
+  // Alice has own removals of this CID, from the other tests.
+  if (route === REST.removed) query.set('name', 'hush-removed')
   if ('visibility' in route.query && route.path.endsWith('/visibility')) query.set('visibility', 'private')
   for (const name of ['cids', 'cid']) {
     if (name in route.query) query.set(name, cid)
