@@ -20,9 +20,10 @@ import {
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
-import { afterAll, afterEach, beforeEach } from 'vitest'
+import { afterAll, afterEach, beforeEach, onTestFinished } from 'vitest'
 
 import { type Api, type ApiInit, createApi } from '../../packages/api/src/index.ts'
+import { Jobs } from '../../packages/cluster/src/tracker/jobs.ts'
 import type { Block } from '../../packages/dag/src/index.ts'
 import { cidOf, type Files, folderToCar } from './content.ts'
 import { type RawResponse, send } from './http.ts'
@@ -34,6 +35,7 @@ import { until } from './until.ts'
 
 /** Divides the peer ids into three ranges of about the same size. */
 const ID_LIMITS = ['12D3KooWF', '12D3KooWM']
+const DAY_MS = 86_400_000
 const FINAL_STATUSES = new Set<PinStatus>(['pinned', 'remote', 'pin_error', 'cluster_error'])
 
 export interface ExtraApi extends AsyncDisposable {
@@ -203,14 +205,39 @@ export class SharedCluster {
     }
   }
 
-  /** Each IPFS node fails to fetch this CID, with the message "no space left". */
-  readonly failToFetch = (cid: CID | string): void => {
+  /**
+   * Each IPFS node fails to fetch this CID, with the message "no space left".
+   *
+   * @returns a function that ends the fault.
+   */
+  readonly failToFetch = (cid: CID | string): (() => void) => {
+    let hasEnded = false
     for (const { node } of this.#running) {
       override(node.pins, 'addMany', (addMany) => async (pins, options) => {
-        const isFailing = pins.some((pin) => pin.cid.equals(CID.parse(cid.toString())))
+        const isFailing = !hasEnded && pins.some((pin) => pin.cid.equals(CID.parse(cid.toString())))
         return isFailing ? pins.map(() => new IpfsError('no space left')) : await addMany(pins, options)
       })
     }
+
+    return () => {
+      hasEnded = true
+    }
+  }
+
+  /** Adds a pin that has failed on all running peers. Its next attempt succeeds, but no peer begins it unasked. */
+  readonly addFailedPin = async (text: string): Promise<CID> => {
+    const cid = await this.offer(text)
+    const endFault = this.failToFetch(cid)
+    postponeRetries(cid)
+
+    await this.pinAll([text])
+    await until(async () => {
+      const { peers } = await this.#real.status(cid)
+      return peers.filter(({ status }) => status === 'pin_error').length === this.#running.length
+    })
+
+    endFault()
+    return cid
   }
 
   /** Each call of `status` shows the next of these steps for all peers that respond. The last step stays. */
@@ -300,6 +327,19 @@ export function asVoters(members: ClusterStatus['members'], reachable: number): 
     reachable: at < reachable,
     addresses: [`/ip4/10.0.0.${at + 1}/tcp/9096/p2p/${member.peerId}`],
   }))
+}
+
+/** After a failure of this CID, the peers pause for a day instead of a second. */
+function postponeRetries(cid: CID): void {
+  const fail = Reflect.get(Jobs.prototype, 'fail')
+  Jobs.prototype.fail = function (row, ...reason) {
+    const change = fail.call(this, row, ...reason)
+    return row.cid.equals(cid) ? { ...change, dueMs: (change.dueMs ?? 0) + DAY_MS } : change
+  }
+
+  onTestFinished(() => {
+    Jobs.prototype.fail = fail
+  })
 }
 
 async function storeOn({ node }: TestPeer, blocks: readonly Block[]): Promise<void> {

@@ -173,17 +173,17 @@ describe('endpoints/status.ts', () => {
   })
 
   it('POST /pins/{cid}/recover and POST /pins/recover retry failed pins', async () => {
-    const [cid, failed] = [String(await shared.offer('complete')), await cidText('failed')]
-    shared.failToFetch(failed)
-    await post(`/pins/${cid}`)
-    await post(`/pins/${failed}`)
-    await shared.untilSettled()
+    const first = String(await shared.addFailedPin('recovered alone'))
+    const second = String(await shared.addFailedPin('recovered with all'))
 
-    expect(lines(await post('/pins/recover')).map((info) => info['cid'])).toEqual([failed])
-    await remove(`/pins/${failed}`)
-    await shared.untilSettled()
+    expect(json(await post(`/pins/${first}/recover`))['cid']).toBe(first)
+    await shared.peers[0].untilPinned(first)
+
+    expect(lines(await post('/pins/recover')).map((info) => info['cid'])).toEqual([second])
+    await shared.peers[0].untilPinned(second)
+
     expect((await post('/pins/recover')).status).toBe(204)
-    expect(json(await post(`/pins/${cid}/recover?local=true`))['cid']).toBe(cid)
+    expect(json(await post(`/pins/${first}/recover?local=true`))['cid']).toBe(first)
   })
 
   it('POST /pins/recover leaves complete pins alone while a peer is off', async () => {
@@ -215,6 +215,8 @@ describe('endpoints/status.ts', () => {
 
 describe('endpoints/cluster.ts', () => {
   it('GET /cluster answers exactly the documented fields', async () => {
+    // An earlier test has turned a peer off. The report of that may outlast its restart.
+    await expect.poll(() => cluster.clusterStatus().ipfsDisconnections, { timeout: 30_000 }).toBeUndefined()
     const response = json(await get('/cluster'))
 
     expect(Object.keys(response).sort()).toEqual(

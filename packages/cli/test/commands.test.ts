@@ -1,7 +1,7 @@
 import type { RecoverClusterOptions, RecoveryPlan } from '@pinset/peer'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, jsonLines, runCommand, startPeer } from '../../../test/peers/index.ts'
+import { cidOf, cidText, jsonLines, runCommand, startPeer, until } from '../../../test/peers/index.ts'
 import { recordCalls } from '../../../test/peers/overrides.ts'
 import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
@@ -19,7 +19,7 @@ async function pinOffered(name: string): Promise<string> {
 }
 
 describe('commands/status.ts', () => {
-  it('status lists all pins, some pins, or pins with a status; recover retries failed pins', async () => {
+  it('status lists all pins, some pins, or pins with a status', async () => {
     shared.failToFetch(text)
     await pinset(['pin', 'add', text])
     const other = await pinOffered('photos')
@@ -40,11 +40,26 @@ describe('commands/status.ts', () => {
     const failed = (await pinset(['status', '--filter', 'error'])).stdout
     expect([failed.includes(text), failed.includes(other)], 'a peer that is off adds no pins').toEqual([true, false])
     expect((await pinset(['status', '--filter', 'queued'])).stderr).toBe('no pin has this status; p2 does not answer\n')
+  })
 
-    expect(jsonLines(await pinset(['retry', '--json'])).map((info) => info['cid'])).toEqual([text])
-    for (const name of ['retry', 'recover']) {
-      expect((await pinset([name, other, '--local'])).stdout, name).toMatch(/PINNED/)
-    }
+  it('retry repairs all failed pins, and leaves the others alone while a peer is off', async () => {
+    await shared.peers[0].untilPinned(await pinOffered('complete'))
+    const failed = await shared.addFailedPin('retried with all')
+    await shared.turnOff(2)
+
+    expect(jsonLines(await pinset(['retry', '--json'])).map((info) => info['cid'])).toEqual([String(failed)])
+    await until(
+      async () => (await cluster.status(failed)).peers.filter(({ status }) => status === 'pinned').length === 2,
+    )
+  })
+
+  it.each(['retry', 'recover'])('%s --local repairs one failed pin', async (name) => {
+    const failed = await shared.addFailedPin(`repaired by ${name}`)
+    const command = [name, String(failed), '--local']
+
+    expect(await pinset(command)).toMatchObject({ code: 0 })
+    await until(async () => (await cluster.status(failed, { local: true })).peers[0]?.status === 'pinned')
+    expect((await pinset(command)).stdout).toMatch(/\bPINNED/)
   })
 
   it('status lists only the problems of a large pinset, and takes the summary from counters @long', async () => {

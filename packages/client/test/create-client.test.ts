@@ -98,7 +98,6 @@ describe('create-client.ts', () => {
 
     await client.pinMany([{ cid: await cidOf('listed') }])
     expect(await client.countPins()).toBe(2)
-    expect(await client.recoverAll()).toBeInstanceOf(Array)
     await expect(client.rmPeer('nobody' as PeerId)).rejects.toThrow(/nobody/)
   })
 
@@ -188,15 +187,25 @@ describe('create-client.ts', () => {
   })
 
   it('status(), statusAll(), recover() and recoverAll() return statuses', async () => {
-    const [cid, complete] = [await cidOf('fails'), await shared.offer('arrives')]
-    shared.failToFetch(cid)
-    for (const each of [cid, complete]) await client.pin(each)
+    const [cid, complete] = [await shared.addFailedPin('fails'), await shared.offer('arrives')]
+    await client.pin(complete)
     await shared.untilSettled()
 
     expect(await client.status(complete)).toEqual({ ...(await cluster.status(complete)), revision: undefined })
     expect(await all(client.statusAll({ filter: ['error'], local: true, cids: [cid] }))).toHaveLength(1)
     expect(await all(client.recoverAll())).toHaveLength(1)
     expect((await client.recover(complete, { local: true })).peers.map((peer) => peer.status)).toEqual(['pinned'])
+  })
+
+  it('recover() repairs one failed pin, and an awaited recoverAll() repairs the rest', async () => {
+    const first = await shared.addFailedPin('recovered alone')
+    const second = await shared.addFailedPin('recovered with all')
+
+    expect((await client.recover(first, { local: true })).cid).toEqual(first)
+    await shared.peers[0].untilPinned(first)
+
+    expect(await client.recoverAll()).toMatchObject([{ cid: second }])
+    await shared.peers[0].untilPinned(second)
   })
 
   it('id(), peers(), version(), cluster(), health(), ready()', async () => {
