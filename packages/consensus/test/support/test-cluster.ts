@@ -272,12 +272,12 @@ export function votersOf(status: ClusterStatus): number {
 
 /** Wait for a condition, looked at again and again; fails with what `describe` says after 15 s. */
 export async function until<Value>(
-  condition: () => Value | undefined | false | null,
+  condition: () => Value | undefined | false | null | Promise<Value | false>,
   describe: () => string = () => '',
 ): Promise<Value> {
   const endMs = performance.now() + 15_000
   for (;;) {
-    const value = condition()
+    const value = await condition()
     if (value !== undefined && value !== false && value !== null) {
       return value
     }
