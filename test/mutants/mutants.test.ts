@@ -35,7 +35,7 @@ describe('mutants', () => {
   it('each changes what it means to', () => {
     for (const mutant of mutants) {
       expect(mutant.file, mutant.id).toMatch(
-        /^packages\/(api|cli|raft|model|protocol|replica|consensus|storage|transport|cluster|peer|ipfs-node|ipfs-connector|sharing|sources)\/src\//,
+        /^packages\/(api|cli|dag|raft|model|protocol|replica|consensus|storage|transport|cluster|peer|ipfs-node|ipfs-connector|sharing|sources)\/src\//,
       )
       for (const [before, after] of changed(mutant).values()) {
         expect(after, mutant.id).not.toBe(before)
