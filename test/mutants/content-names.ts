@@ -88,14 +88,6 @@ export const nameMutants: readonly Mutant[] = [
     test: { file, name: 'does not merge' },
   },
   {
-    id: 'content-names-future-date-counts-as-new',
-    file: 'packages/sharing/src/ipns/publisher.ts',
-    find: ' && createdMs <= Date.now()',
-    replace: '',
-    harm: 'After a restore, an IPNS name goes back to an old version.',
-    test: { file: 'test/rules/hold.test.ts', name: 'future date' },
-  },
-  {
     id: 'content-names-import-brings-a-retention',
     file: lists,
     find: 'limit: 1 })) === 0',

@@ -55,14 +55,6 @@ export const holdMutants: readonly Mutant[] = [
     test: restored,
   },
   {
-    id: 'content-hold-signs',
-    file: 'packages/sharing/src/ipns/publisher.ts',
-    find: 'consensus.isOnHold() || ',
-    replace: '',
-    harm: 'A trial of a restore signs for a live IPNS name.',
-    test: restored,
-  },
-  {
     id: 'content-hold-runs-jobs',
     file: 'packages/sharing/src/leader-jobs.ts',
     find: ' && !consensus.isOnHold()',
@@ -97,9 +89,25 @@ export const holdMutants: readonly Mutant[] = [
   {
     id: 'content-hold-replaces-a-newer-record',
     file: 'packages/sharing/src/ipns/publisher.ts',
-    find: 'if (publication.epoch === epoch) return false',
-    replace: 'return false',
+    find: ' || this.mayBeOutdated(present)',
+    replace: '',
     harm: 'After the hold, an IPNS name goes back to its value in the backup.',
     test: restored,
+  },
+  {
+    id: 'content-hold-serves-an-old-record',
+    file: 'packages/sharing/src/ipns/publications.ts',
+    find: ' || this.#publisher.mayBeOutdated(found)',
+    replace: '',
+    harm: 'Followers miss a restore, and drop the last copies.',
+    test: { file: 'test/rules/follows.test.ts', name: 'a record from the backup' },
+  },
+  {
+    id: 'content-hold-signs-an-old-list',
+    file: 'packages/sharing/src/ipns/publisher.ts',
+    find: '!list.hasBuilt(version.cid)',
+    replace: 'false',
+    harm: 'A volunteer believes that a restored source has lost nothing.',
+    test: { file: 'test/rules/follows.test.ts', name: 'a list from the backup' },
   },
 ]

@@ -387,6 +387,56 @@ describe('after the restore of their source', () => {
     return [site, list]
   }
 
+  it('no follower acts on a record from the backup', async () => {
+    await using home = await startPeer()
+    const addSite = async (page: string): Promise<string> =>
+      (await home.add('root', 'name=site&visibility=public&keep=1', { page }))['']
+    const returning = await addSite('returning')
+    const [site, list] = await publish(home, returning)
+    const volunteer = { name: 'late-list', source: `${home.urls.gateway}/ipns/${list}`, keepRemovedMs: KEEP_MS }
+    const mirror = { name: 'late-name', source: `${home.urls.gateway}/ipns/${site}` }
+    for (const follow of [volunteer, mirror]) {
+      await poll(follow)
+      await untilComplete(follow)
+    }
+
+    const between = await addSite('between')
+    await until(async () => (await home.visit(`/ipns/${list}/${between}/page`)).status === 200)
+    await until(async () => !(await home.visit(`/ipns/${list}/`)).text.includes(returning))
+    await publish(home, between)
+    const backup = Buffer.concat(await Array.fromAsync(home.cluster.backup()))
+    await poll(volunteer)
+
+    // No follower sees this version before it is lost.
+    await addSite('returning')
+    await home.restore(backup)
+    await home.add('root', 'visibility=public', { page: 'between' })
+    await home.admin.resume()
+    await outlastRemovedPins()
+    // A request for a name without a record may be refused at once.
+    for (const follow of [volunteer, mirror]) await poll(follow).catch(String)
+    await outlastRemovedPins()
+
+    for (const follow of [volunteer, mirror]) expect.soft(await kept(follow), follow.name).toContain(returning)
+  }, 90_000)
+
+  it('no volunteer gets a list from the backup with a new signature', async () => {
+    await using home = await startPeer()
+    const { '': cid } = await home.add('root', 'name=site&visibility=public', { page: 'only in the old list' })
+    const [, list] = await publish(home, cid)
+    const { value } = (await home.admin.addPublication({ isList: true })).publication
+    await home.restore(Buffer.concat(await Array.fromAsync(home.cluster.backup())))
+
+    // Now the list is behind the pins, as in a backup that closely follows a removal.
+    await home.ask('root', `DELETE /pins/${cid}`)
+    await home.admin.resume()
+    await home.admin.addPublication({ isList: true })
+
+    const readRecord = async (): Promise<string> => (await home.visit(`/routing/v1/ipns/${list}`)).text
+    expect(await readRecord()).not.toContain(value)
+    await until(async () => (await readRecord()).includes('pinset-list-v1'))
+  })
+
   it('all followers keep the last copies, until a person accepts the loss @long', async () => {
     await using lost = await startPeer()
     let home = lost

@@ -193,14 +193,16 @@ describe('a restored cluster', () => {
     await until(async () => !(await isPinned(peer, cids.draft)) && !(await isPinned(peer, cids.expiring)))
   })
 
-  it('replaces an IPNS record only after a new version, or when a person publishes again', async () => {
-    await until(() => routing.has(keys.blog, cids.newerBlog))
+  it('replaces an IPNS record only when a person publishes again', async () => {
+    expect(await findPublication(peer, keys.blog)).toMatchObject({ value: `/ipfs/${cids.blog}` })
     expect(routing.has(keys.site, cids.newerSite)).toBe(true)
     expect((await findPublication(peer, keys.site))?.problem).toContain('may have lost a newer one')
     expect((await findPublication(peer, keys.list))?.sequence).toBe(listSequence)
 
     expect((await peer.admin.addPublication({ name: 'site' })).publication.problem).toBe('')
     await until(() => routing.has(keys.site, cids.site))
+    await peer.admin.addPublication({ name: 'blog' })
+    await until(() => routing.has(keys.blog, cids.newerBlog))
   })
 
   it('gets the newer pins of the old disk with the commands that `import-blocks` names', async () => {
@@ -234,30 +236,6 @@ describe('the hold @long', () => {
     await until(async () => !(await isPinned(live, timer)))
 
     expect(routing.has(ipnsName, newer)).toBe(true)
-  })
-
-  it('takes no version with a future date for a new one', async () => {
-    await using old = await startPeer()
-    const signed = await addPage(old, 'name=site', 'signed')
-    const { ipnsName } = (await old.admin.addPublication({ name: 'site' })).publication
-    await addPage(old, 'name=blog', 'blog')
-    const blog = (await old.admin.addPublication({ name: 'blog' })).publication.ipnsName
-
-    // A cluster on hold signs nothing, so its backup has an unsigned version.
-    await using held = await restore(old)
-    const cid = await addPage(held, 'visibility=public', 'unsigned')
-    const line = { cid, name: 'site', version: 2, timestamp: '2100-01-01T00:00:00Z' }
-    const imported = await held.run(['state', 'import', '--merge'], { stdin: `${JSON.stringify(line)}\n` })
-    expect(imported).toMatchObject({ code: 0 })
-
-    await using peer = await restore(held)
-    await addPage(peer, 'visibility=public', 'unsigned')
-    await peer.admin.resume()
-    for (const round of ['first', 'second']) {
-      const next = await addPage(peer, 'name=blog', round)
-      await until(async () => (await findPublication(peer, blog))?.value === `/ipfs/${next}`)
-    }
-    expect(await findPublication(peer, ipnsName)).toMatchObject({ value: `/ipfs/${signed}` })
   })
 
   it('covers a peer that joins, and begins again after each restore or recovery', async () => {

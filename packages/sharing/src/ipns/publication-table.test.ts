@@ -20,7 +20,6 @@ describe('a publication', () => {
     const sign = {
       kind: 'sign',
       cid: '',
-      epoch: 1,
       ipnsName: 'k51',
       ifSequence: '0',
       record: Uint8Array.of(1),

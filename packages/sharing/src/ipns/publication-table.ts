@@ -14,7 +14,7 @@ export interface StoredPublication extends Publication {
   readonly privateKey: string
   /** The log index of the last `Publications.add`. */
   readonly revision: number
-  /** The epoch of the cluster when the name was last published or signed. */
+  /** The epoch of the cluster when the name was last published. */
   readonly epoch: number
   readonly record: Uint8Array
   /** The CID of the signed version. Empty: none. */
@@ -43,7 +43,7 @@ const signed = {
   sequence,
   expiresMs: field.int(),
 }
-const sign = z.object({ ipnsName, ifSequence: sequence, epoch: field.int(), ...signed })
+const sign = z.object({ ipnsName, ifSequence: sequence, ...signed })
 const row = add.extend({ revision: field.int(), ...signed })
 
 const publicationRow = createCodec('publication row', pb.Publication, row)
@@ -70,7 +70,10 @@ function changePublication(change: PublicationChange, { rows, index }: ApplyCont
     if (present && (present.owner !== change.owner || present.name !== change.name)) {
       return refused('this key publishes another name; end that with `pinset unpublish` first')
     }
-    rows.set(PUBLICATIONS, ipnsName, { ...UNSIGNED, ...present, ...change, revision: index })
+
+    // A record names the history of its cluster, so a new epoch needs a new record.
+    const { record, expiresMs } = present?.epoch === change.epoch ? present : UNSIGNED
+    rows.set(PUBLICATIONS, ipnsName, { ...UNSIGNED, ...present, ...change, record, expiresMs, revision: index })
   } else if (change.kind === 'sign' && present?.sequence === change.ifSequence) {
     rows.set(PUBLICATIONS, ipnsName, { ...present, ...change })
   } else if (change.kind === 'remove' && present !== undefined) {

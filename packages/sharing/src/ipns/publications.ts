@@ -49,7 +49,8 @@ export class Publications {
 
   findRecords(ipnsName: string): readonly KnownRecord[] {
     const found = this.#peer.consensus.all(PUBLICATIONS).get(ipnsName)
-    return found ? [{ owner: found.owner, name: found.name, bytes: found.record, expiresMs: found.expiresMs }] : []
+    if (found === undefined || this.#publisher.mayBeOutdated(found)) return []
+    return [{ owner: found.owner, name: found.name, bytes: found.record, expiresMs: found.expiresMs }]
   }
 
   /**

@@ -20,6 +20,7 @@ import { Worker } from '@pinset/resources'
 import * as z from 'zod'
 
 import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
+import type { ListBuilder } from '../public-list/list-builder.ts'
 import { versionToPath } from '../public-list/list-paths.ts'
 import type { NameProblems } from '../versions/name-problems.ts'
 import type { ServedVersions } from '../versions/served-versions.ts'
@@ -44,7 +45,7 @@ export interface PublisherComponents extends LeaderJobsComponents {
   readonly cluster: Pick<Cluster, 'content'>
   readonly served: ServedVersions
   readonly names: Pick<NameProblems, 'find'>
-  readonly list: { readonly problem: string }
+  readonly list: Pick<ListBuilder, 'problem' | 'hasBuilt'>
 }
 
 export class Publisher implements Startable {
@@ -81,9 +82,18 @@ export class Publisher implements Startable {
     await Promise.all([this.#jobs.stop(), this.#signer.stop()])
   }
 
-  describe({ ipnsName, owner, name, isList, value, sequence, revision, epoch }: StoredPublication): PublicationStatus {
+  /**
+   * A restore or a recovery may have lost a newer record. Until a person publishes the name again, the cluster neither
+   * signs nor serves a record. The old record would hide the restore from followers.
+   */
+  mayBeOutdated({ epoch }: StoredPublication): boolean {
+    return epoch !== this.#findEpoch()
+  }
+
+  describe(publication: StoredPublication): PublicationStatus {
+    const { ipnsName, owner, name, isList, value, sequence, revision } = publication
     const { lastSuccessMs, ...result } = this.#jobs.findResult({ name: ipnsName, revision })
-    const ofRecord = epoch === this.#findEpoch() ? result.problem : outdatedText(isList)
+    const ofRecord = this.mayBeOutdated(publication) ? outdatedText(isList) : result.problem
     const ofName = this.#components.names.find({ owner, name })
     const problem = ofRecord || (ofName === undefined ? '' : `it ${ofName}`)
     return { ipnsName, owner, name, isList, value, sequence, lastSuccessMs, problem }
@@ -100,11 +110,16 @@ export class Publisher implements Startable {
     options: AbortOptions,
     above = BigInt(this.#findEpoch()),
   ): Promise<StoredPublication | undefined> {
-    const { cluster, consensus } = this.#components
+    const { cluster, consensus, list } = this.#components
     const present = consensus.all(PUBLICATIONS).get(ipnsName)
-    const version = present && (await this.#chooseVersion(present))
-    if (present === undefined || version === undefined) return undefined
-    if (consensus.isOnHold() || this.#mayBeOutdated(present, version)) return undefined
+    if (present === undefined || this.mayBeOutdated(present)) return undefined
+
+    const version = await this.#chooseVersion(present)
+    if (version === undefined) return undefined
+
+    // The list in a backup can be behind its pins. Volunteers would take the difference for a later removal.
+    const isFirstList = present.isList && present.record.length === 0
+    if (isFirstList && !list.hasBuilt(version.cid)) return undefined
 
     const cid = version.cid.toString()
     const own = BigInt(present.sequence)
@@ -119,7 +134,7 @@ export class Publisher implements Startable {
     const record = await signRecord(present.privateKey, fields, consensus.status())
     await consensus.logChange(
       PUBLICATION_EXTENSION,
-      { kind: 'sign', ifSequence: present.sequence, epoch: this.#findEpoch(), record, ...fields },
+      { kind: 'sign', ifSequence: present.sequence, record, ...fields },
       options,
     )
     return consensus.all(PUBLICATIONS).get(ipnsName)
@@ -132,19 +147,6 @@ export class Publisher implements Startable {
   #findEpoch(): number {
     this.#epoch ||= this.#components.consensus.status().epoch
     return this.#epoch
-  }
-
-  /**
-   * A restore or a recovery may have lost a newer record. Only a person's decision replaces that record: publishing
-   * again, or a new version. The versions of the list do not count, because the cluster adds them by itself.
-   */
-  #mayBeOutdated(publication: StoredPublication, { cid, createdMs }: ListedRequest): boolean {
-    const epoch = this.#findEpoch()
-    if (publication.epoch === epoch) return false
-
-    // A date in the future does not show when the version was added.
-    const isNew = createdMs >= epoch && createdMs <= Date.now()
-    return publication.isList || cid.toString() === publication.cid || !isNew
   }
 
   /**
@@ -215,8 +217,8 @@ export class Publisher implements Startable {
 }
 
 function outdatedText(isList: boolean): string {
-  const remedy = isList ? 'run `pinset publish --pinset`' : 'add a version, or run `pinset publish NAME --ipns`'
-  return `its record is not renewed, because a restore or a recovery may have lost a newer one; to replace that, ${remedy}`
+  const command = isList ? 'pinset publish --pinset' : 'pinset publish NAME --ipns'
+  return `it has no record, because a restore or a recovery may have lost a newer one; to replace that, run \`${command}\``
 }
 
 function ageMs({ expiresMs }: StoredPublication): number {

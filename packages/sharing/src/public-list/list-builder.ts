@@ -72,6 +72,11 @@ export class ListBuilder implements Startable {
     await this.#worker.stop()
   }
 
+  /** Whether this is the index of the last list that this peer has built from the pinset. */
+  hasBuilt(index: CID): boolean {
+    return index.equals(this.#version?.index)
+  }
+
   #noteChanges(changes: readonly PinsetChange[]): void {
     if (this.#changed === undefined) return
 
@@ -84,7 +89,7 @@ export class ListBuilder implements Startable {
 
   /** Whether somebody has removed the list. Then it is built again. */
   #endsList(change: PinsetChange): boolean {
-    return change.kind === 'unpin' && change.cid.equals(this.#version?.index)
+    return change.kind === 'unpin' && this.hasBuilt(change.cid)
   }
 
   #note(cid: CID): void {

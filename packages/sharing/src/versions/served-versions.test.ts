@@ -87,7 +87,7 @@ class Website {
     const record = { ipnsName, record: new Uint8Array(), cid, value: `/ipfs/${cid}`, sequence: '1', expiresMs: 0 }
     await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName })
     await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'add', epoch: 1, ...publication })
-    await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'sign', epoch: 1, ifSequence: '0', ...record })
+    await consensus.logChange(PUBLICATION_EXTENSION, { kind: 'sign', ifSequence: '0', ...record })
 
     const ipfs = new FakeIpfs()
     const components = {
@@ -98,10 +98,10 @@ class Website {
       rpc: {} as Rpc,
       logger: silentLogger,
     }
-    await new Publisher({ ...components, names: { find: () => undefined }, list: { problem: '' } }, idOf('a')).sign(
-      ipnsName,
-      {},
-    )
+    await new Publisher(
+      { ...components, names: { find: () => undefined }, list: { problem: '', hasBuilt: () => false } },
+      idOf('a'),
+    ).sign(ipnsName, {})
     return [...consensus.all(PUBLICATIONS).values()].flatMap((each) => (each.sequence === '1' ? [] : each.value))
   }
 
