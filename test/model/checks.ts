@@ -141,15 +141,12 @@ async function hasProblem({ home, model }: World, address: Address): Promise<boo
 
 /** A restored cluster does not sign its old values. The sequence number of a record is its time. */
 async function checkSignatures({ home, model }: World): Promise<void> {
-  const { state, outdated, restoredMs, isOnHold } = model
+  const { state, outdated, restoredMs } = model
   if (outdated.size === 0 || !(state.sites.has('ipns') || state.hasPublicList)) return
 
-  const hasNewVersion = model.pins.some((pin) => pin.name === state.sites.get('ipns') && pin.createdMs > restoredMs)
   for (const published of await home.read<Published>('root', 'GET /publications')) {
     const key = published.is_list === true ? 'list' : 'ipns'
-    if (!outdated.has(key) || Number(published.sequence) < restoredMs) continue
-
-    assert(key === 'ipns' && hasNewVersion && !isOnHold, `a restored cluster has signed an old value: ${key}`)
-    outdated.delete(key)
+    const isSigned = Number(published.sequence) >= restoredMs
+    assert(!(outdated.has(key) && isSigned), `a restored cluster has signed an old value: ${key}`)
   }
 }

@@ -7,13 +7,14 @@ import { KEEP_REMOVED_MS } from './follower-model.ts'
 import { type Content, DAY_MS, partsOf } from './model.ts'
 import { isSuccess, type RealCluster } from './real-cluster.ts'
 import type { Role } from './steps.ts'
+import { STRANGER } from './stranger.ts'
 import { clock, type World } from './world.ts'
 
 /** The longest pause before a new version of the public list. */
 const LIST_PAUSE_MS = 120_000
 
 interface FollowLine {
-  readonly name: Role
+  readonly name: string
   readonly last_success: string
   readonly problem: string
 }
@@ -62,6 +63,31 @@ export async function checkFollower(world: World): Promise<void> {
     assert(!isServed, `a follower serves private content: ${content}`)
   }
   if (follower.follows.has('mirror')) await world.eventually(() => checkMirroredRecord(world, friend))
+  await checkStranger(world)
+}
+
+/** A reader gets the newest complete edition from the friend, and can verify it without the stranger. */
+export async function checkStranger(world: World): Promise<void> {
+  const { friend, stranger } = world
+  const edition = stranger?.editions.findLast(({ isComplete }) => isComplete)
+  if (friend === undefined || stranger === undefined || edition === undefined) return
+
+  await until(() => hasPolled(friend, STRANGER))
+  await world.eventually(async () => {
+    const page = await friend.peer.visit(`${stranger.path}/page`)
+    assert(page.text === edition.page, `a mirror lacks the newest complete version: ${edition.page}`)
+
+    const record = await friend.peer.visit(`${stranger.path}?format=ipns-record`)
+    assert(record.text.includes(edition.root), `a mirror has the record of another version: it serves ${edition.page}`)
+
+    const block = await friend.peer.visit(`/ipfs/${edition.root}?format=raw`)
+    assert(isSuccess(block), `a mirror lacks a block of the path: that of ${edition.page}`)
+  })
+}
+
+async function hasPolled(friend: RealCluster, follow: string): Promise<boolean> {
+  const line = (await friend.read<FollowLine>('root', 'GET /follows')).find(({ name }) => name === follow)
+  return line === undefined || line.problem !== '' || Date.parse(line.last_success) > 0
 }
 
 async function checkPoll(world: World, friend: RealCluster, role: Role): Promise<void> {
@@ -69,13 +95,11 @@ async function checkPoll(world: World, friend: RealCluster, role: Role): Promise
   const hasBegun = isSuccess(await sendFollow(world, friend, role))
   assert(!(model.isOnHold && hasBegun && role !== 'volunteer'), `a follower reads a cluster on hold: the ${role}`)
 
-  const hasEnded = async (): Promise<boolean> => {
-    const line = (await friend.read<FollowLine>('root', 'GET /follows')).find(({ name }) => name === role)
-    return line === undefined || line.problem !== '' || Date.parse(line.last_success) > 0
-  }
   // A poll waits for absent content for seconds, but the other pins do not.
   const isSlow = role === 'box' && model.isWanted('absent')
-  if (hasBegun) await until(async () => (await hasEnded()) || (isSlow && !(await findLacking(world, friend, role))))
+  if (hasBegun) {
+    await until(async () => (await hasPolled(friend, role)) || (isSlow && !(await findLacking(world, friend, role))))
+  }
 
   const lacking = await findLacking(world, friend, role)
   if (lacking !== undefined) clock.hurry(LIST_PAUSE_MS)

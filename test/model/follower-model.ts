@@ -12,8 +12,6 @@ interface Follow {
   readonly copies: Map<Content, number>
   /** The copies that the source lacks only because it went back to a backup. */
   readonly lastCopies: Set<Content>
-  /** The copies that the source has once removed. The follower may not have seen them come back. */
-  readonly withdrawn: Set<Content>
 }
 
 export class FollowerModel {
@@ -33,7 +31,7 @@ export class FollowerModel {
   due(role: Role): readonly Content[] {
     const { isOnHold, outdated, state } = this.#source
     const isSigned = role === 'box' || !outdated.has(role === 'mirror' ? 'ipns' : 'list')
-    if (isOnHold || !isSigned || this.follows.get(role)?.maxPins !== undefined) return []
+    if (isOnHold || !isSigned || this.#mayBeFull(role)) return []
 
     return this.#offered(role)
       .filter((content) => !partsOf(content).some((part) => this.denied.has(part) || state.denied.has(part)))
@@ -42,22 +40,17 @@ export class FollowerModel {
 
   /** Call this before the source goes back. What its owners had removed by then may still leave. */
   noteLoss(): void {
-    this.noteSource()
-    for (const { copies, lastCopies, withdrawn } of this.follows.values()) {
-      for (const content of copies.keys()) {
-        if (!withdrawn.has(content)) lastCopies.add(content)
+    for (const [role, { copies, lastCopies }] of this.follows) {
+      for (const content of this.#offered(role)) {
+        if (copies.has(content)) lastCopies.add(content)
       }
     }
   }
 
   /** Call this after each step. Content that the source has again is no last copy. */
   noteSource(): void {
-    for (const [role, { copies, lastCopies, withdrawn }] of this.follows) {
-      const offered = this.#offered(role)
-      for (const content of copies.keys()) {
-        if (offered.includes(content)) lastCopies.delete(content)
-        else withdrawn.add(content)
-      }
+    for (const [role, { lastCopies }] of this.follows) {
+      for (const content of this.#offered(role)) lastCopies.delete(content)
     }
   }
 
@@ -75,13 +68,12 @@ export class FollowerModel {
       if (complete.includes(content)) continue
 
       const isReplaced = role === 'mirror' ? complete.length > 0 : nowMs - seenMs >= KEEP_REMOVED_MS
-      const mayNeedRoom = follow.maxPins !== undefined
+      const mayNeedRoom = role === 'volunteer' && this.#mayBeFull(role)
       if (!this.denied.has(content)) {
         assert(!follow.lastCopies.has(content), `a follower has dropped the last copy: ${content} of the ${role}`)
         assert(isReplaced || mayNeedRoom, `a follower has dropped a copy too early: ${content} of the ${role}`)
       }
       follow.copies.delete(content)
-      follow.withdrawn.delete(content)
     }
 
     for (const content of role === 'box' ? [] : pinned) {
@@ -90,6 +82,12 @@ export class FollowerModel {
     for (const content of complete) {
       if (!follow.copies.has(content)) follow.copies.set(content, this.due(role).includes(content) ? nowMs : 0)
     }
+  }
+
+  /** A volunteer has one pin for each content. The other roles have one for each version. */
+  #mayBeFull(role: Role): boolean {
+    const maxPins = this.follows.get(role)?.maxPins
+    return maxPins !== undefined && (role !== 'volunteer' || this.#source.oncePublic.size > maxPins)
   }
 
   #offered(role: Role): readonly Content[] {

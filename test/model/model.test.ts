@@ -14,7 +14,7 @@ describe('real peers', { timeout: 600_000 }, () => {
   })
 
   it('keep them for all kinds of steps, also in a cluster of three @long', async () => {
-    const campaign = await runCampaign({ ...options, seeds: [2, 6, 20].values() })
+    const campaign = await runCampaign({ ...options, seeds: [2, 6, 8, 20].values() })
 
     expect(campaign.failures.map(describeFailure).join('\n')).toBe('')
     expect(findUntestedKinds(campaign)).toEqual([])

@@ -101,7 +101,7 @@ export class Model {
   nowMs = 0
   restoredMs = 0
   isOnHold = false
-  /** What a restored cluster must not sign, until a person changes it or publishes it again. */
+  /** What a restored cluster must not sign, until a person publishes it again. */
   readonly outdated = new Set<'ipns' | 'list'>()
   /** The content that must be in the store, and when a pin has last wanted it. */
   readonly stored = new Map<Content, number>()

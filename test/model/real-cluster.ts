@@ -18,9 +18,10 @@ import {
 import { BYTES, cidOf, CONTENTS, findContent } from './contents.ts'
 import { type Content, keyOf, type Pin } from './model.ts'
 import type { User } from './steps.ts'
+import { STRANGER } from './stranger.ts'
 
-/** The owner of the public list. */
-const INTERNAL_OWNER = 'pinset:internal'
+/** The model does not know the content of the public list, or that of the stranger. */
+const OTHER_OWNERS = new Set(['pinset:internal', `follow:${STRANGER}`])
 
 interface Request extends RawRequest {
   readonly api?: ApiName
@@ -110,10 +111,10 @@ export class RealCluster implements AsyncDisposable {
     return response.status === 200 ? findContent(String(response.headers['x-ipfs-roots'])) : undefined
   }
 
-  /** The pins that a user sees, except those of the public list. */
+  /** The pins that a user sees, except those of the public list and the stranger. */
   async readRequests(user: User): Promise<readonly RequestLine[]> {
     const all = await this.read<RequestLine>(user, 'GET /requests?consistency=linearizable')
-    return all.filter(({ owner, cid }) => owner !== INTERNAL_OWNER || findContent(cid) !== undefined)
+    return all.filter(({ owner, cid }) => !OTHER_OWNERS.has(owner) || findContent(cid) !== undefined)
   }
 
   async list(): Promise<readonly Listed[]> {

@@ -104,6 +104,7 @@ const KINDS = {
   poll: [8],
   addAtFriend: [3, 'role'],
   denyAtFriend: [1, 'content'],
+  followStranger: [6, 'partial'],
 } as const satisfies Record<string, readonly [number, ...(keyof Choices)[]]>
 
 export type Kind = keyof typeof KINDS
@@ -139,6 +140,23 @@ const WENT_BACK: readonly Step[] = [
   { kind: 'passDays', days: 4 },
   { kind: 'poll' },
 ]
+/** Each twentieth seed begins with followers that meet a missing block, a denied pin and their quotas. */
+const OBSTRUCTED: readonly Step[] = [
+  { kind: 'followStranger' },
+  { kind: 'followStranger', partial: true },
+  { kind: 'denyAtFriend', content: 'album' },
+  { kind: 'add', name: 'docs', content: 'album' },
+  { kind: 'add', content: 'green', visibility: 'public' },
+  { kind: 'follow', role: 'box' },
+  { kind: 'publishList' },
+  { kind: 'follow', role: 'volunteer', maxPins: 2 },
+  { kind: 'add', content: 'blue', keep: 1 },
+  { kind: 'poll' },
+  { kind: 'publish', address: 'ipns' },
+  { kind: 'follow', role: 'mirror', maxPins: 1 },
+  { kind: 'add' },
+  { kind: 'poll' },
+]
 const FOR_FOLLOWERS = new Set<Kind>(['poll', 'passDays', 'restore', 'publishList', 'deny', 'denyAtFriend'])
 
 /** An odd seed leaves out some kinds of steps, and prefers others. The full mix would undo many states at once. */
@@ -147,8 +165,10 @@ export function generateSteps(seed: number, count: number): Step[] {
     fc.sample(values, { seed, numRuns, unbiased: true })
 
   const isFollowed = seed % 10 === 4
+  const isObstructed = seed % 20 === 8
   const factors = sample(fc.constantFrom(0, 1, 1, 1, 2), ALL_KINDS.length)
   const factorOf = (kind: Kind, at: number): number => {
+    if (kind === 'followStranger' && !isObstructed) return 0
     if (isFollowed && FOR_FOLLOWERS.has(kind)) return 3
     return seed % 2 === 0 || kind === 'add' || kind === 'resume' ? 1 : (factors[at] ?? 1)
   }
@@ -162,6 +182,7 @@ export function generateSteps(seed: number, count: number): Step[] {
 
   // JSON drops the choices that are undefined.
   const steps = JSON.parse(JSON.stringify(sample(fc.oneof(...kinds), count))) as Step[]
+  if (isObstructed) return [...OBSTRUCTED, ...steps]
   if (seed % 20 === 14) return [...FOLLOWED, ...WENT_BACK, ...steps]
   return isFollowed ? [...FOLLOWED, ...steps] : steps
 }

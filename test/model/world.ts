@@ -5,6 +5,7 @@ import { TestClock } from '../peers/clock.ts'
 import { FollowerModel } from './follower-model.ts'
 import { Model } from './model.ts'
 import type { RealCluster } from './real-cluster.ts'
+import type { Stranger } from './stranger.ts'
 
 export const DOMAIN = 'site.example'
 /** Longer than the usual pauses of background work. */
@@ -19,6 +20,7 @@ export class World implements AsyncDisposable {
   readonly model = new Model()
   /** The cluster that follows `home`. It starts with its first follow. */
   friend: RealCluster | undefined
+  stranger: Stranger | undefined
   readonly follower = new FollowerModel(this.model)
   readonly ipnsNames = new Map<'ipns' | 'list', string>()
   backupFile: Uint8Array | undefined
@@ -33,6 +35,7 @@ export class World implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.friend?.[Symbol.asyncDispose]()
     await this.home[Symbol.asyncDispose]()
+    this.stranger?.[Symbol.dispose]()
     clock.rewind()
   }
 

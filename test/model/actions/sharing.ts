@@ -4,10 +4,11 @@ import { generateKeyPairSync } from 'node:crypto'
 
 import { json, type RawResponse } from '../../peers/index.ts'
 import { BYTES, cidOf } from '../contents.ts'
-import { checkFollower, sendFollow } from '../follower-checks.ts'
-import { ownerOf } from '../model.ts'
+import { checkFollower, checkStranger, sendFollow } from '../follower-checks.ts'
+import { DAY_MS, ownerOf } from '../model.ts'
 import { RealCluster } from '../real-cluster.ts'
 import { nameOf } from '../steps.ts'
+import { startStranger, STRANGER } from '../stranger.ts'
 import { DOMAIN, type World } from '../world.ts'
 import type { Action } from './action.ts'
 
@@ -117,11 +118,24 @@ export const follow: Action = (world, { role, maxPins }) => {
       return await sendFollow(world, world.friend, role, maxPins)
     },
     async onSuccess() {
-      follower.follows.set(role, { maxPins, copies: new Map(), lastCopies: new Set(), withdrawn: new Set() })
+      follower.follows.set(role, { maxPins, copies: new Map(), lastCopies: new Set() })
       await checkFollower(world)
     },
   }
 }
+
+/** The stranger publishes an edition, and the friend polls. */
+export const followStranger: Action = (world, { partial }) => ({
+  async send() {
+    world.friend ??= await RealCluster.start(1)
+    world.stranger ??= await startStranger()
+    await world.stranger.publish({ isComplete: !partial })
+
+    const source = `${world.stranger.url}${world.stranger.path}`
+    return await world.friend.ask('root', 'POST /follows', { json: { name: STRANGER, source, every_ms: DAY_MS } })
+  },
+  onSuccess: () => checkStranger(world),
+})
 
 export const poll: Action = (world) => world.friend && { send: () => checkFollower(world) }
 
