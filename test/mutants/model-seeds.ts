@@ -22,5 +22,9 @@ export const MODEL_SEEDS: Readonly<Record<string, number>> = {
   'content-hold-replaces-a-newer-record': 4,
   'content-follow-shares-its-name': 4,
   'content-follow-misses-a-restore': 14,
-  'content-follow-evicts-without-need': 4,
+  'content-follow-evicts-without-need': 8,
+  'content-follow-has-no-quota': 8,
+  'content-follow-stops-at-a-denied-pin': 8,
+  'content-follow-drops-the-path': 8,
+  'content-follow-passes-on-the-newest-record': 8,
 }
