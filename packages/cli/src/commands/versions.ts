@@ -34,7 +34,7 @@ async function listVersions(context: Context, text: string, flags: ReadFlags): P
   const oldestFirst = versions.toReversed()
   if (context.json) return await context.printAll(oldestFirst, LISTED_REQUEST.write)
   const { isTerminal } = context
-  const { name, owner, keep, source } = versions[0] ?? request
+  const { name, owner, keep, source, nameVisibility } = versions[0] ?? request
   const columns: readonly Column<ListedRequest>[] = [
     { title: 'VERSION', least: 7, cell: ({ version }) => `${version}` },
     { title: 'ADDED', least: 19, cell: ({ createdMs }) => dateText(createdMs) },
@@ -47,6 +47,7 @@ async function listVersions(context: Context, text: string, flags: ReadFlags): P
   const facts = [
     owner !== (await names.owner()) && `belongs to ${ownerToName(owner)}`,
     source !== '' && `comes from ${source}`,
+    nameVisibility === 'public' && 'makes new versions public',
     `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
   ]
   context.note(`${name} ${facts.filter(Boolean).join(', and ')}`)
@@ -156,7 +157,8 @@ async function rename(context: Context, text: string, to: string): Promise<void>
   const { owner, name, source } = request
   await context.client.rename(name, to, { owner: context.options.owner })
   await context.print({ owner, name: to }, visible(`renamed ${name} to ${to}`))
-  if (source !== '' && !context.json)
+  if (source !== '' && !context.json) {
     context.note(`to add its next version, give \`pinset add\` the option --name ${quoted(to)}`)
+  }
   await noteDomains(context, [{ owner, name: to }])
 }

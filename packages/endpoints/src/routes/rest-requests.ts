@@ -19,6 +19,7 @@ export const LISTED_REQUEST: Json<ListedRequest> = message('Request', {
   ...OPTION_FIELDS,
   keep: integer,
   source: text,
+  name_visibility: ['nameVisibility', optional(z.enum(['private', 'public']))],
   partial: ['isPartial', z.boolean()],
   successor: z.nullable(text),
   bytes: z.nullable(integer),

@@ -18,6 +18,8 @@ export interface ListedRequest
     Pick<NameSettings, 'keep' | 'source'> {
   /** The CID, a hyphen and 16 hexadecimal digits. Only a rename changes it. */
   readonly id: PinRequestId
+  /** The visibility that its name gives to new versions. Missing: not chosen. */
+  readonly nameVisibility?: NameSettings['visibility']
   /** The id of another request. The cluster removes this request when the content of the other one is verified. */
   readonly successor: string | null
   /** The size of all blocks. Null: not known yet. */

@@ -167,12 +167,12 @@ export function nextVersionNumber(number: number): number {
 
 /** A request as lists show it. */
 export function toListedRequest(
-  { request, record: { pin }, settings: { keep, source } = NO_SETTINGS }: Version,
+  { request, record: { pin }, settings: { keep, source, visibility: nameVisibility } = NO_SETTINGS }: Version,
   version: number,
 ): ListedRequest {
   const { successor = null } = request
   const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations }
-  return { ...request, id: requestIdOf(request), version, keep, source, successor, ...ofContent }
+  return { ...request, id: requestIdOf(request), version, keep, source, nameVisibility, successor, ...ofContent }
 }
 
 /** Whether `next` keeps fewer blocks than `present`, or keeps them for a shorter time. */
