@@ -165,4 +165,20 @@ export const publicMutants: readonly Mutant[] = [
     harm: 'Nobody learns that a site serves nothing.',
     test: { file, name: 'while it serves nothing' },
   },
+  {
+    id: 'content-public-hint-publishes-hidden-version',
+    file: 'packages/sharing/src/ipns/publisher.ts',
+    find: 'ofName === undefined ? ofRecord',
+    replace: "ofName === undefined || ofRecord !== '' ? ofRecord",
+    harm: 'After a restore, the advice for an IPNS name publishes a hidden version.',
+    test: { file: 'test/rules/hints.test.ts', name: 'nor a hidden version' },
+  },
+  {
+    id: 'content-public-restored-name-is-not-reported',
+    file: 'packages/cli/src/files/old-disk.ts',
+    find: 'await notePublicNames(context, title, oldPins)',
+    replace: '',
+    harm: 'A name that was hidden after the backup publishes its next version without a warning.',
+    test: { file: 'test/rules/hints.test.ts', name: 'as private as on the old disk' },
+  },
 ]

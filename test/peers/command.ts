@@ -18,7 +18,9 @@ export interface RunOptions {
   /** The file descriptor of standard output, if the shell sends the output to a file. */
   readonly stdoutFd?: number
   readonly stderrFd?: number
+  /** Standard error is a terminal. */
   readonly terminal?: boolean
+  readonly isOutputTerminal?: boolean
   /** Writes to standard output fail, as after the end of `head`. */
   readonly isOutputClosed?: boolean
   /** Called for each write to standard output. */
@@ -47,6 +49,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
     stdin: options.stdin === undefined ? new PassThrough() : Readable.from([Buffer.from(options.stdin)]),
     stdout: Object.assign(
       options.isOutputClosed === true ? closed : collect(out, options.onOutput),
+      options.isOutputTerminal === true ? { isTTY: true, columns: 200 } : {},
       options.stdoutFd === undefined ? {} : { fd: options.stdoutFd },
     ),
     stderr: Object.assign(

@@ -122,6 +122,7 @@ describe('a restored cluster', () => {
     ]
     for (const path of paths) expect((await peer.visit(path)).status, path).toBe(503)
     expect((await peer.visit('/', AT_DOMAIN)).status).toBe(503)
+    await expect.poll(() => peer.must(['publish']), { timeout: 20_000 }).toMatch(/none.*lets it serve version 1/u)
   })
 
   it('neither serves nor makes links, and publishes nothing', async () => {

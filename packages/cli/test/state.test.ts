@@ -227,7 +227,7 @@ describe('state import', () => {
     const ran = await pinset(['state', 'import', '--replace', '--yes', file])
     expect(ran).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('because line 3 is wrong: the pin is wrong: cid'),
+      stderr: expect.stringMatching(/line 3: the pin is wrong: cid.*nothing has changed/su),
     })
     await writeFile(file, '\n')
     expect((await pinset(['state', 'import', '--replace', '--yes', file])).stderr).toContain('the list has no pins')

@@ -5,19 +5,22 @@
  * The peer checks the source again. Here, the person gets the refusal before the upload.
  */
 import type { ListedRequest } from '@pinset/client'
+import { take } from '@pinset/model'
 import { createHash } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, resolve } from 'node:path'
 
 import { CommandError, refusal } from '../command-error.ts'
+import type { Context } from '../context.ts'
 import type { IfNewestFlags } from '../options/if-newest.ts'
-import type { PinNames } from '../options/pin-names.ts'
-import { visible } from '../output/format.ts'
+import { quoted, visible } from '../output/format.ts'
 
 const MAX_SOURCE_BYTES = 1024
 /** A character has up to 4 bytes. */
 const SHORT_SOURCE_CHARACTERS = 200
+/** Each costs one request. */
+const MAX_CHECKED_DOMAINS = 32
 
 export interface SafetyFlags extends IfNewestFlags {
   readonly name?: string
@@ -45,7 +48,7 @@ export function sourceOf([first = '', ...others]: readonly string[]): string {
  * @throws {CommandError} with the option that allows the upload.
  */
 export async function checkPlannedPins(
-  names: PinNames,
+  context: Context,
   planned: readonly PlannedPin[],
   flags: SafetyFlags,
 ): Promise<readonly ListedRequest[]> {
@@ -64,6 +67,8 @@ export async function checkPlannedPins(
   if (flags.ifNewest !== undefined && planned.length > 1) {
     throw new CommandError('--if-newest takes only one file or folder, because each name has another newest version')
   }
+
+  const { names } = context
   const versions: ListedRequest[] = []
   for (const pin of planned) {
     if (pin.name === '') continue
@@ -72,13 +77,48 @@ export async function checkPlannedPins(
     if (!mayHaveNewSource(pin.paths, flags)) checkSource(pin, newest)
     versions.push(newest)
   }
+
+  if (flags.name === undefined) {
+    const known = new Set(versions.map(({ name }) => name))
+    await checkNoSite(
+      context,
+      planned.filter(({ name, paths }) => name !== '' && !known.has(name) && !isFile(paths)),
+    )
+  }
   return versions
+}
+
+/**
+ * After a rename, a script that adds the folder as before would start a new name, and the site would get no update.
+ * The cluster has no index of sources, so this checks only names with a domain.
+ */
+async function checkNoSite({ client, names }: Context, newFolders: readonly PlannedPin[]): Promise<void> {
+  if (newFolders.length === 0) return
+
+  const owner = await names.owner()
+  const sources = new Set(newFolders.map(({ paths }) => sourceOf(paths)))
+  // A peer without this feature has no sites.
+  const domains = await Array.fromAsync(take(client.domains({ owner }), MAX_CHECKED_DOMAINS)).catch(() => [])
+
+  for (const name of new Set(domains.map((domain) => domain.name))) {
+    const [newest] = await names.requests({ name, owner, limit: 1 })
+    if (newest === undefined || !sources.has(newest.source)) continue
+
+    throw refusal(`nothing was added, because ${newest.source} is the folder of the site ${name}`, [
+      `to publish its next version: add --name ${quoted(name)}`,
+      'to keep it apart: choose another name with --name',
+    ])
+  }
 }
 
 /** A file with `--name` may come from anywhere, as in `pinset add db-2026-05-01.sql --name db`. */
 export function mayHaveNewSource(paths: readonly string[], { name, newSource = false }: SafetyFlags): boolean {
   if (newSource || name === undefined || paths.length !== 1) return newSource
-  return statSync(paths[0] ?? '', { throwIfNoEntry: false })?.isFile() === true
+  return isFile(paths)
+}
+
+function isFile([first = '']: readonly string[]): boolean {
+  return statSync(first, { throwIfNoEntry: false })?.isFile() === true
 }
 
 function checkSource({ name, paths }: PlannedPin, newest: ListedRequest): void {

@@ -197,7 +197,7 @@ async function* uploads(
     const { uploadCarFiles } = await import('../add/car-files.ts')
     // With --name, several files are the parts of one version.
     const pins = flags.name === undefined ? planned : planned.slice(0, 1)
-    if (flags.pin) before.push(...(await checkPlannedPins(names, pins, flags)))
+    if (flags.pin) before.push(...(await checkPlannedPins(context, pins, flags)))
     const carOptions = (path: string): ClientAddOptions => ({ ...optionsOf([path]), wrapWithDirectory: isWrapped })
     const uploaded = await explainingConflict(names, pins[0]?.name ?? '', flags, () =>
       uploadCarFiles(context, paths, carOptions, sumBytes(before)),
@@ -214,7 +214,7 @@ async function* uploads(
     printsAll: flags.recursive === true || !isForPerson(context, flags),
     print: isHidden ? undefined : (entries) => printAdded(context, entries, flags),
   })
-  if (flags.pin) before.push(...(await checkPlannedPins(names, planned, flags)))
+  if (flags.pin) before.push(...(await checkPlannedPins(context, planned, flags)))
   for (const [at, { name, paths: group }] of planned.entries()) {
     const found = uploader.uploads[at] ?? []
     const storedBytes = sumBytes(before.filter((version) => version.name === name))

@@ -63,7 +63,10 @@ async function restore(context: Context, path: string, { force = false, dryRun =
 async function checkBackup(context: Context, file: ListFile): Promise<void> {
   let pins = 0
   for await (const { length } of backupToLines(context, file.chunks())) pins += length
-  await context.print({ pins }, `The backup is complete, and has ${countText(pins, 'pin')}.`)
+  await context.print(
+    { pins },
+    `The backup is complete, and has ${countText(pins, 'pin')}. Pins with the same CID count as one in the status.`,
+  )
 }
 
 /** @throws {CommandError} when the new peer cannot be created in the data directory. */

@@ -140,8 +140,7 @@ async function recordList(
     const { recorded, changed } = await record(context, list, send({}))
     if (recorded === 0) return context.note('the list has no pins')
     if (changed === 0) return context.note('the pinset has all pins of the list already')
-    const present = recorded === changed ? '' : `, had ${countText(recorded - changed, 'pin')} already`
-    return context.note(`recorded ${countText(changed, 'pin')}${present}${hint}`)
+    return context.note(recordedText({ recorded, changed }) + hint)
   }
   const { added, removed, changed, revision } = await compare(context, list, send({ replace, dryRun: true }), flags)
   const differences = `+${added} −${removed} ~${changed}`
@@ -168,12 +167,15 @@ async function compare(
   { dryRun = false }: ImportFlags,
 ): Promise<{ readonly added: number; readonly removed: number; readonly changed: number; readonly revision: number }> {
   const counts = { '+': 0, '-': 0, '~': 0 }
+  let refused = 0
   let last: PinListProgress | undefined
   for await (const report of reports) {
-    const [wrong] = report.refused
-    if (wrong !== undefined) {
-      throw new CommandError(`nothing has changed, because line ${wrong.line} is wrong: ${wrong.reason}`)
+    for (const { line, reason } of report.refused.slice(0, MOST_NAMED - refused)) {
+      context.note(`line ${line}: ${reason}`)
     }
+    refused += report.refused.length
+    if (refused > MOST_NAMED) break
+
     last = report
     for (const { change, cid, name, owner } of report.changes ?? []) {
       counts[change] += 1
@@ -185,6 +187,12 @@ async function compare(
     context.progress.show(`compared ${countText(report.recorded, 'pin')}${list.share}`)
   }
   context.progress.remove()
+
+  if (refused > 0) {
+    const lines = refused > MOST_NAMED ? `more than ${MOST_NAMED} lines` : countText(refused, 'line')
+    throw new CommandError(`nothing has changed, because the cluster would refuse ${lines}; see above`)
+  }
+
   const { revision = 0, adoption } = last ?? {}
   noteTotals(context, last, true)
   if (dryRun && context.json && adoption !== undefined) await context.printJson({ adoption })
@@ -229,8 +237,13 @@ async function record(
   if (refused === 0) return last
   const named = refused <= MOST_NAMED || context.json ? '' : `; the first ${MOST_NAMED} are above, --json shows all`
   throw refusal(
-    `${result()}, refused ${countText(refused, 'line')}${named}; correct ${refused === 1 ? 'it' : 'them'} and run the command again`,
+    `${recordedText(last)}, refused ${countText(refused, 'line')}${named}; correct ${refused === 1 ? 'it' : 'them'} and run the command again`,
   )
+}
+
+function recordedText({ recorded, changed }: Pick<PinListProgress, 'recorded' | 'changed'>): string {
+  const present = recorded > changed ? `, had ${countText(recorded - changed, 'pin')} already` : ''
+  return `recorded ${countText(changed, 'pin')}${present}`
 }
 
 function noteTotals(

@@ -3,7 +3,7 @@
  */
 import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
 import type { Pin } from '@pinset/interface'
-import { attempt, countText } from '@pinset/model'
+import { attempt, countText, nameKey, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -33,6 +33,9 @@ interface Removed {
   readonly requests: readonly ListedRequest[]
   readonly revision: number
 }
+
+/** All requests that the command has removed, by `nameKey`. */
+type RemovedByName = ReadonlyMap<string, readonly ListedRequest[]>
 
 const OPTIONS = {
   '--all': { about: 'remove all versions of a name; for a CID: the pins of all owners', conflicts: 'keep' },
@@ -87,10 +90,11 @@ class Remover {
       }
     }
     const staying = keep === undefined && successor === undefined ? new Set() : await this.#waitForRelease(removed)
-    for (const each of removed) {
-      if (!staying.has(each)) await this.#report(each)
-    }
     const requests = removed.flatMap((each) => each.requests)
+    const byName = Map.groupBy(requests, nameKey)
+    for (const each of removed) {
+      if (!staying.has(each)) await this.#report(each, byName)
+    }
     await noteDomains(this.#context, requests)
   }
 
@@ -213,14 +217,16 @@ class Remover {
     return staying
   }
 
-  async #report({ pin, requests, revision }: Removed): Promise<void> {
+  async #report({ pin, requests, revision }: Removed, byName: RemovedByName): Promise<void> {
     const context = this.#context
     const flags = this.#flags
     context.progress.remove()
     const rest = await this.#names.requests({ cid: pin.cid, minRevision: revision })
     // At this moment, the status still shows peers that have the pin.
     if (context.isTerminal && flags.status && (flags.wait !== true || rest.length > 0)) {
-      for (const request of requests.length > 0 ? requests : [pin]) context.note(await this.#undoText(request, rest))
+      for (const request of requests.length > 0 ? requests : [pin]) {
+        context.note(await this.#undoText(request, rest, byName))
+      }
     } else {
       const wait = flags.wait === true && rest.length === 0
       await waitAndPrint(context, { ...flags, wait }, { pin, revision, target: 'unpinned' })
@@ -231,21 +237,38 @@ class Remover {
     context.note(`the content stays, because ${others} ${rest.length === 1 ? 'wants' : 'want'} it`)
   }
 
-  async #undoText(removed: ListedRequest | Pin, rest: readonly ListedRequest[]): Promise<string> {
+  async #undoText(
+    removed: ListedRequest | Pin,
+    rest: readonly ListedRequest[],
+    byName: RemovedByName,
+  ): Promise<string> {
     const { name } = removed
     const cid = removed.cid.toString()
     const reader = await this.#names.owner()
-    const owner = 'id' in removed ? removed.owner : reader
+    const { owner, createdMs } = 'id' in removed ? removed : { owner: reader, createdMs: 0 }
     const [newest] = name === '' ? [] : await this.#names.requests({ name, owner, limit: 1 })
-    const hasVersions = newest !== undefined
-    const isSimple = !('id' in removed) || (!hasVersions && removed.version <= 1 && owner === reader)
+    const undelete = (options: readonly string[], what: string): string =>
+      commandText(['undelete', ...options].join(' '), owner === reader ? this.#context.options.owner : owner, what)
+
+    const versions = byName.get(nameKey({ owner, name })) ?? []
+    if ('id' in removed && name !== '' && newest === undefined && versions.length > 1) {
+      const hint = removed === versions.at(-1) ? `; to bring all versions back: ${undelete(['--all'], name)}` : ''
+      return `removed ${requestText(removed, reader)}${hint}`
+    }
+
+    const isSimple = !('id' in removed) || (newest === undefined && removed.version <= 1 && owner === reader)
     const text = `removed ${isSimple || name === '' ? name || cid : requestText(removed, reader)}`
 
-    // The name still has this content.
-    if (rest.some((other) => other.name === name && other.owner === owner)) return text
-    const what = isSimple && name !== '' ? name : cid
-    return `${text}; to bring it back: ${commandText('undelete', owner === reader ? this.#context.options.owner : owner, what)}`
+    // A later version has this content.
+    if (rest.some((other) => other.name === name && other.owner === owner && other.createdMs >= createdMs)) return text
+    return `${text}; to bring it back: ${undelete(undoOptions(removed, newest), isSimple && name !== '' ? name : cid)}`
   }
+}
+
+/** A public name takes no private version back. */
+function undoOptions(removed: ListedRequest | Pin, newest: ListedRequest | undefined): readonly string[] {
+  if (newest?.nameVisibility !== 'public') return []
+  return visibilityOf(removed) === 'public' ? ['--public'] : ['--name', 'NEW-NAME']
 }
 
 function labelOf(removal: Removal): string {

@@ -1,5 +1,5 @@
 /** `pinset undelete` and `pinset ls --removed`. */
-import type { RemovedRequest } from '@pinset/client'
+import type { ListedRequest, RemovedRequest } from '@pinset/client'
 import { LISTED_REQUEST, REMOVED_REQUEST } from '@pinset/endpoints'
 import {
   DeniedError,
@@ -17,6 +17,7 @@ import type { Context } from '../context.ts'
 import { ALLOW_SECRETS_OPTION, OWNER_OPTION } from '../options/arguments.ts'
 import { dateText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
+import { noteDomains } from '../views/pin-notes.ts'
 
 const OPTIONS = {
   '--all': 'bring back all removed versions of a name, not only the newest',
@@ -60,20 +61,38 @@ async function undelete(context: Context, wanted: readonly string[], flags: Flag
 
   const { name, allowSecrets } = flags
   const options = { name, allowSecrets, visibility: flags.public === true ? 'public' : undefined } as const
-  let failures = 0
+  const back: ListedRequest[] = []
   for (const removed of chosen) {
     try {
       const { request } = await client.undelete(removed, options)
+      back.push(request)
       const text = `${labelOf(request)} is back, as a ${visibilityOf(request)} pin`
       await context.print(LISTED_REQUEST.write(request), visible(text))
     } catch (error) {
       if (chosen.size === 1 || !REFUSALS.some((kind) => error instanceof kind)) throw error
       context.note(`${labelOf(removed)}: ${messageOf(error)}`)
-      failures += 1
     }
   }
 
+  noteLostSettings(context, back)
+  await noteDomains(context, back)
+
+  const failures = chosen.size - back.length
   if (failures > 0) throw refusal(`${failures} of ${countText(chosen.size, 'pin')} did not come back; see above`)
+}
+
+/** The settings of a name end with its last version. A plain pin has no number, and had no settings. */
+function noteLostSettings(context: Context, back: readonly ListedRequest[]): void {
+  if (context.json) return
+
+  const bare = back.filter(
+    ({ version, keep, source, nameVisibility }) => version > 0 && !(keep || source || nameVisibility),
+  )
+  for (const name of new Set(bare.map((request) => request.name))) {
+    context.note(
+      `${name} now keeps all versions, and takes any folder; if it had --keep, set that again with \`pinset pin set\``,
+    )
+  }
 }
 
 /**

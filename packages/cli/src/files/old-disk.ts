@@ -1,17 +1,17 @@
 /** `pinset state import-blocks`. It takes only the blocks that pins need, and changes no pin. */
 import { listedPinReader } from '@pinset/endpoints'
-import type { Pin } from '@pinset/interface'
-import { cidKey, countText, visibilityOf } from '@pinset/model'
+import type { ListedPin } from '@pinset/interface'
+import { cidKey, countText, nameKey, visibilityOf } from '@pinset/model'
 import { openSource, readList, type Source } from '@pinset/sources'
 
 import { CommandError, refusal } from '../command-error.ts'
 import { findStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
-import { quoted } from '../output/format.ts'
+import { commandText, quoted } from '../output/format.ts'
 import { copyPins } from './remote-source.ts'
 
-type OldPin = Pick<Pin, 'cid' | 'name' | 'visibility'>
+type OldPin = Pick<ListedPin, 'cid' | 'name' | 'visibility' | 'owner' | 'nameSettings'>
 
 interface OldDisk extends Required<Pick<Source, 'title' | 'getBlock'>>, Disposable {
   /** Undefined: the disk has only blocks. */
@@ -90,6 +90,26 @@ async function noteDifferences(context: Context, disk: OldDisk, pins: readonly O
   const wasPublic = new Set(oldPins.filter((pin) => visibilityOf(pin) === 'public').map(({ cid }) => cidKey(cid)))
   const exposed = oldPins.filter(({ cid }) => present.get(cidKey(cid)) === 'public' && !wasPublic.has(cidKey(cid)))
   notePins(context, exposed, `public here, but private in ${title}; to hide them, run \`pinset pin set CID --private\``)
+
+  await notePublicNames(context, title, oldPins)
+}
+
+/** An import hides versions, but changes no settings. So a name may still publish its next version. */
+async function notePublicNames(context: Context, title: string, oldPins: readonly OldPin[]): Promise<void> {
+  const hidden = oldPins.filter(({ nameSettings }) => nameSettings?.visibility === 'private')
+  const wasPrivate = new Set(hidden.map(({ owner = '', name }) => nameKey({ owner, name })))
+  if (wasPrivate.size === 0) return
+
+  const commands = new Set<string>()
+  for await (const { owner, name, nameVisibility } of context.client.requests()) {
+    if (nameVisibility === 'public' && wasPrivate.has(nameKey({ owner, name }))) {
+      commands.add(commandText('pin set --private', owner || undefined, name))
+    }
+  }
+  if (commands.size === 0) return
+
+  context.note(`some names make their new versions public here, but are private in ${title}; to change that, run:`)
+  for (const line of someOf([...commands])) context.note(line)
 }
 
 function notePins(context: Context, pins: readonly OldPin[], fact: string): void {

@@ -124,5 +124,6 @@ function clashText({ name, settings }: ListedName): string {
     Boolean(settings?.source) && `comes from ${settings?.source}`,
   ]
   const fact = facts.filter(Boolean).join(', and ') || 'has other settings'
-  return `the name ${JSON.stringify(name)} exists here, and ${fact}; keep the list apart with --owner NAME, or add --merge to make this pin a version of it`
+  const effect = settings?.visibility === 'public' ? ', which may replace its site' : ''
+  return `the name ${JSON.stringify(name)} exists here, and ${fact}; free the name with \`pinset rename\`, make a separate copy of the whole list with --owner NAME, or add --merge to make this pin a version of it${effect}`
 }

@@ -199,7 +199,7 @@ export class VisibilityGate {
 
     const problem =
       search.kind === 'found'
-        ? `contains ${search.paths.map((path) => JSON.stringify(path)).join(', ')}, which may have secrets; add it again with --exclude`
+        ? `contains ${search.paths.map((path) => JSON.stringify(path)).join(', ')}, which may have secrets; add it again with --exclude PATTERN`
         : `could not be checked for files such as .env (${search.reason}); try again later`
     throw new SecretFilesError(
       `nothing was changed: ${subjectOf(request)} would become public, but ${problem}, or skip this check with --allow-secrets`,

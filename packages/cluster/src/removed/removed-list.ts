@@ -32,16 +32,31 @@ const CIDS_PER_READ = 256
 /** See `ClusterRemoved.removed`. */
 export async function* listRemoved(consensus: Host, filter: RemovedFilter = {}): AsyncGenerator<RemovedRequest> {
   const { signal } = filter
-  for await (const page of inBatches(readRemoved(consensus, filter), CIDS_PER_READ)) {
+  for await (const page of inBatches(lastRemovals(readRemoved(consensus, filter)), CIDS_PER_READ)) {
     const cids = page.map(({ request }) => request.cid)
     const { records } = await consensus.find(cids, { signal })
     yield* page.filter(({ request }, at) => !isBack(request, records[at])).map(toRemovedRequest)
   }
 }
 
+/** A request may have come back and left again. The removals come by owner, the last one first. */
+async function* lastRemovals(removals: AsyncIterable<Removal>): AsyncGenerator<Removal> {
+  let seen = { owner: '', ids: new Set<string>() }
+  for await (const removal of removals) {
+    const { owner } = removal.request
+    if (owner !== seen.owner) seen = { owner, ids: new Set() }
+
+    const id = requestIdOf(removal.request)
+    if (!seen.ids.has(id)) yield removal
+    seen.ids.add(id)
+  }
+}
+
+/** An older version with the same content does not count: without a rollback, the name means other content. */
 function isBack(removed: SizedRequest, record: PinRecord | undefined): boolean {
   const named = record?.requests.filter(({ owner, name }) => owner === removed.owner && name === removed.name) ?? []
-  return named.some((each) => each.createdMs === removed.createdMs || !keepsLess(each, removed))
+  const notOlder = named.filter(({ createdMs }) => createdMs >= removed.createdMs)
+  return notOlder.some((each) => each.createdMs === removed.createdMs || !keepsLess(each, removed))
 }
 
 /** The request as it was before its removal. */

@@ -109,7 +109,9 @@ async function findWanted(view: PinsetView, old: OwnedName, request: SizedReques
 function checkSettings(old: OwnedName, { owner, name, visibility }: SizedRequest, settings: NameSettings): void {
   if (owner !== old.owner || name !== old.name) throw nameIsTaken(name)
   if (settings.visibility === 'public' && visibility !== 'public') {
-    throw new RefusedError(`${name} is public, and a removed pin comes back private; ${OTHER_NAME}`)
+    throw new RefusedError(
+      `${name} is public, and a removed pin comes back private; add --public to let everybody read it, or ${OTHER_NAME}`,
+    )
   }
 }
 

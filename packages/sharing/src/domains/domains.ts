@@ -41,7 +41,10 @@ export class Domains {
     const all = [...this.#peer.consensus.all(DOMAINS).values()].sort((a, b) => (a.domain < b.domain ? -1 : 1))
     for (const each of all) {
       const isSelected = (owner ?? each.owner) === each.owner && (name ?? each.name) === each.name
-      if (isSelected) yield await this.#describe(each, options)
+      if (!isSelected) continue
+
+      const status = await this.#describe(each, options)
+      yield this.#peer.consensus.isOnHold() ? duringHold(status) : status
     }
   }
 
@@ -129,6 +132,14 @@ export class Domains {
   async #describe(domain: Domain, { signal }: AbortOptions = {}): Promise<DomainStatus> {
     return { ...domain, ...(await raceSignal(this.#peer.served.choose(domain), signal)) }
   }
+}
+
+/** The gateway serves nothing during the hold. People need to know what it will serve afterwards. */
+function duringHold(status: DomainStatus): DomainStatus {
+  if (status.served === null) return { ...status, problem: `the cluster is on hold, and ${status.problem}` }
+
+  const problem = `the cluster is on hold; \`pinset cluster resume\` lets it serve version ${status.served.version}`
+  return { ...status, served: null, problem }
 }
 
 function notPublished(host: string): NotFoundError {

@@ -98,7 +98,9 @@ export class Publications {
   async remove(text: string, options: AbortOptions & { readonly deleteKey: boolean | undefined }): Promise<Written> {
     const { ipnsName } = await this.find(text, options)
     if (options.deleteKey !== true) {
-      throw new RefusedError('this deletes the key of the name for ever; add --export-key FILE, or --delete-key')
+      throw new RefusedError(
+        'nothing was changed: this deletes the key of the IPNS name for ever; add --export-key FILE, or --delete-key',
+      )
     }
     return await this.#peer.consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
   }

@@ -22,6 +22,7 @@ import * as z from 'zod'
 import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
 import type { ListBuilder } from '../public-list/list-builder.ts'
 import { versionToPath } from '../public-list/list-paths.ts'
+import { nameCommand } from '../versions/name-command.ts'
 import type { NameProblems } from '../versions/name-problems.ts'
 import type { ServedVersions } from '../versions/served-versions.ts'
 import { signRecord } from './keys.ts'
@@ -93,9 +94,11 @@ export class Publisher implements Startable {
   describe(publication: StoredPublication): PublicationStatus {
     const { ipnsName, owner, name, isList, value, sequence, revision } = publication
     const { lastSuccessMs, ...result } = this.#jobs.findResult({ name: ipnsName, revision })
-    const ofRecord = this.mayBeOutdated(publication) ? outdatedText(isList) : result.problem
+    const isOnHold = this.#components.consensus.isOnHold()
+    const ofRecord = this.mayBeOutdated(publication) ? outdatedText(publication, isOnHold) : result.problem
     const ofName = this.#components.names.find({ owner, name })
-    const problem = ofRecord || (ofName === undefined ? '' : `it ${ofName}`)
+    // The name comes first, because the remedy for a record would publish a hidden version.
+    const problem = ofName === undefined ? ofRecord : `it ${ofName}`
     return { ipnsName, owner, name, isList, value, sequence, lastSuccessMs, problem }
   }
 
@@ -198,7 +201,9 @@ export class Publisher implements Startable {
     const signed = await this.sign(name, { signal })
     if (signed === undefined) {
       if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
-      throw new RefusedError('its newest version is private or gone; if the site has ended, run `pinset unpublish`')
+      throw new RefusedError(
+        `its newest version is private or gone; if the site has ended, run ${nameCommand('unpublish', publication)}`,
+      )
     }
 
     const record = { name, sequence: BigInt(signed.sequence), expiresMs: signed.expiresMs, bytes: signed.record }
@@ -216,9 +221,13 @@ export class Publisher implements Startable {
   }
 }
 
-function outdatedText(isList: boolean): string {
-  const command = isList ? 'pinset publish --pinset' : 'pinset publish NAME --ipns'
-  return `it has no record, because a restore or a recovery may have lost a newer one; to replace that, run \`${command}\``
+function outdatedText(publication: StoredPublication, isOnHold: boolean): string {
+  if (isOnHold) return 'it is off while the cluster is on hold'
+
+  const remedy = publication.isList
+    ? '`pinset publish --pinset`'
+    : `${nameCommand('publish', publication, '--ipns')}, which lets everybody read the newest version`
+  return `it has no record, because a restore or a recovery may have lost a newer one; to replace that, run ${remedy}`
 }
 
 function ageMs({ expiresMs }: StoredPublication): number {

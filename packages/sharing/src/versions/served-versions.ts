@@ -9,6 +9,8 @@ import type { Consensus, ListedRequest, OwnedName, PeerId, PinsetChange, Rpc, St
 import { cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
+import { nameCommand } from './name-command.ts'
+
 /** How long a choice is cached: if it is the newest version, and if a newer version waits for copies. */
 const CACHED_MS = { newest: 1_000, waiting: 100 }
 /** Visitors wait for the responses of the members. */
@@ -133,7 +135,7 @@ export class ServedVersions implements Startable {
     cached.chosenCreatedMs = chosen?.createdMs ?? cached.chosenCreatedMs
     return {
       served: chosen === undefined ? null : { cid: chosen.cid, version: chosen.version },
-      problem: problemOf(all[0], usable[0], chosen),
+      problem: problemOf(name, all[0], usable[0], chosen),
       cachedMs: Math.min(chosen === usable[0] ? CACHED_MS.newest : CACHED_MS.waiting, msUntilExpiry(chosen)),
     }
   }
@@ -210,15 +212,19 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
 }
 
 /** @param usable - the newest version that could be served if it had copies. */
-function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
+function problemOf(name: OwnedName, ...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
   if (newest === undefined) {
-    return 'the name has no version, or is not public any more; publish it again, or unpublish it'
+    return `the name has no version, or is not public any more; ${nameCommand('undelete', name)} brings a removed version back, ${nextSteps(name)}`
   }
   if (usable !== undefined && visibilityOf(usable) === 'private') {
-    return `version ${usable.version} is private; unpublish the name if the site has ended`
+    return `version ${usable.version} is private; ${nameCommand('rollback', name, 'VERSION')} chooses another version, ${nextSteps(name)}`
   }
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
   if (chosen === newest) return ''
   if (msUntilExpiry(newest) <= 0) return `version ${newest.version} has expired; add a new version`
   return `version ${newest.version} ${newest.isPartial ? 'lacks files' : 'has only its first block'}; add it again`
+}
+
+function nextSteps(name: OwnedName): string {
+  return `${nameCommand('pin set --public', name)} lets everybody read the newest version, and ${nameCommand('unpublish', name)} ends the site`
 }
