@@ -149,7 +149,35 @@ describe.skipIf(!hasBrowser)(`the files on the web page${hasBrowser ? '' : ' (sk
     await button('Publish').click()
     await shows('contains ".env"')
     await button('Publish anyway').waitFor()
+    expect(await page.getByText('--allow-secrets').count()).toBe(0)
     await expectAccessible(page)
+  })
+
+  it('asks before it adds to a name that is public, or comes from a folder', async () => {
+    const choose = (files: Record<string, string>): Promise<void> =>
+      page.getByLabel('Folder to add').setInputFiles(write('portal', files))
+    await add('portal', { 'index.html': 'my portal' })
+    await open('')
+    await choose({ 'index.html': 'my new portal' })
+    await button('Add as the next version').click()
+    await shows('portal was added as version 2')
+
+    await peer.must('pin', 'set', '--public', 'portal')
+    await choose({ 'tax.txt': 'my income' })
+    await shows('This name is public')
+    await expectAccessible(page)
+    await button('Choose another name').click()
+    await page.getByRole('textbox', { name: 'New name' }).fill('taxes')
+    await page.keyboard.press('Enter')
+    await shows('taxes was added')
+    expect(await all(client.requests({ name: 'taxes' }))).toMatchObject([{ visibility: 'private' }])
+
+    await choose({ '.env': 'key' })
+    await button('Publish as the next version').click()
+    await shows('Take such files out of the folder')
+    expect(await page.getByText('--allow-secrets').count()).toBe(0)
+    expect(await all(client.requests({ name: 'portal' }))).toHaveLength(2)
+    await button('Dismiss').click()
   })
 
   it('shows each user only their names, and only the buttons that the scope allows', async () => {

@@ -9,6 +9,7 @@ import { expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../pack-files.ts'
+import { expectAccessible, hasBrowser, launchBrowser } from './browser.ts'
 import { TestCluster, TestPeer, until } from './harness.ts'
 
 const connect = ({ directory, runFile }: TestPeer, token?: string): PinsetClient =>
@@ -117,4 +118,32 @@ it.skipIf(!hasKubo)('the content comes back from an old Kubo (N=1)', async () =>
   const peer = await restore(cluster, backup)
   await peer.must('state', 'import-blocks', await kubo.url())
   expect(await peer.must('cat', 'note')).toBe('text')
+})
+
+it.skipIf(!hasBrowser)('each view of the web page shows the hold (N=1)', async () => {
+  await using lost = await TestCluster.of(1)
+  const old = lost.peer(1)
+  await connect(old).add([{ path: 'dist/index.html', content: 'home' }], { pin: { name: 'site' } })
+  await old.must('publish', 'site', '--domain', 'site.test')
+  await old.stop()
+  const backup = join(lost.directory, 'pinset.backup')
+  await old.must('state', 'export', backup)
+
+  await using cluster = new TestCluster()
+  const peer = await restore(cluster, backup)
+  await peer.must('state', 'import-blocks', old.directory)
+
+  await using browser = await launchBrowser()
+  const page = await browser.newPage()
+  const hold = page.getByRole('heading', { name: 'The cluster is on hold' })
+  await page.goto(peer.signInUrl)
+  await page.getByRole('heading', { name: 'Sites and links are off' }).waitFor()
+
+  await page.getByRole('link', { name: 'site', exact: true }).click()
+  await page.getByText('lets it serve version 1').waitFor()
+  await hold.waitFor()
+  await expectAccessible(page)
+
+  await peer.must('cluster', 'resume')
+  await hold.waitFor({ state: 'detached' })
 })

@@ -1,6 +1,14 @@
 /** The sentence at the top of the page: is everything safe, and if not, what should the person do? */
 import { advise } from '@pinset/endpoints'
-import type { ClusterStatus, CopyCounts, IpfsStorage, MemberStatus, PeerId, PeerInfo } from '@pinset/interface'
+import type {
+  ClusterStatus,
+  CopyCounts,
+  FeatureProblem,
+  IpfsStorage,
+  MemberStatus,
+  PeerId,
+  PeerInfo,
+} from '@pinset/interface'
 import {
   absenceText,
   bytesText,
@@ -56,6 +64,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     damaged(status, peers) ??
     almostFull(status, peers) ??
     (copies === null ? CONNECTING : incomplete(members, held, copies)) ??
+    (findHold(status) === undefined ? null : ON_HOLD) ??
     sharedNode(held) ??
     onlyMachine(members, held, copies) ??
     complete(status, held)
@@ -72,6 +81,16 @@ const ELECTION: Summary = {
   tone: 'busy',
   title: 'The machines are choosing a leader',
   detail: 'This takes a few seconds. Until then, nothing can be added or removed.',
+}
+
+const ON_HOLD: Summary = {
+  tone: 'warning',
+  title: 'Sites and links are off',
+  detail: 'You can open and add files. Check them before you resume the cluster.',
+}
+
+export function findHold({ problems }: Pick<ClusterStatus, 'problems'>): FeatureProblem | undefined {
+  return problems?.find(({ feature }) => feature === 'hold')
 }
 
 /** Why nothing can be written. Null: everything can. */

@@ -1,5 +1,12 @@
 /** Times and names as text. */
-import { type ClusterStatus, type MemberStatus, messageOf, NoLeaderError, type Pin } from '@pinset/interface'
+import {
+  type ClusterStatus,
+  type MemberStatus,
+  messageOf,
+  NoLeaderError,
+  SecretFilesError,
+  type Pin,
+} from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
 
 const clock = new Intl.DateTimeFormat(undefined, { hour: 'numeric', minute: '2-digit' })
@@ -69,7 +76,13 @@ export function readable(name: string): string {
 /** Why something has failed, as a sentence. */
 export function reasonOf(error: unknown): string {
   if (error instanceof NoLeaderError) return 'Too few machines were running. Nothing was changed.'
+  if (error instanceof SecretFilesError) return fullSentence(readable(withoutAdvice(error.message)))
   return sentence(messageOf(error))
+}
+
+/** The advice after the last semicolon names options of the command line. */
+function withoutAdvice(message: string): string {
+  return message.replace(/;[^;]*$/u, '')
 }
 
 /** Begins with a capital letter, and ends with a full stop unless it is a question. */

@@ -1,11 +1,11 @@
 /** Adds files and folders to the cluster, one after the other. */
-import { type AddedRoot, createClient, type Fetch } from '@pinset/client'
+import { type AddedRoot, createClient, type Fetch, SecretFilesError } from '@pinset/client'
 import { numberText } from '@pinset/model'
 import { signal } from '@preact/signals'
 
 import type { Chosen, ChosenFile } from './chosen-files.ts'
 import { client, session } from './session.ts'
-import { reasonOf } from './text.ts'
+import { readable, reasonOf } from './text.ts'
 
 export interface Upload {
   readonly id: number
@@ -16,9 +16,18 @@ export interface Upload {
   readonly state: 'waiting' | 'sending' | 'storing' | 'failed'
   /** Why it has failed. */
   readonly error: string
+  /** It has failed because of its name, so the person can choose another name. */
+  readonly obstacle?: Obstacle['kind'] | undefined
+  /** The person wants it as the next version of its name. */
+  readonly isConfirmed: boolean
   /** The browser cannot read these. */
   readonly missing: Set<ChosenFile>
   readonly controller: AbortController
+}
+
+interface Obstacle {
+  readonly kind: 'public' | 'source' | 'secrets'
+  readonly text: string
 }
 
 export class Uploads {
@@ -36,7 +45,7 @@ export class Uploads {
     return this.all.value.some(({ state }) => state !== 'failed')
   }
 
-  add(all: readonly Chosen[]): void {
+  add(all: readonly Chosen[], { isConfirmed = false } = {}): void {
     const added = all.map((chosen, at): Upload => ({
       id: this.#lastId + 1 + at,
       chosen,
@@ -44,6 +53,7 @@ export class Uploads {
       sentBytes: 0,
       state: 'waiting',
       error: '',
+      isConfirmed,
       missing: new Set(chosen.files.filter(({ file }) => file === 'unreadable')),
       controller: new AbortController(),
     }))
@@ -52,10 +62,10 @@ export class Uploads {
     void this.#run()
   }
 
-  repeat(upload: Upload): void {
+  repeat(upload: Upload, { name = upload.chosen.name, isConfirmed = false } = {}): void {
     if (!this.all.value.includes(upload)) return
     this.remove(upload)
-    this.add([upload.chosen])
+    this.add([{ ...upload.chosen, name }], { isConfirmed })
   }
 
   /** Also cancels an upload that runs. */
@@ -78,10 +88,14 @@ export class Uploads {
 
   async #attempt(upload: Upload): Promise<void> {
     const { id, chosen, missing, controller } = upload
-    const fail = (error: string): void => this.#change(id, { state: 'failed', error })
+    const fail = (error: string, obstacle?: Obstacle['kind']): void =>
+      this.#change(id, { state: 'failed', error, obstacle })
     if (missing.size === chosen.files.length) return fail(missingText(missing))
     const files = chosen.files.filter((file) => !missing.has(file))
     try {
+      const obstacle = upload.isConfirmed ? undefined : await findObstacle(chosen.name, controller.signal)
+      if (obstacle !== undefined) return fail(obstacle.text, obstacle.kind)
+
       const root = await this.#send(upload, files)
       if (missing.size > 0) {
         return fail(missingText(missing, `Everything else is in a partial version of “${chosen.name}”. `))
@@ -89,6 +103,10 @@ export class Uploads {
       this.remove(upload)
       this.#onAdded(chosen.name, root)
     } catch (error) {
+      if (error instanceof SecretFilesError) {
+        return fail(`${reasonOf(error)} Take such files out of the folder, and add it again.`, 'secrets')
+      }
+
       // An upload fails without a reason if the browser cannot read a file, or if a file has changed since the person
       // chose it. Then send the others.
       const unreadable = await unreadableOf(files)
@@ -124,6 +142,23 @@ export class Uploads {
   #change(id: number, change: Partial<Upload>): void {
     this.all.value = this.all.value.map((upload) => (upload.id === id ? { ...upload, ...change } : upload))
   }
+}
+
+/** A browser does not tell where a folder is. So only the person knows whether it belongs to an existing name. */
+async function findObstacle(name: string, signal: AbortSignal): Promise<Obstacle | undefined> {
+  const { owner } = await client.me({ signal })
+  const [newest] = await Array.fromAsync(
+    client.requests({ name, owner, limit: 1, consistency: 'linearizable', signal }),
+  )
+
+  if (newest?.nameVisibility === 'public') {
+    return {
+      kind: 'public',
+      text: 'This name is public. Everybody could read these files, and they would replace its site.',
+    }
+  }
+  if (newest === undefined || newest.source === '') return undefined
+  return { kind: 'source', text: `This name comes from ${readable(newest.source)}. Is this its next version?` }
 }
 
 /** Takes up to some milliseconds for each file. */

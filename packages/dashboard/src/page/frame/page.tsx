@@ -14,7 +14,7 @@ import { Button, withCode } from '../parts/elements.tsx'
 import { useTask } from '../parts/hooks.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
 import { Toast } from '../parts/toast.tsx'
-import { CONNECTING, othersText, summaryOf, type Summary } from '../summary.ts'
+import { CONNECTING, findHold, othersText, summaryOf, type Summary } from '../summary.ts'
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
 import { Users } from '../users/users.tsx'
@@ -22,6 +22,8 @@ import { showFiles, Tabs } from './tabs.tsx'
 
 export function Page(): JSX.Element {
   const status = cluster.status.value
+  const isOverview = tab.value === 'files' && place.value === null
+  const hold = status === null ? undefined : findHold(status)
   return (
     <>
       <header class="top row spread">
@@ -33,10 +35,11 @@ export function Page(): JSX.Element {
       </header>
       <main class={cluster.contact.value === 'lost' ? 'is-old' : ''}>
         {(place.value === null || status === null || cluster.contact.value !== 'live') && <Headline />}
+        {!isOverview && hold !== undefined && <Problems problems={[hold]} />}
         {tab.value === 'machines' && status !== null && <Machines status={status} />}
         {tab.value === 'users' && <Users />}
-        {tab.value === 'files' && status !== null && place.value === null && <MachineBar status={status} />}
-        {tab.value === 'files' && place.value === null && <Problems problems={status?.problems ?? []} />}
+        {isOverview && status !== null && <MachineBar status={status} />}
+        {isOverview && <Problems problems={status?.problems ?? []} />}
         {tab.value === 'files' && status !== null && <Files />}
       </main>
       <DropArea />

@@ -4,6 +4,7 @@ import type { JSX } from 'preact'
 
 import { uploads } from '../app.ts'
 import type { Upload } from '../uploads.ts'
+import { Form, openDialog } from './dialog.tsx'
 import { Button, withCode } from './elements.tsx'
 import { StateMark } from './icons.tsx'
 
@@ -26,7 +27,7 @@ export function UploadList(): JSX.Element | null {
           />
           <strong>{upload.chosen.name}</strong>
           <span class="soft grow">{withCode(textOf(upload))}</span>
-          {upload.state === 'failed' && <Button label="Try again" onClick={() => uploads.repeat(upload)} />}
+          {upload.state === 'failed' && <Choices upload={upload} />}
           <Button label={upload.state === 'failed' ? 'Dismiss' : 'Cancel'} onClick={() => uploads.remove(upload)} />
         </li>
       ))}
@@ -37,6 +38,35 @@ export function UploadList(): JSX.Element | null {
         </li>
       )}
     </ul>
+  )
+}
+
+function Choices({ upload }: { readonly upload: Upload }): JSX.Element {
+  const { obstacle } = upload
+  if (obstacle === undefined) return <Button label="Try again" onClick={() => uploads.repeat(upload)} />
+
+  const question = (
+    <Form
+      title="Choose another name"
+      action="Add"
+      run={async (field) => uploads.repeat(upload, { name: field('name') })}
+    >
+      <label>
+        New name
+        <input name="name" required autocapitalize="off" spellcheck={false} />
+      </label>
+    </Form>
+  )
+  return (
+    <>
+      <Button label="Choose another name" onClick={() => openDialog(question)} />
+      {obstacle !== 'secrets' && (
+        <Button
+          label={`${obstacle === 'public' ? 'Publish' : 'Add'} as the next version`}
+          onClick={() => uploads.repeat(upload, { isConfirmed: true })}
+        />
+      )}
+    </>
   )
 }
 

@@ -8,7 +8,7 @@ import { client, cluster, notices, pins, session } from '../../app.ts'
 import { type Field, Form, openDialog } from '../../parts/dialog.tsx'
 import { Button, withCode } from '../../parts/elements.tsx'
 import { useReading } from '../../parts/hooks.ts'
-import { readable, sentence } from '../../text.ts'
+import { readable, reasonOf, sentence } from '../../text.ts'
 
 export function PublishedDomain({ domain, served, problem }: DomainStatus): JSX.Element {
   const address = findAddress(domain)
@@ -76,7 +76,8 @@ export function Publish({ name, owner }: OwnedName): JSX.Element {
           isDangerous
           run={() => publish(field('domain'), true)}
         >
-          <p class="note is-warning">{withCode(sentence(readable(error.message)))}</p>
+          <p class="note is-warning">{reasonOf(error)}</p>
+          <p>To keep such files private, cancel, and add the folder again without them.</p>
         </Form>,
       )
     }
