@@ -65,11 +65,11 @@ describe('a site', () => {
 
     const afterHiding = findCommands(await say('pin set club --private')).slice(-3, -1)
     for (const command of afterHiding) await say(command.replace('VERSION', '1'))
-    expect(await visit('club.test')).toBe('first')
+    await expect.poll(() => visit('club.test'), { timeout: 20_000 }).toBe('first')
 
     const afterRemoval = findCommands(await say('rm --all club')).slice(-3, -1)
-    for (const command of afterRemoval) await say(command)
-    expect(await visit('club.test')).toBe('first')
+    for (const command of afterRemoval) await peer.must(command.split(' '))
+    await expect.poll(() => visit('club.test'), { timeout: 20_000 }).toBe('first')
   })
 
   it('is named in each line of a list that would change it', async () => {
