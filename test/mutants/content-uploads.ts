@@ -87,4 +87,28 @@ export const uploadMutants: readonly Mutant[] = [
     harm: 'The command reports success for files that are gone.',
     test: { file: REMOVED, name: 'content is gone' },
   },
+  {
+    id: 'content-upload-counts-shared-blocks-as-new',
+    file: 'packages/api/src/upload/named-upload.ts',
+    find: ' - (newest?.record.pin.bytes ?? 0)',
+    replace: '',
+    harm: 'A full store refuses a next version that fits.',
+    test: { file: FULL_STORE, name: 'shares most' },
+  },
+  {
+    id: 'content-upload-publishes-a-secret-root',
+    file: 'packages/cluster/src/privacy/visibility-gate.ts',
+    find: '[request.name, path]',
+    replace: '[request.name]',
+    harm: 'The folder .ssh becomes public under another name.',
+    test: { file: 'test/rules/public.test.ts', name: 'at the top of an upload' },
+  },
+  {
+    id: 'content-removed-versions-are-lost-to-another-folder',
+    file: 'packages/cluster/src/versions/retention.ts',
+    find: 'Boolean(given.source) && !settings?.source',
+    replace: 'false',
+    harm: 'The retention of another folder removes the versions that came back.',
+    test: { file: REMOVED, name: 'of another folder' },
+  },
 ]

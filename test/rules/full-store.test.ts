@@ -55,6 +55,21 @@ describe('a full store', () => {
     await remove(cid)
   })
 
+  it.each(['/add?name=pinned&', '/api/v0/add?pin-name=pinned&'])(
+    'makes space for a next version that shares most of its blocks: %s',
+    async (path) => {
+      const request = multipart([
+        { path: 'new', content: randomBytes(1000 * KB) },
+        { path: 'shared', content: shared },
+      ])
+      const { text } = await peer.ask('alice', `POST ${path}wrap-with-directory=true&cid-version=1`, request)
+      const versions = await Array.fromAsync(peer.admin.requests({ name: 'pinned' }))
+
+      expect(versions, text).toHaveLength(2)
+      await remove(String(versions[0]?.cid))
+    },
+  )
+
   it('keeps the parts of an upload until its root comes', async () => {
     const { cid, blocks } = await folderToCar({ film: randomBytes(1100 * KB) })
     for (const block of blocks) await peer.addCar('bob', '', blocksToCar([], [block]))

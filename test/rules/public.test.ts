@@ -54,6 +54,40 @@ describe('files such as .env', () => {
     await expect(add('name=blog', { '.env': 'SECRET=2' })).rejects.toThrow('may have secrets')
   })
 
+  it('are found at the top of an upload', async () => {
+    const folder = await peer.writeFiles({ '.ssh/key': 'top key', '.env': 'TOP=1' })
+    for (const line of ['.ssh', '.env', '.ssh --name keys']) {
+      expect(await run(`add --public ${folder}/${line}`)).toMatch(/^2 .*may have secrets/su)
+    }
+    for (const path of ['.env', '.git/config']) {
+      const { text } = await peer.ask(
+        'alice',
+        'POST /add?visibility=public&stream-channels=false',
+        multipart([{ path, content: path }]),
+      )
+      expect(text).toContain('may have secrets')
+    }
+
+    await run(`add ${folder}/.ssh --name keys`)
+    expect(await run('publish keys --domain keys.test')).toMatch(/^2 .*"\.ssh"/su)
+    expect(await listDomains('keys')).toEqual([])
+  })
+
+  it('get the status of a refusal in a response that is not streamed', async () => {
+    const query = 'visibility=public&wrap-with-directory=true&stream-channels=false'
+    const response = await peer.ask('root', `POST /add?${query}`, multipart([{ path: '.env', content: 'STATUS=1' }]))
+
+    expect(response.status).toBe(409)
+  })
+
+  it('are reported as public if an earlier pin has waited for them', async () => {
+    const files = { '.env': 'AWAITED=1' }
+    const { cid } = await folderToCar(files)
+    await peer.admin.pin(cid)
+
+    await expect(add('visibility=public', files)).rejects.toThrow(`pinset pin set ${cid} --private`)
+  })
+
   it.each([
     'pin set NAME --public',
     'pin add CID --public',

@@ -51,6 +51,16 @@ describe('a removed pin', () => {
     expect([await listIds(), await listRemoved('diary')]).toEqual([before, []])
   })
 
+  it('is not lost to the retention of another folder', async () => {
+    await add('name=thesis&source=nas:/thesis', 'the thesis')
+    await run('rm thesis')
+    await run('undelete thesis')
+
+    const query = 'name=thesis&source=nas:/other&keep=1'
+    await expect(add(query, 'no thesis')).rejects.toThrow('new-source')
+    await add(`${query}&new-source=true`, 'no thesis')
+  })
+
   it('pushes out no version, and joins no name that has begun again', async () => {
     for (const text of ['monday', 'tuesday']) await add('name=backup&keep=1', text)
     await until(async () => (await listRemoved('backup')).length > 0)

@@ -55,7 +55,13 @@ export type ApiResponse<Item = unknown> =
       idOf(this: void, item: Item): number | null
     }
   /** The items as one JSON array. */
-  | { readonly kind: 'array'; readonly headers?: ResponseHeaders; readonly items: AsyncIterable<Item> }
+  | {
+      readonly kind: 'array'
+      readonly headers?: ResponseHeaders
+      readonly items: AsyncIterable<Item>
+      /** Whether the item reports a change that stays after a later error. */
+      hasTakenEffect(this: void, item: Item): boolean
+    }
   | {
       readonly kind: 'bytes'
       readonly status?: number

@@ -126,6 +126,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
   const staysPublic = settings.visibility === 'public' && visibility === 'public'
   const isGuarded = Boolean(keep) || settings.source !== undefined || staysPublic
   const mayHavePlainPins = model.versions(name).some((pin) => model.oncePlain.has(pin.content))
+  const mayShareBlocks = !isUnnamed(name) && model.versions(name).some((pin) => isFilm(pin.content))
   const setsOptions = [choices.visibility, choices.keep, choices.copies, choices.expires].some(
     (each) => each !== undefined,
   )
@@ -149,6 +150,12 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
       'a file .env would become public': visibility === 'public' && content === 'secret' && !choices.allowSecrets,
       'absent content cannot be checked': content === 'absent' && visibility === 'public',
       'the first retention would remove plain pins': Boolean(keep) && !settings.keep && mayHavePlainPins,
+      'the first retention would remove versions without a source':
+        Boolean(keep) &&
+        !settings.keep &&
+        source !== undefined &&
+        settings.source === undefined &&
+        newest !== undefined,
       'the version is empty': empties,
       'the same content comes from another source': source !== undefined && isRepeated,
       'the user may only add': user === 'ci' && (setsOptions || visibility === 'public'),
@@ -156,7 +163,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
     },
     async send() {
       if (way === 'cid') await provide(world, content)
-      else if (isFilm(content) && fits(model, content)) model.giveUpRemovedContent()
+      else if (isFilm(content) && (fits(model, content) || mayShareBlocks)) model.giveUpRemovedContent()
       return await send()
     },
     onSuccess() {

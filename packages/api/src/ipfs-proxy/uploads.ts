@@ -76,6 +76,7 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
     ...chosenUnixfsOptions({ ...query, layout }),
     onlyHash,
     isOneVersion: Boolean(name),
+    versionOf: { owner: call.owner, name },
     signal,
     ...(onProgress && {
       onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
@@ -86,7 +87,7 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   const entries = addedFrom(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
   for await (const { path, cid, dagBytes, isRoot } of entries) {
     if (pin && isRoot && !onlyHash) {
-      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(path, call)) })
+      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }, { path })
     }
     if (query.silent !== true) {
       yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }

@@ -16,7 +16,7 @@ import { createSignedUrl, serveSignedUrl } from '../gateway/signed-urls.ts'
 import { type BodyCall, bodyChunks, bodyParts } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { boundaryOf, type Part } from '../upload/multipart.ts'
-import { type Uploaded, withOneRoot } from '../upload/named-upload.ts'
+import { estimateNewBytes, type Uploaded, type UploadName, withOneRoot } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { readAhead } from '../upload/read-ahead.ts'
 import { checkCanPinFiles } from './readiness.ts'
@@ -48,13 +48,14 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         ...addOptions,
         isOneVersion,
         expectedBytes: query.expectedBytes,
+        versionOf: pinOptions,
         onProtected: pinRoot.onProtected,
         signal: call.signal,
       }
       for await (const entry of addedFrom(call, options)) {
         const isPinned = !noPin && entry.isRoot
         const root = { ...pinOptions, cid: entry.cid }
-        const pinned = isPinned ? await pinRoot(root, { allowEmpty: query.allowEmpty }) : undefined
+        const pinned = isPinned ? await pinRoot(root, { allowEmpty: query.allowEmpty, path: entry.path }) : undefined
         // For a CAR file, IPFS Cluster has the sum of its blocks in the field `bytes`.
         const contentBytes = addOptions.format === 'car' ? entry.dagBytes : entry.contentBytes
         yield { ...entry, contentBytes, allocations: [], ...pinned }
@@ -64,7 +65,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     const headers = { 'x-chunked-output': '1' }
     const items = addOptions.format === 'car' ? readAhead(add()) : add()
     return query.streamChannels === false
-      ? { kind: 'array', headers, items }
+      ? { kind: 'array', headers, items, hasTakenEffect: ({ requestId }) => requestId !== undefined }
       : { kind: 'lines', headers, items, heartbeat: true }
   },
 
@@ -102,6 +103,8 @@ interface UploadOptions extends ImportOptions {
   readonly onlyHash?: boolean
   /** The upload must have one root. The roots of CAR files are joined, and several other files are refused. */
   readonly isOneVersion?: boolean
+  /** The name that gets the upload. */
+  readonly versionOf?: UploadName
 }
 
 /**
@@ -111,10 +114,10 @@ interface UploadOptions extends ImportOptions {
  */
 export async function* addedFrom(
   call: BodyCall & Pick<Call, 'cluster'>,
-  { onlyHash = false, isOneVersion = false, ...options }: UploadOptions,
+  { onlyHash = false, isOneVersion = false, versionOf = {}, ...options }: UploadOptions,
   entriesOf: (parts: AsyncIterable<Part>) => AsyncIterable<AddEntry> = entriesFromParts,
 ): AsyncGenerator<Uploaded> {
-  const expectedBytes = options.expectedBytes ?? (Number(call.headers['content-length']) || undefined)
+  const expectedBytes = options.expectedBytes ?? (await estimateNewBytes(call, versionOf))
   const reading = new AbortController()
   const body = freeAfterUse(bodyChunks({ ...call, signal: AbortSignal.any([call.signal, reading.signal]) }))
 

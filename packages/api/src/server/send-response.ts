@@ -50,7 +50,7 @@ export function sendResponse(reply: FastifyReply, response: ApiResponse, init: S
     case 'text':
       return asJson(reply, response, response.text)
     case 'array':
-      return collect(reply, response.items).then((text) => asJson(reply, response, text))
+      return collect(reply, response).then((text) => asJson(reply, response, text))
     case 'empty':
       return setHead(reply, response, 204).send()
     case 'buffer':
@@ -83,12 +83,14 @@ function serialize({ request: { route } }: FastifyReply, item: unknown): string 
   return stringify?.(item) ?? JSON.stringify(write(item))
 }
 
-/** @throws {CommitOutcomeUnknownError} when a write fails after some items. These items have taken effect. */
-async function collect(reply: FastifyReply, items: AsyncIterable<unknown>): Promise<string> {
+/** @throws {CommitOutcomeUnknownError} when a write fails after some items have taken effect. */
+async function collect(reply: FastifyReply, { items, hasTakenEffect }: ResponseOf<'array'>): Promise<string> {
   const texts: string[] = []
+  let doneItems = 0
   let isOver = await takeTurn()
   try {
     for await (const item of items) {
+      if (hasTakenEffect(item)) doneItems += 1
       if (texts.length >= MAX_ARRAY_ITEMS) {
         throw new RangeError(`more than ${MAX_ARRAY_ITEMS} items; repeat the request without stream-channels=false`)
       }
@@ -96,8 +98,8 @@ async function collect(reply: FastifyReply, items: AsyncIterable<unknown>): Prom
       if (isOver()) isOver = await takeTurn()
     }
   } catch (error) {
-    if (texts.length === 0 || effectOf(reply.request.route) === 'read') throw error
-    const message = `only a part was done (${texts.length} items); repeat the whole request. The reason: ${messageOf(error)}`
+    if (doneItems === 0) throw error
+    const message = `only a part was done (${doneItems} items); repeat the whole request. The reason: ${messageOf(error)}`
     throw new CommitOutcomeUnknownError(message, { cause: error })
   }
   return `[${texts.join(',')}]`

@@ -1,5 +1,13 @@
 /** An upload with a name is one version. */
 import { type AddedEntry, InvalidRequestError } from '@pinset/interface'
+import { findRequests, take } from '@pinset/model'
+
+import type { Call } from '../endpoint.ts'
+
+export interface UploadName {
+  readonly owner?: string | undefined
+  readonly name?: string | undefined
+}
 
 /** A file or directory of an upload. */
 export interface Uploaded extends AddedEntry {
@@ -27,4 +35,18 @@ export async function* withOneRoot(entries: AsyncIterable<Uploaded>): AsyncGener
   }
 
   if (root !== undefined) yield root
+}
+
+/** For `AddOptions.expectedBytes`. The body may repeat all blocks of the newest version, and these need no space. */
+export async function estimateNewBytes(
+  { cluster, headers, signal }: Pick<Call, 'cluster' | 'headers' | 'signal'>,
+  { owner = '', name = '' }: UploadName,
+): Promise<number | undefined> {
+  const bodyBytes = Number(headers['content-length']) || undefined
+  if (bodyBytes === undefined || name === '') return bodyBytes
+
+  await using view = await cluster.state({ consistency: 'local', signal })
+  const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, { signal }), 1))
+  const [newest] = await findRequests(view, entries)
+  return Math.max(0, bodyBytes - (newest?.record.pin.bytes ?? 0))
 }

@@ -10,7 +10,7 @@ type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isU
 
 /** Pins one root. Its disposal ends the protection of the upload. */
 interface RootPinner extends AsyncDisposable {
-  (root: VersionRequest, options?: Pick<VersionWriteOptions, 'allowEmpty'>): Promise<PinnedRoot>
+  (root: VersionRequest, options?: Pick<VersionWriteOptions, 'allowEmpty' | 'path'>): Promise<PinnedRoot>
   /** Pass this to `Cluster.createImportStream`, if roots may be pinned after the end of the stream. */
   readonly onProtected: (protection: AsyncDisposable) => void
 }
@@ -31,7 +31,7 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
   const pinRoot = async (...[root, options]: Parameters<RootPinner>): Promise<PinnedRoot> => {
     const { outcome } = await cluster.addVersion(
       { ...root, mode: 'recursive' },
-      { ...options, actor, signal, defaultVisibility, isUpload: true },
+      { ...options, path: root.source || options?.path, actor, signal, defaultVisibility, isUpload: true },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)
     return { allocations: peersOf(pin), requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }

@@ -5,6 +5,7 @@ import { attempt, countText } from '@pinset/model'
 import { decodeNode } from '@pinset/unixfs'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
+import { basename } from 'node:path'
 
 import { askMembers } from '../rpc/ask-members.ts'
 import { HAS_BLOCKS } from '../rpc/methods.ts'
@@ -45,8 +46,13 @@ export class SecretFiles {
     this.#components = components
   }
 
-  /** @throws only when the signal is aborted. */
-  async search(root: CID, { signal: outer }: AbortOptions): Promise<SecretSearch> {
+  /**
+   * @param rootPaths - the known names or paths of the root. No block contains them.
+   * @throws only when the signal is aborted.
+   */
+  async search(root: CID, rootPaths: readonly string[], { signal: outer }: AbortOptions): Promise<SecretSearch> {
+    const secretName = rootPaths.map((path) => basename(path)).find((name) => SECRET_NAME.test(name))
+    if (secretName !== undefined) return { kind: 'found', paths: [secretName] }
     if (this.#isHarmless(root)) return { kind: 'none' }
 
     const timeout = AbortSignal.timeout(MAX_SEARCH_MS)

@@ -25,7 +25,7 @@ import type { PrivateContent, Verdict } from './private-content.ts'
 import { SecretFiles, type SecretFilesComponents } from './secret-files.ts'
 
 export interface VisibilityGateComponents extends SecretFilesComponents {
-  readonly consensus: Pick<Consensus, 'defaultVisibility' | 'find' | 'logPin' | 'logPins' | 'status'>
+  readonly consensus: Pick<Consensus, 'defaultVisibility' | 'find' | 'logPin' | 'logPins' | 'state' | 'status'>
   readonly privateContent: Pick<PrivateContent, 'check' | 'mayBePrivate'>
   readonly tracker: Pick<PinTracker, 'uploads'>
 }
@@ -191,19 +191,38 @@ export class VisibilityGate {
   }
 
   /** The step from private to public. Nobody can take back what an outsider has read. */
-  async #publish(request: PinRequest, options: AbortOptions): Promise<'public'> {
+  async #publish(request: PinRequest, options: PinWriteOptions): Promise<'public'> {
     if (request.allowSecrets === true) return 'public'
 
-    const search = await this.#secretFiles.search(request.cid, options)
+    const path = options.path ?? (await this.#findSource(request, options))
+    const search = await this.#secretFiles.search(request.cid, [request.name, path], options)
     if (search.kind === 'none') return 'public'
 
     const problem =
       search.kind === 'found'
         ? `contains ${search.paths.map((path) => JSON.stringify(path)).join(', ')}, which may have secrets; add it again with --exclude PATTERN`
         : `could not be checked for files such as .env (${search.reason}); try again later`
+    const warning = await this.#warnOfPublicPin(request, options)
     throw new SecretFilesError(
-      `nothing was changed: ${subjectOf(request)} would become public, but ${problem}, or skip this check with --allow-secrets`,
+      `${warning ?? 'nothing was changed'}: ${subjectOf(request)} would become public, but ${problem}, or skip this check with --allow-secrets`,
     )
+  }
+
+  async #findSource({ owner = '', name }: PinRequest, { signal }: AbortOptions): Promise<string> {
+    if (name === '') return ''
+
+    await using view = await this.#components.consensus.state({ signal })
+    const [settings] = await view.settings([{ owner, name }])
+    return settings?.source ?? ''
+  }
+
+  /** A public pin that has waited for this content gets the blocks of a refused upload too. */
+  async #warnOfPublicPin(request: PinRequest, { signal }: AbortOptions): Promise<string | undefined> {
+    const records = await this.#findPins(request, { signal })
+    const cid = records.find(({ pin }) => pin.mode === 'recursive' && visibilityOf(pin) === 'public')?.pin.cid
+    if (cid === undefined) return undefined
+
+    return `an earlier pin already publishes this content; its owner can hide it with \`pinset pin set ${cid.toString()} --private\`. This request was refused`
   }
 }
 

@@ -70,13 +70,13 @@ export async function* prune(
 
 /**
  * Imports and plain pins use a name as a label, so they may be unrelated to a new version. Only a change of the name
- * puts them under a retention.
+ * puts them under a retention. Versions without a source, as after an undelete, may be unrelated to a folder too.
  *
  * @throws {RefusedError} when a new version brings the first `keep` to a name with such pins.
  */
 export async function checkFirstRetention(
   view: PinsetView,
-  { kind, given, owner, name, settings }: ReadName,
+  { kind, given, owner, name, settings, newest }: ReadName,
   { isFeature = false, signal }: VersionWriteOptions,
 ): Promise<void> {
   const isFirst = Boolean(given.keep) && !settings?.keep
@@ -88,6 +88,13 @@ export async function checkFirstRetention(
         `${name} has pins from an import or by CID, which --keep would remove; choose another name. If they are old versions, first set --keep with \`pinset pin set\``,
       )
     }
+  }
+
+  const isFirstSource = Boolean(given.source) && !settings?.source && given.isNewSource !== true
+  if (isFirstSource && newest !== undefined && !newest.cid.equals(given.cid)) {
+    throw new RefusedError(
+      `${name} has versions from an unknown folder, which --keep would remove; choose another name. If they come from ${given.source}, add the option new-source`,
+    )
   }
 }
 

@@ -460,7 +460,7 @@ export class BlockStore {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
     if (maxBytes - this.index.usage().bytes <= (await this.#diskBytes()) - reservedBytes) {
       return new NoSpaceError(
-        `The IPFS node would exceed the storage limit of ${bytesText(maxBytes)} (the setting ipfs.storageMax). Raise the limit, or remove pins.`,
+        `The IPFS node would exceed the storage limit of ${bytesText(maxBytes)} (the setting ipfs.storageMax). Raise the limit, or remove pins and see \`pinset ipfs gc --help\`.`,
       )
     }
     return diskFull()
