@@ -62,10 +62,10 @@ describe('a full store', () => {
         { path: 'new', content: randomBytes(1000 * KB) },
         { path: 'shared', content: shared },
       ])
-      const { text } = await peer.ask('alice', `POST ${path}wrap-with-directory=true&cid-version=1`, request)
+      const { trailers } = await peer.ask('alice', `POST ${path}wrap-with-directory=true&cid-version=1`, request)
       const versions = await Array.fromAsync(peer.admin.requests({ name: 'pinned' }))
 
-      expect(versions, text).toHaveLength(2)
+      expect(versions, trailers['x-stream-error']).toHaveLength(2)
       await remove(String(versions[0]?.cid))
     },
   )

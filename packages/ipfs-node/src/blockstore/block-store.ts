@@ -407,8 +407,9 @@ export class BlockStore {
     const transfers = [...new Set(blocks.map(({ transfer }) => transfer))]
     if (transfers.some(({ expectedBytes }) => expectedBytes === undefined)) return 0
 
+    const newBlocks = this.#batch?.blocks.filter(({ cid }) => this.size(cid) === undefined) ?? []
     const laterBytes = transfers.map((transfer) => {
-      const waiting = this.#batch?.blocks.filter((block) => block.transfer === transfer) ?? []
+      const waiting = newBlocks.filter((block) => block.transfer === transfer)
       return waiting.reduce((sum, { bytes }) => sum + bytes.byteLength, countAllBytes(transfer) - transfer.bytes)
     })
     return lackingBytes + Math.min(...laterBytes)
