@@ -176,7 +176,7 @@ export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-restored-name-is-not-reported',
     file: 'packages/cli/src/files/old-disk.ts',
-    find: 'await notePublicNames(context, title, oldPins)',
+    find: 'noteSettings(context, title, oldPins, ofPeople)',
     replace: '',
     harm: 'A name that was hidden after the backup publishes its next version without a warning.',
     test: { file: 'test/rules/hints.test.ts', name: 'as private as on the old disk' },

@@ -110,4 +110,12 @@ export const holdMutants: readonly Mutant[] = [
     harm: 'A volunteer believes that a restored source has lost nothing.',
     test: { file: 'test/rules/follows.test.ts', name: 'a list from the backup' },
   },
+  {
+    id: 'content-hold-hides-a-higher-retention',
+    file: 'packages/cli/src/files/old-disk.ts',
+    find: '(old.keep || Infinity) >',
+    replace: 'old.keep >',
+    harm: 'The next version removes the versions that came back from an old disk.',
+    test: { file, name: 'learns from the old disk' },
+  },
 ]

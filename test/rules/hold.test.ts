@@ -220,6 +220,27 @@ describe('a restored cluster', () => {
 describe('the hold @long', () => {
   const probe = async (peer: TestPeer): Promise<number> => (await peer.visit('/ipfs/bafkqaaa')).status
 
+  it('learns from the old disk what was removed or kept since the backup', async () => {
+    await using old = await startPeer()
+    const removed = await addPage(old, 'name=removed&visibility=public', 'removed')
+    await addPage(old, 'name=kept&keep=1', 'first')
+    await addPage(old, 'name=idle&keep=1', 'idle')
+    await using held = await restore(old)
+    await old.admin.unpin(removed)
+    await old.must(['pin', 'set', 'idle', '--keep', '5'])
+    await addPage(old, 'name=kept&keep=0', 'second')
+    await old.shutDown()
+
+    const { stderr } = await held.run(['state', 'import-blocks', old.directory])
+    expect(stderr).toMatch(new RegExp(`but not pinned in.*${removed}.*deny rules`, 'su'))
+    expect(stderr).toContain('pinset pin set --keep 5 idle')
+    expect(stderr).toContain('pinset pin set --keep all kept')
+
+    await held.must(['pin', 'set', '--keep', '5', 'idle'])
+    await held.must(['pin', 'set', '--keep', 'all', 'kept'])
+    expect((await held.run(['state', 'import-blocks', old.directory])).stderr).not.toContain('--keep')
+  })
+
   it('leaves the IPNS name to the live cluster during a trial of a restore', async () => {
     using routing = await startRoutingServer()
     const settings = { 'ipfs.routing': [routing.url] }

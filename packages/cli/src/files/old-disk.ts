@@ -1,7 +1,7 @@
 /** `pinset state import-blocks`. It takes only the blocks that pins need, and changes no pin. */
 import { listedPinReader } from '@pinset/endpoints'
-import type { ListedPin } from '@pinset/interface'
-import { cidKey, countText, nameKey, visibilityOf } from '@pinset/model'
+import { type ListedPin, type ListedRequest, type NameSettings, NO_SETTINGS } from '@pinset/interface'
+import { cidKey, countText, isReservedOwner, nameKey, visibilityOf } from '@pinset/model'
 import { openSource, readList, type Source } from '@pinset/sources'
 
 import { CommandError, refusal } from '../command-error.ts'
@@ -16,6 +16,8 @@ type OldPin = Pick<ListedPin, 'cid' | 'name' | 'visibility' | 'owner' | 'nameSet
 interface OldDisk extends Required<Pick<Source, 'title' | 'getBlock'>>, Disposable {
   /** Undefined: the disk has only blocks. */
   listPins(): Promise<readonly OldPin[] | undefined>
+  /** False: the disk lists only the pins of one IPFS node. */
+  readonly hasWholePinset: boolean
   /** Completes "to bring them back, …". */
   readonly advice: string
 }
@@ -40,6 +42,7 @@ async function openDirectory({ io, signal }: Context, directory: string): Promis
   const blocks = await salvageBlocks({ directory: store.blocks, signal })
   return {
     title: directory,
+    hasWholePinset: true,
     advice: `run \`pinset state export --data ${quoted(directory)} old.backup\`, \`pinset state import --pins-only old.backup\`, and this command again`,
     getBlock: async (cid) => (await blocks.get(cid)) ?? Buffer.of(),
     async listPins() {
@@ -57,6 +60,7 @@ async function openServer({ signal }: Context, url: string): Promise<OldDisk> {
 
   return {
     title,
+    hasWholePinset: false,
     advice: 'run `pinset state import --private --from URL`',
     getBlock,
     listPins: () => Array.fromAsync(readPins(list())),
@@ -91,25 +95,63 @@ async function noteDifferences(context: Context, disk: OldDisk, pins: readonly O
   const exposed = oldPins.filter(({ cid }) => present.get(cidKey(cid)) === 'public' && !wasPublic.has(cidKey(cid)))
   notePins(context, exposed, `public here, but private in ${title}; to hide them, run \`pinset pin set CID --private\``)
 
-  await notePublicNames(context, title, oldPins)
+  if (disk.hasWholePinset) {
+    const requests = await Array.fromAsync(context.client.requests())
+    const ofPeople = requests.filter(({ owner }) => !isReservedOwner(owner))
+    noteRemovals(context, title, oldPins, ofPeople)
+    noteSettings(context, title, oldPins, ofPeople)
+  }
+  context.note(
+    'deny rules, users and tokens were not compared; repeat what you have denied or revoked since the backup',
+  )
 }
 
-/** An import hides versions, but changes no settings. So a name may still publish its next version. */
-async function notePublicNames(context: Context, title: string, oldPins: readonly OldPin[]): Promise<void> {
-  const hidden = oldPins.filter(({ nameSettings }) => nameSettings?.visibility === 'private')
-  const wasPrivate = new Set(hidden.map(({ owner = '', name }) => nameKey({ owner, name })))
-  if (wasPrivate.size === 0) return
+function noteRemovals(
+  context: Context,
+  title: string,
+  oldPins: readonly OldPin[],
+  requests: readonly ListedRequest[],
+): void {
+  const wasPinned = new Set(oldPins.map(({ cid }) => cidKey(cid)))
+  const removed = requests.filter(
+    (request) => visibilityOf(request) === 'public' && !wasPinned.has(cidKey(request.cid)),
+  )
+  notePins(context, removed, `public here, but not pinned in ${title}; if you had removed them, run \`pinset rm CID\``)
+}
+
+/** An import changes no settings. So the next version of a name may become public, or remove the imported ones. */
+function noteSettings(
+  context: Context,
+  title: string,
+  oldPins: readonly OldPin[],
+  requests: readonly ListedRequest[],
+): void {
+  const oldSettings = new Map(
+    oldPins.map(({ owner = '', name, nameSettings = NO_SETTINGS }) => [nameKey({ owner, name }), nameSettings]),
+  )
 
   const commands = new Set<string>()
-  for await (const { owner, name, nameVisibility } of context.client.requests()) {
-    if (nameVisibility === 'public' && wasPrivate.has(nameKey({ owner, name }))) {
-      commands.add(commandText('pin set --private', owner || undefined, name))
+  for (const request of requests) {
+    const old = oldSettings.get(nameKey(request))
+    const flags = old === undefined ? [] : listSaferFlags(request, old)
+    if (flags.length > 0) {
+      commands.add(commandText(`pin set ${flags.join(' ')}`, request.owner || undefined, request.name))
     }
   }
   if (commands.size === 0) return
 
-  context.note(`some names make their new versions public here, but are private in ${title}; to change that, run:`)
+  context.note(
+    `some names are private or keep more versions in ${title}; here, their next version would be public or remove others. To prevent that, run:`,
+  )
   for (const line of someOf([...commands])) context.note(line)
+}
+
+/** The flags of `pin set` for the old settings that hide or keep more. */
+function listSaferFlags({ nameVisibility, keep }: ListedRequest, old: NameSettings): string[] {
+  const flags: string[] = []
+  if (nameVisibility === 'public' && old.visibility === 'private') flags.push('--private')
+  if ((old.keep || Infinity) > (keep || Infinity)) flags.push(`--keep ${old.keep || 'all'}`)
+  return flags
 }
 
 function notePins(context: Context, pins: readonly OldPin[], fact: string): void {
