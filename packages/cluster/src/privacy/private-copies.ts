@@ -83,7 +83,8 @@ export class PrivateCopies {
 
   /** Whether each private pin that was removed lately had a holder among these members. */
   wereRemovedOn(peerIds: readonly PeerId[]): boolean {
-    return areAllocated(this.listRecentRemovals(), peerIds)
+    const removals = this.listRecentRemovals()
+    return removals.length === 0 || areAllocated(removals, peerIds)
   }
 
   /** Responds to `LACKING_PRIVATE`. */
