@@ -91,7 +91,7 @@ describe('backups', () => {
     await leader.must('pin', 'add', B, '--name', 'b', '--no-status')
     await follower.kill()
     const unanswered: Promise<unknown>[] = []
-    for (const pin of [`${B}?name=later`, `${C}?name=c`]) {
+    for (const pin of [`${B}?replication=-1`, `${C}?name=c`]) {
       const before = await syncs(leader)
       unanswered.push(leader.fetch(`/pins/${pin}`, { method: 'POST' }).catch(() => {}))
       await until('the pin is in the log', async () => (await syncs(leader)) > before)
@@ -102,7 +102,7 @@ describe('backups', () => {
 
     const stopped = await leader.cli('state', 'export', '--pins-only')
     expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('is stopped') as string })
-    expect(pinsIn(stopped.stdout).sort()).toEqual([`${A} a`, `${B} b`, `${B} later`, `${C} c`].sort())
+    expect(pinsIn(stopped.stdout).sort()).toEqual([`${A} a`, `${B} b`, `${B} `, `${C} c`].sort())
     // The peer can still start, and has not changed.
     await Promise.all([leader.start(), follower.start()])
     await cluster.allVoters(2)

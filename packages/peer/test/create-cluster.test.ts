@@ -77,6 +77,7 @@ async function peerWithNewcomer(
   const privateContent = {
     check: async (cids: readonly unknown[]) => cids.map(() => 'foreign' as const),
     mayBePrivate: () => true,
+    isOnNoMember: () => true,
   }
   return {
     peer: createCluster(

@@ -112,6 +112,11 @@ export class PrivateContent implements Startable {
     return this.#components.consensus.isDiverged() || mayHavePrivateTwin || !this.#filter.lacks(cid)
   }
 
+  /** True if the lists of the members' blocks are current, and lack this CID. Reads only memory. */
+  isOnNoMember(cid: CID): boolean {
+    return this.#filter.lacks(cid)
+  }
+
   /**
    * One verdict for each CID, in order. Calls that wait at the same time share their requests.
    *

@@ -14,10 +14,12 @@ import {
   type Written,
 } from '@pinset/interface'
 import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 export interface VersionComponents {
   readonly consensus: Pick<Consensus, 'find' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
   readonly ipfs: Pick<IpfsContent, 'open'>
+  readonly privateContent: { isOnNoMember(cid: CID): boolean }
   /** Checks the options of a request, and writes it to the log. */
   readonly record: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>
   readonly logger: Logger

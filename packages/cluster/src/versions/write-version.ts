@@ -8,6 +8,7 @@ import {
   type Committed,
   type NameSettings,
   type PinOutcome,
+  type PinRequest,
   type PinsetView,
   type PinWriteOptions,
   type ReadOptions,
@@ -43,8 +44,9 @@ export async function pinByCid(
   const options = idempotencyKey === undefined ? asked : { ...asked, original: { ...given, ifModifiedIndex } }
 
   let minRevision: number | undefined
-  if (!choosesSettings(given) && given.pinUpdate === null && !ifModifiedIndex) {
-    const needsNoRead = given.name === '' && hasFactors(given)
+  const isPlain = !choosesSettings(given) && given.pinUpdate === null && !ifModifiedIndex
+  const needsNoRead = given.name === '' && hasFactors(given)
+  if (isPlain && (needsNoRead || !(await isKnown(components, given, options)))) {
     const attempt = { ...options, isAttempt: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
     try {
       const first = await components.record(given, attempt)
@@ -59,6 +61,18 @@ export async function pinByCid(
   const wanted = { kind: 'pin', given: { ...given, ifNewest: undefined } } as const
   // Only `ifNewest` leads to another outcome.
   return (await writeVersion(components, async () => wanted, { ...options, minRevision })) as Committed<PinOutcome>
+}
+
+/** For a known CID, the first attempt would only waste a log entry. False is no proof that the CID is new. */
+async function isKnown(
+  { consensus, privateContent }: VersionComponents,
+  { cid }: PinRequest,
+  { signal }: Options,
+): Promise<boolean> {
+  if (privateContent.isOnNoMember(cid)) return false
+
+  const { records } = await consensus.find([cid], { signal })
+  return records[0] !== undefined
 }
 
 /**
