@@ -76,7 +76,9 @@ describe('domains on three peers', () => {
     await until('a deep link works', async () => (await visit(peer, 'blog.test', '/deep/link')) === 'home')
     expect(await said('rollback', 'blog')).toContain('serve blog@3')
     expect(await said('pin', 'set', '--private', 'blog')).toContain('serve nothing, because version 3 is private')
-    expect(await said('rm', 'blog@3')).toContain('serve blog@2')
+    expect(await said('rm', 'blog@3')).toMatch(/serve nothing, because .*is not public any more/u)
+    expect(await visit(peer, 'blog.test'), 'a removal publishes nothing').toBeNull()
+    expect(await said('pin', 'set', '--public', 'blog')).toContain('serve blog@2')
     expect(await must(['complete', '--', '--data', peer.directory, 'unpublish', 'blog', '--domain', 'b'])).toBe(
       'blog.test\tblog\n',
     )
@@ -177,7 +179,7 @@ describe('domains on three peers', () => {
       await steps[kind]?.(peer, number)
       // A private version hides the older ones, also if nobody has its content.
       const served = model.find((each) => isServable(each) || (each.page === null && !each.isPublic))
-      const page = served?.isPublic === true ? served.page : null
+      const page = isNamePublic && served?.isPublic === true ? served.page : null
       // A new version may wait for its copies.
       if (kind === 'add') await allServe([peer], 'site.test', page)
       expect(await visit(peer, 'site.test'), `step ${number}: ${kind}`).toBe(page)

@@ -130,6 +130,7 @@ describe('pinset follow', () => {
     const harmful = {
       owner: '',
       keep: 1,
+      name_settings: { keep: 1 },
       expire_at: new Date(Date.now() + 3_600_000),
       replication_factor_min: 1,
       replication_factor_max: 1,

@@ -130,8 +130,9 @@ describe('pinset publish --ipns', () => {
       expect(await visit(`/routing/v1/providers/${cid}`)).toMatchObject({ status: 200, text: '{"Providers":[]}' })
     }
     const peer = await cluster.follower()
-    await until('an alert', async () => (await (await peer.fetch('/health/alerts')).text()).includes(key))
-    expect(await peer.must('cluster', 'status')).toContain(`${key}, but its newest version is private`)
+    const problem = `${key}, but it serves nothing, because version 2 is private`
+    await until('an alert', async () => (await (await peer.fetch('/health/alerts')).text()).includes(problem))
+    expect(await peer.must('cluster', 'status')).toContain(problem)
     expect(await untilSigned(first)).toMatchObject({ ipnsName: key })
   })
 

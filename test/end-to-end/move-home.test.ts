@@ -65,12 +65,13 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     await nas.must('rm', 'photos')
     await box.must('follow', nas.runFile.api, '--name', 'home')
     await until('the box has polled', async () => !(await box.must('follow')).includes('none yet'))
+    expect(await nas.must('cat', 'docs')).toBe('the manual')
+    expect(await requests(box, { name: 'docs' }), 'the pins of a follow are not passed on').toEqual([])
     await Promise.all([kubo.stop(), old.stop(), nas.stop()])
     const contents = {
       'photos/cat.jpg': 'a cat',
       'blog/index.html': '<h1>My blog</h1>',
       manual: 'the manual',
-      docs: 'the manual',
       hello: 'hello world\n',
     }
     await using restored = await TestCluster.of(1)
