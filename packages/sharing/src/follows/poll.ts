@@ -26,6 +26,8 @@ import {
 } from './follow-table.ts'
 
 const PAGE_ROWS = 1000
+/** The text of a problem has a limit, so a long path must leave room for the reason. */
+const MAX_SHOWN_PATH_CHARACTERS = 150
 
 export const OVER_PINS = 'it does not fit into the quota of the follow; raise its --max-pins'
 export const OVER_BYTES = 'it does not fit into the quota of the follow; raise its --max-bytes'
@@ -73,7 +75,7 @@ export class Poll {
   /** Notes the failure of one pin. The poll goes on. */
   skip(pin: CID | string, reason: string): void {
     this.#skipped += 1
-    this.#firstSkipped ??= `${pin.toString()}: ${REASONS.get(reason) ?? reason}`
+    this.#firstSkipped ??= `${pin.toString().slice(0, MAX_SHOWN_PATH_CHARACTERS)}: ${REASONS.get(reason) ?? reason}`
   }
 
   /** @returns the refused requests, which count as skipped. */

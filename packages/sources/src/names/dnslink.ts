@@ -26,7 +26,7 @@ export async function findDnsLink(
   signal: AbortSignal,
 ): Promise<ContentAddress> {
   if (domain.length > TEXT_LIMITS.maxAddressCharacters || !DOMAIN.test(domain)) {
-    const shown = JSON.stringify(domain.slice(0, 300))
+    const shown = JSON.stringify(domain.slice(0, 80))
     throw new InvalidRequestError(`${shown} is neither an IPNS key such as k51… nor a domain`)
   }
 
