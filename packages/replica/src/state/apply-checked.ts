@@ -18,6 +18,8 @@ const ONLY_ARGUMENTS =
 /** About 30 years. It is no round number, so that the month, the day and the time of day change too. */
 const CLOCK_SHIFT_MS = 959_876_543_210
 
+const CALLS_IN_DOUBT = 10
+
 /** What the running call of `apply` has used besides its arguments. */
 const used = { clock: false, random: false }
 
@@ -54,8 +56,11 @@ export function applyChecked<Command, Outcome>(
 
   let difference = withObservedGlobals(repeat)
   // Correct code can notice the other `Date` too, for example with `date.constructor === Date`. So try again with the
-  // real one, and twice, because a result may alternate.
-  if (difference !== undefined && !used.clock) difference = repeat() ?? repeat()
+  // real one, and often, because random results may agree.
+  if (difference !== undefined && !used.clock) {
+    difference = undefined
+    for (let call = 0; call < CALLS_IN_DOUBT; call++) difference ??= repeat()
+  }
 
   if (difference !== undefined) {
     throw new TypeError(`\`apply\` is not deterministic: two calls differ in ${difference}. ${ONLY_ARGUMENTS}`)
