@@ -19,6 +19,7 @@ const DIARY = pinOf('diary', { visibility: 'private', allocations: [HOLDER.peerI
 
 async function start(
   node = { provenance: 'unknown' as Provenance, hasListed: true },
+  watch: { error: string | null } = { error: null },
 ): Promise<{ consensus: SoloConsensus; rpc: FakeRpc; content: PrivateContent }> {
   const [consensus, rpc] = [await startConsensus(), new FakeRpc()]
   consensus.members.push(SELF, HOLDER)
@@ -35,7 +36,7 @@ async function start(
       access,
       tracker,
       hasListedRoots: () => node.hasListed,
-      watch: { error: null },
+      watch,
       logger: silentLogger,
     },
     SELF.peerId,
@@ -102,6 +103,11 @@ describe('PrivateContent', () => {
     rpc.respond(SELF.peerId, LACKING_PRIVATE, () => lacking)
     await consensus.put({ ...DIARY, allocations: [SELF.peerId, HOLDER.peerId] })
     expect(await content.check([INNER])).toEqual([verdict])
+  })
+
+  it('is undecided while the built-in node is down, also without private pins', async () => {
+    const { content } = await start(undefined, { error: 'the node is down' })
+    expect(await content.check([INNER])).toEqual(['undecided'])
   })
 
   it('is undecided about a stored block until the node has all public pins', async () => {

@@ -191,6 +191,9 @@ export class PrivateContent implements Startable {
    * @param oldest - the caller has no question about an earlier revision.
    */
   async #findCertainAfter(peerIds: readonly PeerId[], oldest: number): Promise<number> {
+    // Only the built-in node of this peer knows its uploads that have no pin.
+    if (peerIds.length === 0 && this.#components.access !== undefined) return Infinity
+
     const { membership, index } = this.#components.consensus.peers()
     if (membership.members.some(({ peerId }) => !peerIds.includes(peerId))) {
       // A silent member may be the only one that knows the blocks of a removed pin.
