@@ -135,6 +135,22 @@ export const followMutants: readonly Mutant[] = [
     test: { file: rules, name: 'has hidden it' },
   },
   {
+    id: 'content-follow-copies-no-private-version',
+    file: `${follows}/poll-name.ts`,
+    find: 'copyPins(poll, source, [pin])',
+    replace: 'copyPins(poll, source, [])',
+    harm: 'A followed name gets no more content after it was made private.',
+    test: { file: rules, name: 'copies private versions' },
+  },
+  {
+    id: 'content-follow-fills-the-store',
+    file: 'packages/cluster/src/tracker/quota-guard.ts',
+    find: 'MAX_EXEMPT = 3',
+    replace: 'MAX_EXEMPT = Infinity',
+    harm: 'Each pin that is too large writes the whole free quota.',
+    test: { file: rules, name: 'after four versions' },
+  },
+  {
     id: 'content-follow-drops-earlier-pins',
     file: `${follows}/follows.ts`,
     find: '!(await hasPins(scope))',

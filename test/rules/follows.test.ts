@@ -62,6 +62,10 @@ async function kept(follow: NewFollow): Promise<Set<string>> {
   return new Set((await requestsOf(follow)).map(({ cid }) => cid.toString()))
 }
 
+async function isStored(cid: string): Promise<boolean> {
+  return (await box.cluster.content.has([CID.parse(cid)])).every(Boolean)
+}
+
 function untilComplete(follow: NewFollow): Promise<void> {
   return until(async () => (await requestsOf(follow)).every(({ bytes }) => bytes !== null))
 }
@@ -287,6 +291,28 @@ describe('a followed name', () => {
     expect(await requestsOf(follow)).toMatchObject([{ visibility: 'private' }, { visibility: 'private' }])
   })
 
+  it('copies private versions from its gateway, within its quota', async () => {
+    const { follow, point } = await offerName('unlisted')
+    await point(inline('unlisted 1'))
+    await poll(follow)
+    await box.must(['pin', 'set', 'unlisted', '--owner', 'follow:unlisted', '--private'])
+
+    const [small, large] = [await folderToCar({ 'a/b': 'unlisted 2' }), await folderToCar({ a: randomBytes(5000) })]
+    for (const block of [...small.blocks, ...large.blocks]) offer(block)
+    await point(small.cid)
+    expect(await poll(follow)).toBe('')
+    expect(await isStored(small.cid)).toBe(true)
+    await box.untilPinned(small.cid)
+
+    await point(large.cid)
+    expect(await poll({ ...follow, maxBytes: 1000 })).toContain('--max-bytes')
+    expect(await isStored(large.cid)).toBe(false)
+
+    expect(await poll({ ...follow, maxBytes: 10_000 })).toBe('')
+    await box.untilPinned(large.cid)
+    expect((await box.visit(`/ipfs/${large.cid}/a`)).status).toBe(404)
+  })
+
   it('keeps the versions of an earlier follow, until a person accepts the loss', async () => {
     const { follow, point } = await offerName('again')
     await point(inline('last copy'))
@@ -321,6 +347,25 @@ describe('a followed name', () => {
     await point(small.cid)
     expect(await poll(follow)).toBe('')
     await box.untilPinned(small.cid)
+  })
+
+  it('fetches nothing after four versions that are too large, until its quota is raised', async () => {
+    const { follow, point } = await offerName('flooding')
+    async function addLargeVersion(): Promise<string> {
+      const large = await folderToCar({ a: randomBytes(5000) })
+      large.blocks.forEach(offer)
+      await point(large.cid)
+      await poll({ ...follow, maxBytes: 1000 })
+      await until(async () => (await box.ask('root', `GET /pins/${large.cid}`)).text.includes('quota'))
+      return large.cid
+    }
+
+    for (let count = 0; count < 4; count += 1) await addLargeVersion()
+    const fifth = await addLargeVersion()
+    expect(await isStored(fifth)).toBe(false)
+
+    await poll({ ...follow, maxBytes: 100_000 })
+    await box.untilPinned(fifth)
   })
 
   it('keeps the newer version when the name returns to an earlier value', async () => {

@@ -48,6 +48,11 @@ type Arrived = Pick<Charge, 'bytes' | 'state'>
 /** Further stopped pins continue at their next regular attempt. */
 const MAX_WATCHED = 1_000
 const MIN_PRUNED = 256
+/**
+ * So many stopped pins of a reserved owner do not count, because no user removes them to let later pins continue. Each
+ * may have written as much as the free quota.
+ */
+const MAX_EXEMPT = 3
 
 export class QuotaGuard {
   readonly #context: TrackerContext
@@ -240,13 +245,15 @@ export class QuotaGuard {
     const isComplete = own !== undefined && own.state !== 'partial'
     const hasRoom = (owner: string): boolean => {
       let bytes = own?.bytes ?? 0
+      const stoppedSizes: number[] = []
       for (const [key, other] of this.#charges) {
-        // A user can remove a pin that is too large. For a reserved owner, it would stop all later pins.
-        if (isReservedOwner(owner) && this.#stopped.has(key)) continue
         if (other !== own && (!isComplete || other.state === 'kept') && other.owners.includes(owner)) {
           bytes += other.bytes
+          if (isReservedOwner(owner) && this.#stopped.has(key)) stoppedSizes.push(other.bytes)
         }
       }
+
+      for (const exempt of stoppedSizes.toSorted((a, b) => b - a).slice(0, MAX_EXEMPT)) bytes -= exempt
       return bytes <= (free.get(owner) ?? Infinity)
     }
     return owners.length === 0 || owners.some(hasRoom)

@@ -1,7 +1,7 @@
-/** Copies content through the API of a source, within the quota of the follow. A pin that fails stops no other. */
+/** Copies content from a source, within the quota of the follow. A pin that fails stops no other. */
 import { MAX_CIDS_ASKED, messageOf, type Pin, QuotaExceededError } from '@pinset/interface'
 import { attempt, cidKey, inBatches } from '@pinset/model'
-import { copyContent, type Destination, openSource, type Source } from '@pinset/sources'
+import { copyContent, type Destination, type Source } from '@pinset/sources'
 import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
@@ -10,10 +10,19 @@ import { OVER_BYTES, type Poll } from './poll.ts'
 /** A recorded pin without a verified copy. If it has a size, the quota counts it already. */
 export type LackingPin = Pick<Pin, 'cid' | 'mode' | 'bytes'>
 
+interface BlockSource extends Pick<Source, 'title' | 'getBlock'> {
+  /** Rejects if the whole source has failed. */
+  readonly probe: () => Promise<unknown>
+}
+
 /** @throws {SourceError} when the source is down, or refuses the token. */
-export async function copyPins(poll: Poll, { title, getBlock }: Source, pins: readonly LackingPin[]): Promise<void> {
+export async function copyPins(
+  poll: Poll,
+  { title, getBlock, probe }: BlockSource,
+  pins: readonly LackingPin[],
+): Promise<void> {
   if (getBlock === undefined || pins.length === 0) return
-  const { peer, follow, signal } = poll
+  const { peer, signal } = poll
 
   const { bytes, maxBytes } = await poll.usage()
   const meter = new QuotaMeter(pins, (maxBytes ?? Infinity) - bytes)
@@ -30,8 +39,7 @@ export async function copyPins(poll: Poll, { title, getBlock }: Source, pins: re
       const { failures } = await copyContent(source, some, destination)
       for (const [cid, reason] of failures) poll.skip(cid, reason)
     } catch (error) {
-      // This ends the poll if the whole source has failed.
-      await openSource(follow.source, { token: follow.token, signal })
+      await probe()
       for (const pin of some) {
         if (some.length === 1) poll.skip(pin.cid, messageOf(error))
         else await copy([pin])

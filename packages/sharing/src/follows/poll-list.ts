@@ -33,8 +33,11 @@ const RESOLVE_MS = 30_000
 
 /** @throws {SourceError} when the list is incomplete, wrong or empty. Then nothing is removed. */
 export async function pollList(poll: Poll): Promise<void> {
-  const { source, token } = poll.follow
-  await new ListPoll(poll, await openSource(source, { token, signal: poll.signal })).run()
+  await new ListPoll(poll, await openList(poll)).run()
+}
+
+function openList({ follow, signal }: Poll): Promise<Source> {
+  return openSource(follow.source, { token: follow.token, signal })
 }
 
 class ListPoll {
@@ -70,7 +73,7 @@ class ListPoll {
     }
     // Another cluster may have taken the address meanwhile.
     await this.#seeHistory()
-    await copyPins(poll, this.#source, [...this.#lacking.values()])
+    await copyPins(poll, { ...this.#source, probe: () => openList(poll) }, [...this.#lacking.values()])
 
     if (this.#failure !== undefined) throw new SourceError(this.#failure)
     if (this.#listed.size === 0) throw new SourceError(`${this.#source.title} has no pins, so nothing was changed`)

@@ -13,12 +13,14 @@ import {
   RefusedError,
   SourceError,
 } from '@pinset/interface'
-import { cidText, listRequests, parseCid } from '@pinset/model'
+import { cidText, listRequests, parseCid, visibilityOf } from '@pinset/model'
+import { parseGateway } from '@pinset/sources'
 import { resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
 import { readHistory } from '../ipns/keys.ts'
 import { parseListPath } from '../public-list/list-paths.ts'
+import { copyPins } from './copy-pins.ts'
 import { FOLLOW_LIMITS } from './follow-table.ts'
 import { listGateways, openBlocks, resolveSource, withoutQuery } from './name-source.ts'
 import type { Poll } from './poll.ts'
@@ -45,6 +47,7 @@ export async function pollName(poll: Poll): Promise<void> {
 
   const settings = { keep: poll.seen.wentBack ? 0 : follow.keep, source: withoutQuery(follow.source) }
   if (isNewest && newest?.keep === settings.keep && newest.source === settings.source) {
+    if (await copyIfPrivate(poll, cid, source.getBlock)) return
     poll.overdue = (await peer.cluster.retry([cid], { dryRun: true, signal })).length
     return
   }
@@ -61,6 +64,30 @@ export async function pollName(poll: Poll): Promise<void> {
     const reason = 'reason' in outcome ? outcome.reason : `somebody has changed ${follow.name} meanwhile`
     throw new RefusedError(`${cid.toString()} was not pinned: ${reason}`)
   }
+
+  await copyIfPrivate(poll, cid, source.getBlock)
+}
+
+/**
+ * The IPFS node asks no gateway for a private pin. So the poll copies the value that the source itself has published.
+ *
+ * @returns false if the content is left to the IPFS node.
+ */
+async function copyIfPrivate(poll: Poll, cid: CID, getBlock: GetBlock): Promise<boolean> {
+  const { peer, follow, signal } = poll
+  if (!listGateways(follow).some((origin) => parseGateway(origin))) return false
+
+  const { records } = await peer.consensus.find([cid], { signal })
+  const pin = records[0]?.pin
+  if (pin === undefined || visibilityOf(pin) === 'public') return false
+
+  const source = {
+    title: withoutQuery(follow.source),
+    getBlock: async (block: CID) => await getBlock(block),
+    probe: () => resolveSource(peer, follow, { signal }),
+  }
+  await copyPins(poll, source, [pin])
+  return true
 }
 
 export async function findNewest(
@@ -80,7 +107,7 @@ async function hasVisibility({ peer, follow, signal }: Poll): Promise<boolean> {
   return settings?.visibility !== undefined
 }
 
-/** No gateway is asked for private content, and the owner of the name must not publish it. */
+/** No gateway is asked for other private content, and the owner of the name must not publish it. */
 async function checkNotPrivate({ peer, signal }: Poll, cid: CID): Promise<void> {
   if (!(await peer.privateContent.check([cid], { signal })).some(isHidden)) return
   throw new RefusedError(
