@@ -94,6 +94,21 @@ describe('a site', () => {
   })
 })
 
+describe('a site with a hidden version', () => {
+  it('comes back with the two steps of its hint', async () => {
+    await addPages('name=news&visibility=public', ['good news', 'wrong news'])
+    await say('publish news --domain news.test')
+    await say('pin set --private news')
+
+    const [domain] = await Array.fromAsync(peer.admin.domains({ name: 'news' }))
+    const [steps = ''] = /first `.*?`, then `.*?`/u.exec(domain?.problem ?? '') ?? []
+    expect(findCommands(steps)).toHaveLength(2)
+
+    for (const command of findCommands(steps)) await peer.must(command.replace('VERSION', '1').split(' '))
+    await until(async () => (await visit('news.test')) === 'good news')
+  })
+})
+
 describe('a restored cluster', () => {
   it('advises to publish neither during the hold nor a hidden version', async () => {
     await using old = await startPeer()
