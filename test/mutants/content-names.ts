@@ -58,7 +58,7 @@ export const nameMutants: readonly Mutant[] = [
   {
     id: 'content-names-import-merges-unasked',
     file: lists,
-    find: '} else if (this.#mayMerge(change, name)) {',
+    find: '} else if (this.#mayMerge(change, name, overfull.has(nameKey(name)))) {',
     replace: '} else if (true) {',
     harm: 'A domain serves another project, or the nightly upload removes imported pins.',
     test: { file, name: 'puts nothing under' },

@@ -8,8 +8,8 @@ export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-name-publishes-private-cid',
     file: gate,
-    find: "if (wish?.from === 'caller') return",
-    replace: 'if (wish !== undefined) return',
+    find: "if (wish?.from === 'caller') {",
+    replace: 'if (wish !== undefined) {',
     harm: 'A rollback publishes a version that was never public.',
     test: { file, name: 'by a rollback' },
   },
@@ -112,8 +112,8 @@ export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-name-widens-direct-pin',
     file: gate,
-    find: "request.mode === 'recursive' &&",
-    replace: 'false &&',
+    find: "addsBlocks = request.mode === 'recursive' &&",
+    replace: 'addsBlocks = false &&',
     harm: 'A public name publishes the files below a public first block.',
     test: { file, name: 'through a public name' },
   },
@@ -128,7 +128,7 @@ export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-upload-widens-direct-pin',
     file: 'packages/cluster/src/versions/decide-version.ts',
-    find: 'addsBlocks ? undefined',
+    find: 'addsBlocks(present, given) ? undefined',
     replace: 'false ? undefined',
     harm: 'An upload inherits the visibility of its first block.',
     test: { file, name: 'through an upload' },

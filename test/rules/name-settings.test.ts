@@ -165,6 +165,19 @@ describe('the settings of a name', () => {
     expect(await staying('waiting')).toHaveLength(2)
   })
 
+  it('cancel the removals that an interrupted call has left', async () => {
+    for (const text of 'ABC') await alice.pin(cidText(`retried ${text}`), { name: 'retried', keep: 2 })
+    // Now more versions wait than the setting allows, as after an interrupted change from 1 to 2.
+    await alice.prune('retried', { keep: 1 })
+    const retry = `POST /pins/${cidText('retried C')}?name=retried&keep=2`
+
+    await must('ci', retry)
+    expect(await staying('retried')).toHaveLength(1)
+
+    await must('alice', retry)
+    expect(await staying('retried')).toHaveLength(2)
+  })
+
   it('stay for a token that only adds', async () => {
     await upload('guarded', 'one', 'keep=3')
     await upload('guarded', 'two', 'visibility=public', 'ci')
@@ -240,6 +253,20 @@ describe('an import', () => {
     expect(await importList([lineOf('a'), lineOf('b')])).toMatchObject({ code: 0 })
     expect(await importList([lineOf('c', 'laptop:/a')])).toMatchObject({ code: 2 })
     expect(await importList([{ ...lineOf('a'), metadata: { is: 'changed' } }])).toMatchObject({ code: 2 })
+  })
+
+  it('brings no more versions of the same source than the name keeps', async () => {
+    const lines = [3, 2, 1].map((day) => ({
+      cid: cidText(`nightly ${day}`),
+      name: 'nightly',
+      timestamp: `2020-01-0${day}T00:00:00Z`,
+      name_settings: { source: 'nas:/a', keep: 2 },
+    }))
+    await importList(lines.slice(0, 1))
+
+    expect(await importList(lines)).toMatchObject({ code: 2, stderr: expect.stringContaining('removes its old') })
+    expect(await importList(lines.slice(0, 2))).toMatchObject({ code: 0 })
+    expect(await versions('nightly')).toHaveLength(2)
   })
 
   it('does not empty a public name', async () => {

@@ -73,6 +73,28 @@ describe('files such as .env', () => {
     expect(await listDomains('keys')).toEqual([])
   })
 
+  it.each(['.ssh/id', '.git/refs/main'])('are found above an upload: %s', async (path) => {
+    const folder = await peer.writeFiles({ [path]: `inside ${path}` })
+    expect(await run(`add --public ${folder}/${path}`)).toMatch(/^2 .*may have secrets/su)
+  })
+
+  it('are found beside a harmless source', async () => {
+    const query = 'name=sourced&source=nas:/a&visibility=public&stream-channels=false'
+    const { text } = await peer.ask('root', `POST /add?${query}`, multipart([{ path: '.env', content: 'SOURCE=1' }]))
+    expect(text).toContain('may have secrets')
+  })
+
+  it.each(['pin', 'upload'])('are found below a public direct pin: %s', async (kind) => {
+    const files = { '.env': `DIRECT=${kind}` }
+    const cid = await add('no-pin=true', files)
+    await peer.admin.pin(cid, { mode: 'direct', visibility: 'public', allowSecrets: true })
+    await peer.untilPinned(cid)
+
+    const whole = kind === 'pin' ? peer.admin.pin(cid, { visibility: 'public' }) : add('visibility=public', files)
+    await expect(whole).rejects.toThrow('may have secrets')
+    expect((await peer.visit(`/ipfs/${cid}/.env`)).status).toBe(404)
+  })
+
   it('get the status of a refusal in a response that is not streamed', async () => {
     const query = 'visibility=public&wrap-with-directory=true&stream-channels=false'
     const response = await peer.ask('root', `POST /add?${query}`, multipart([{ path: '.env', content: 'STATUS=1' }]))
@@ -153,6 +175,15 @@ describe('a public name', () => {
     await run('pin set shop@1 --public')
     expect(await run('rollback shop')).toMatch(/^0 .*shop@2 stays public.*pin set --private shop@2/su)
     expect(await visit('shop')).toBe('a draft')
+  })
+
+  it('lets an upload complete a direct version', async () => {
+    await publishSite('wiki')
+    const files = { 'index.html': 'the whole wiki' }
+    await peer.admin.pin(await add('no-pin=true', files), { name: 'wiki', mode: 'direct', visibility: 'public' })
+
+    await add('name=wiki', files)
+    await expect.poll(() => visit('wiki'), { timeout: 20_000 }).toBe('the whole wiki')
   })
 
   it('refuses a private CID in each API, and its site stays up', async () => {

@@ -10,7 +10,10 @@ type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isU
 
 /** Pins one root. Its disposal ends the protection of the upload. */
 interface RootPinner extends AsyncDisposable {
-  (root: VersionRequest, options?: Pick<VersionWriteOptions, 'allowEmpty' | 'path'>): Promise<PinnedRoot>
+  (
+    root: VersionRequest,
+    options?: Pick<VersionWriteOptions, 'allowEmpty'> & { readonly path?: string },
+  ): Promise<PinnedRoot>
   /** Pass this to `Cluster.createImportStream`, if roots may be pinned after the end of the stream. */
   readonly onProtected: (protection: AsyncDisposable) => void
 }
@@ -29,9 +32,11 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
   }
 
   const pinRoot = async (...[root, options]: Parameters<RootPinner>): Promise<PinnedRoot> => {
+    const { path, ...checks } = options ?? {}
+    const paths = [root.source, path].filter((known) => known !== undefined)
     const { outcome } = await cluster.addVersion(
       { ...root, mode: 'recursive' },
-      { ...options, path: root.source || options?.path, actor, signal, defaultVisibility, isUpload: true },
+      { ...checks, paths, actor, signal, defaultVisibility, isUpload: true },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)
     return { allocations: peersOf(pin), requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }

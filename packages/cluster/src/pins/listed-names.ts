@@ -50,6 +50,7 @@ export class ListedNames {
 
   async decide<Change extends Line>(view: PinsetView, changes: readonly Change[]): Promise<DecidedLines<Change>> {
     const names = await this.#read(view, changes)
+    const overfull = await this.#findOverfull(view, names, changes)
 
     const accepted: Change[] = []
     const refused: DecidedLines<Change>['refused'][number][] = []
@@ -58,7 +59,7 @@ export class ListedNames {
       const name = names.get(nameKey(wanted))
       if (name === undefined || (name.isOwn && haveSameSettings(name.settings, listedSettings(request.nameSettings)))) {
         accepted.push(change)
-      } else if (this.#mayMerge(change, name)) {
+      } else if (this.#mayMerge(change, name, overfull.has(nameKey(name)))) {
         accepted.push({ ...change, wanted: underSettings(wanted, name.settings) })
       } else {
         refused.push({ ...change, reason: clashText(name) })
@@ -75,13 +76,35 @@ export class ListedNames {
     }
   }
 
-  #mayMerge({ request, isNew }: Line, { settings }: ListedName): boolean {
+  #mayMerge({ request, isNew }: Line, { settings }: ListedName, isOverfull: boolean): boolean {
     const { merge = false, replace = false } = this.#options
     if (settings?.visibility === 'public') return merge
 
     // For example, an interrupted import goes on.
     const isSameFolder = Boolean(settings?.source) && haveSameSettings(settings, listedSettings(request.nameSettings))
-    return merge || replace || (isNew && isSameFolder)
+    return merge || replace || (isNew && isSameFolder && !isOverfull)
+  }
+
+  /** The names of other writers that would have more versions than they keep, by `nameKey`. */
+  async #findOverfull(
+    view: PinsetView,
+    names: ReadonlyMap<string, ListedName>,
+    lines: readonly Line[],
+  ): Promise<Set<string>> {
+    const { merge = false, replace = false, signal } = this.#options
+    const overfull = new Set<string>()
+    if (merge || replace || names.size === 0) return overfull
+
+    const newLines = lines.filter(({ isNew }) => isNew)
+    for (const [key, added] of Map.groupBy(newLines, ({ wanted }) => nameKey(wanted))) {
+      const name = names.get(key)
+      if (!name?.settings?.keep || name.isOwn) continue
+
+      const { keep } = name.settings
+      const present = await countVersions(view, name, { signal, limit: keep })
+      if (present + added.length > keep) overfull.add(key)
+    }
+    return overfull
   }
 
   /** The names that have settings in the pinset or in the list, by `nameKey`. */

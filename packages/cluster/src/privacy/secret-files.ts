@@ -12,6 +12,8 @@ import { HAS_BLOCKS } from '../rpc/methods.ts'
 
 /** People do not see these files in their folders, and they often have secrets. */
 const SECRET_NAME = /^\.(?:git|ssh|npmrc|htpasswd|env|env\.(?!(?:example|sample|template)$).+)$/iu
+/** Everything inside these folders counts as secret too. */
+const SECRET_FOLDER = /^\.(?:git|ssh)$/iu
 
 const MAX_BLOCKS = 200_000
 const MAX_SEARCH_MS = 60_000
@@ -51,7 +53,7 @@ export class SecretFiles {
    * @throws only when the signal is aborted.
    */
   async search(root: CID, rootPaths: readonly string[], { signal: outer }: AbortOptions): Promise<SecretSearch> {
-    const secretName = rootPaths.map((path) => basename(path)).find((name) => SECRET_NAME.test(name))
+    const secretName = rootPaths.map(findSecretName).find((name) => name !== undefined)
     if (secretName !== undefined) return { kind: 'found', paths: [secretName] }
     if (this.#isHarmless(root)) return { kind: 'none' }
 
@@ -111,6 +113,11 @@ export class SecretFiles {
     for (const key of [...seen].slice(0, MAX_REMEMBERED_BLOCKS).toReversed()) this.#harmless.set(key, true)
     return { kind: 'none' }
   }
+}
+
+function findSecretName(path: string): string | undefined {
+  const name = basename(path)
+  return SECRET_NAME.test(name) ? name : path.split(/[/\\]/u).find((folder) => SECRET_FOLDER.test(folder))
 }
 
 /** The links of a block that may lead to a folder. */

@@ -133,12 +133,19 @@ export class VisibilityGate {
   ): Promise<PinVisibility | undefined> {
     const wish = findWish(request)
     if (wish?.visibility === 'private' || verdict === 'foreign') return wish?.visibility
-    if (wish?.from === 'caller') return verdict === 'public' ? 'public' : await this.#publish(request, options)
+    if (wish?.from === 'caller') {
+      const isPublished = verdict === 'public' && !(await this.#publishesMore(request, options))
+      return isPublished ? 'public' : await this.#publish(request, options)
+    }
     if (verdict === 'public') return await this.#joinPublicPin(request, wish, options)
     if (wish?.from !== 'name') return verdict
 
     const state = verdict === 'private' ? 'is private' : 'may be private, because a peer or a private pin is missing'
     throw notForPublicName(request, state)
+  }
+
+  async #publishesMore(request: PinRequest, { signal }: AbortOptions): Promise<boolean> {
+    return request.mode === 'recursive' && isOnlyFirstBlockPublished(await this.#findPins(request, { signal }))
   }
 
   /** The CID has a public pin, and the caller has not asked for `public`. So no other block may become public. */
@@ -176,7 +183,8 @@ export class VisibilityGate {
     if (wish !== 'public') return 'private'
 
     // A pin without a size has had no content yet, so nobody has checked it.
-    return isPublic && record.pin.bytes !== undefined ? 'public' : await this.#publish(request, options)
+    const isPublished = isPublic && record.pin.mode === 'recursive' && record.pin.bytes !== undefined
+    return isPublished ? 'public' : await this.#publish(request, options)
   }
 
   /** @throws {RefusedError} when the owner has a private pin of this content. */
@@ -194,8 +202,8 @@ export class VisibilityGate {
   async #publish(request: PinRequest, options: PinWriteOptions): Promise<'public'> {
     if (request.allowSecrets === true) return 'public'
 
-    const path = options.path ?? (await this.#findSource(request, options))
-    const search = await this.#secretFiles.search(request.cid, [request.name, path], options)
+    const paths = options.paths?.length ? options.paths : [await this.#findSource(request, options)]
+    const search = await this.#secretFiles.search(request.cid, [request.name, ...paths], options)
     if (search.kind === 'none') return 'public'
 
     const problem =

@@ -154,13 +154,20 @@ function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Op
 
   const metadata = onlyAdds ? { ...next.metadata, ...newest.metadata } : { ...newest.metadata, ...next.metadata }
   const kept = { createdMs: newest.createdMs, version: number, isPartial: next.isPartial === true && newest.isPartial }
-  return replaceInPlace({ ...next, ...kept, visibility: visibilityInPlace(newest, next), metadata })
+  const request = { ...next, ...kept, visibility: visibilityInPlace(newest, next), metadata }
+
+  // The name decides about further blocks, unless this version has another visibility.
+  const followsName = addsBlocks(newest, next) && next.inheritedVisibility === visibilityOf(newest)
+  return followsName ? { request, isNew: false } : replaceInPlace(request)
+}
+
+function addsBlocks(present: PinOptions, given: Partial<PinOptions>): boolean {
+  return present.mode === 'direct' && given.mode === 'recursive'
 }
 
 /** The visibility of a direct pin is no wish for the other blocks. */
 function visibilityInPlace(present: PinOptions, given: Partial<PinOptions>): PinOptions['visibility'] {
-  const addsBlocks = present.mode === 'direct' && given.mode === 'recursive'
-  return given.visibility ?? (addsBlocks ? undefined : present.visibility)
+  return given.visibility ?? (addsBlocks(present, given) ? undefined : present.visibility)
 }
 
 /** An existing version keeps its visibility, unless the caller gives another one. */

@@ -28,6 +28,8 @@ import { checkNotRenaming } from './rename.ts'
 import type { VersionComponents } from './request-store.ts'
 import { applyRetention, cancelRemovals, checkFirstRetention } from './retention.ts'
 
+const MAX_CANCELLATION_MS = 300_000
+
 type Options = VersionWriteOptions &
   Pick<PinWriteOptions, 'idempotencyKey' | 'isNew' | 'original'> &
   Pick<ReadOptions, 'minRevision'>
@@ -107,7 +109,7 @@ export async function writeVersion(
 
     const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
     if (outcome.kind === 'pinned') {
-      await keepMore(components, read, options)
+      await keepMore(components, read, decision, options)
       await removeReplaced(components, decision, outcome.request, options)
       const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
       return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
@@ -186,18 +188,27 @@ async function checkSameContent(
 }
 
 /**
- * Cancels the waiting removals after a higher `keep`. A change to the same `keep` does so too, so it can be repeated.
+ * Cancels the waiting removals after a higher `keep`. The same `keep` without a new version does so too, because the
+ * call may repeat an interrupted one. The retention then chooses the old versions again.
  *
  * @throws {CommitOutcomeUnknownError} when some removals may go on.
  */
-async function keepMore(components: VersionComponents, read: ReadName, options: Options): Promise<void> {
-  const { kind, name, given, settings } = read
+async function keepMore(
+  components: VersionComponents,
+  read: ReadName,
+  { isNew }: Decision,
+  { actor, onlyAdds = false }: Options,
+): Promise<void> {
+  const { name, given, settings } = read
   if (name === '' || given.keep === undefined) return
 
   const [before, after] = [settings?.keep || Infinity, given.keep || Infinity]
-  if (after < before || (after === before && kind !== 'change')) return
+  const mayBeRetry = !isNew && !onlyAdds
+  if (after < before || (after === before && !mayBeRetry)) return
 
-  await cancelRemovals(components, read, options).catch((cause: unknown) => {
+  // The setting is written, so this goes on after the caller has left.
+  const signal = AbortSignal.timeout(MAX_CANCELLATION_MS)
+  await cancelRemovals(components, read, { actor, signal }).catch((cause: unknown) => {
     throw new CommitOutcomeUnknownError(
       `${name} is written, but its old versions may still be removed; set --keep again with \`pinset pin set\``,
       { cause },

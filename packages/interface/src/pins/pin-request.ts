@@ -95,8 +95,8 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
-  /** For an upload: the path of its file or folder, for the check for files such as `.env`. It is not stored. */
-  readonly path?: string | undefined
+  /** For an upload: the known paths of its root, for the check for files such as `.env`. They are not stored. */
+  readonly paths?: readonly string[] | undefined
   /** A feature of the cluster writes for itself, so it may add requests of a reserved owner. No API passes this on. */
   readonly isFeature?: boolean | undefined
   /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */

@@ -74,7 +74,7 @@ export interface VersionRequest extends Partial<PinOptions>, VersionOptions, Pic
 /** The options of a write that adds a version. */
 export interface VersionWriteOptions extends Pick<
   PinWriteOptions,
-  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isFeature' | 'isUpload' | 'onlyAdds' | 'path' | 'signal'
+  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isFeature' | 'isUpload' | 'onlyAdds' | 'paths' | 'signal'
 > {
   /** Add the version although it has no byte of data, and the newest version has some. */
   readonly allowEmpty?: boolean | undefined
