@@ -66,6 +66,8 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('changeRequest', `${id}?meta-colour=red`)
   await ask('prune', '?name=a&keep=2')
   await ask('rmRequest', id)
+  const [removed = ''] = (await ask('removed', `?cid=${cid}`)).split('\n')
+  await ask('undelete', `${(JSON.parse(removed) as { id: string }).id}?name=back`)
   await ask('unpin', cidOf('b'))
   await ask('pin', `${cid}?origins=${other.runFile.addresses[0]}&user-allocations=${peer.runFile.peerId}`)
   await ask('transferLeadership')

@@ -14,7 +14,7 @@ import {
   type VersionWriteOptions,
   type WriteOptions,
 } from '@pinset/interface'
-import { inBatches, isWeaker, keepsLess, listRequests, versionsIn } from '@pinset/model'
+import { inBatches, isReservedOwner, isWeaker, keepsLess, listRequests, versionsIn } from '@pinset/model'
 
 import type { ReadName } from './read-name.ts'
 import { setSuccessor, type VersionComponents } from './request-store.ts'
@@ -77,10 +77,10 @@ export async function* prune(
 export async function checkFirstRetention(
   view: PinsetView,
   { kind, given, owner, name, settings, newest }: ReadName,
-  { isFeature = false, signal }: VersionWriteOptions,
+  { signal }: VersionWriteOptions,
 ): Promise<void> {
   const isFirst = Boolean(given.keep) && !settings?.keep
-  if (!isFirst || kind === 'change' || isFeature) return
+  if (!isFirst || kind === 'change' || isReservedOwner(owner)) return
 
   for await (const { request } of versionsIn(view, { owner, name }, { signal })) {
     if (request.version === 0 && !request.cid.equals(given.cid)) {

@@ -48,7 +48,9 @@ export async function pinByCid(
   let minRevision: number | undefined
   const isPlain = !choosesSettings(given) && given.pinUpdate === null && !ifModifiedIndex
   const needsNoRead = given.name === '' && hasFactors(given)
-  if (isPlain && (needsNoRead || !(await isKnown(components, given, options)))) {
+  const triesAtOnce = needsNoRead || components.privateContent.isOnNoMember(given.cid)
+  // For a known CID, the attempt would only waste a log entry.
+  if (isPlain && (triesAtOnce || !(await isKnown(components, given, options)))) {
     const attempt = { ...options, isAttempt: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
     try {
       const first = await components.record(given, attempt)
@@ -65,14 +67,8 @@ export async function pinByCid(
   return (await writeVersion(components, async () => wanted, { ...options, minRevision })) as Committed<PinOutcome>
 }
 
-/** For a known CID, the first attempt would only waste a log entry. False is no proof that the CID is new. */
-async function isKnown(
-  { consensus, privateContent }: VersionComponents,
-  { cid }: PinRequest,
-  { signal }: Options,
-): Promise<boolean> {
-  if (privateContent.isOnNoMember(cid)) return false
-
+/** False is no proof that the CID is new, because this peer may be behind. */
+async function isKnown({ consensus }: VersionComponents, { cid }: PinRequest, { signal }: Options): Promise<boolean> {
   const { records } = await consensus.find([cid], { signal })
   return records[0] !== undefined
 }
