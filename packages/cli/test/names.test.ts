@@ -190,7 +190,7 @@ describe('ls and versions', () => {
       'preview 1 2.0 kB CID all YYYY-MM-DD hh:mm:ss',
       'site 2 2.0 kB CID all YYYY-MM-DD hh:mm:ss',
     ])
-    await version('site', '1', { isPartial: true, keep: 5, source: 'nas:/srv/site' })
+    await version('site', '1', { isPartial: true, keep: 5, source: 'nas:/srv/site', isNewSource: true })
     expect(await table('pinset versions site')).toEqual([
       'VERSION ADDED SIZE CID',
       '1 YYYY-MM-DD hh:mm:ss 1.0 kB CID',

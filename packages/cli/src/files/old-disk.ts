@@ -116,7 +116,7 @@ function noteRemovals(
   const removed = requests.filter(
     (request) => visibilityOf(request) === 'public' && !wasPinned.has(cidKey(request.cid)),
   )
-  notePins(context, removed, `public here, but not pinned in ${title}; if you had removed them, run \`pinset rm CID\``)
+  notePins(context, removed, `public here, but not pinned in ${title}; if you had removed them, remove them here too`)
 }
 
 /** An import changes no settings. So the next version of a name may become public, or remove the imported ones. */
