@@ -149,7 +149,8 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
       const hasResponse = response !== '' && !/HTTP\/1\.1 (?:2\d\d|504)/u.test(response)
       // The log has one order. So a write whose outcome was unknown is applied before this one.
       if (!hasResponse) await cluster.unpin(await cidOf('not pinned'))
-      if (hasResponse && (await readState(peer)) !== before) fail(`changed something, but answered ${status}`)
+      const after = hasResponse ? await readState(peer) : before
+      if (after !== before) fail(`changed ${before} to ${after}, but answered ${status}`)
       if (status === '500') fail('answered 500')
       await until(() => openViews.size === 0).catch(() => fail('left a view open'))
     }

@@ -1,20 +1,55 @@
 /** The commands back up a real peer, and restore it in other directories. */
+import type { NewFollow } from '@pinset/client'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import * as peerModule from '@pinset/peer'
+import { CID } from 'multiformats/cid'
+import { identity } from 'multiformats/hashes/identity'
 import { copyFile, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { cidOf, cidText, runCommand, type RunOptions, startPeer, type TestPeer } from '../../../test/peers/index.ts'
+import { startStranger } from '../../../test/model/stranger.ts'
+import {
+  cidOf,
+  cidText,
+  runCommand,
+  type RunOptions,
+  startPeer,
+  type TestPeer,
+  until,
+} from '../../../test/peers/index.ts'
 import { createPinsetMachine, readStoredPinset } from '../../consensus/src/internal.ts'
 import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { writeBackupFile } from '../../replica/src/internal.ts'
+import { serve } from '../../sources/test/web-server.ts'
 
 const pinset = (directory: string, argv: readonly string[], options?: RunOptions) =>
   runCommand([...argv, '--data', directory], { peer: peerModule, ...options })
+
+/** Follows a name, and a list that then drops a pin. */
+async function followSources({ admin }: TestPeer): Promise<void> {
+  const poll = async (follow: NewFollow): Promise<void> => {
+    await admin.addFollow(follow)
+    await until(async () => (await Array.fromAsync(admin.follows())).every(({ lastSuccessMs }) => lastSuccessMs))
+  }
+
+  using stranger = await startStranger()
+  await stranger.publish({ isComplete: true })
+  await poll({ name: 'name', source: `${stranger.url}${stranger.path}` })
+
+  const pins = ['stays', 'leaves'].map((name) => ({
+    name,
+    cid: CID.createV1(0x55, identity.digest(Buffer.from(name))),
+  }))
+  using server = await serve(() => pins.map(({ name, cid }) => JSON.stringify({ name, cid: String(cid) })).join('\n'))
+  const list = { name: 'list', source: `${server.url}/list`, keepRemovedMs: 3_600_000 }
+  await poll(list)
+  pins.pop()
+  await poll(list)
+}
 
 describe('a backup @long', { timeout: 60_000 }, () => {
   let old: TestPeer
@@ -34,8 +69,9 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     await must('publish', 'site', '--ipns')
     await must('users', 'set', 'alice', '--max-pins', '7')
     await must('deny', 'add', await cidText('denied'))
-    // This user has no pins, so the follow changes nothing.
-    await old.admin.addFollow({ name: 'followed', source: old.urls.api, token: old.tokens.bob })
+    await followSources(old)
+    await must('pin', 'add', '--no-status', await cidText('removed'))
+    await must('pin', 'rm', '--no-status', await cidText('removed'))
     await must('invite')
     await must('cluster', 'resume')
     await old.cluster.setReplication({ min: 1, max: 2 })
@@ -140,7 +176,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     }
     expect(await readdir(directory)).toEqual(names)
     const { stderr } = await pinset(old.directory, ['state', 'import', '--pins-only', file])
-    expect(stderr).toContain('recorded 1 pin, had 1 pin already')
+    expect(stderr).toContain('recorded 1 pin, had 5 pins already')
   })
 
   it('leaves no peer if the restore is interrupted', async () => {
@@ -163,6 +199,6 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     expect((await pinset(directory, ['cluster', 'restore', inside])).stderr).toContain('contains a peer')
     expect((await pinset(directory, ['cluster', 'restore', '--force', inside])).stdout).toContain('replaced-')
     expect(await readFile(join(directory, 'config.json'), 'utf8')).toContain('attic')
-    expect((await pinset(directory, ['state', 'export', '--pins-only'])).stderr).toContain('wrote 2 pins')
+    expect((await pinset(directory, ['state', 'export', '--pins-only'])).stderr).toContain('wrote 6 pins')
   })
 })

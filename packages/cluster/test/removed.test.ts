@@ -49,7 +49,8 @@ describe('removed requests', () => {
     const consensus = await start()
     const metadata = Object.fromEntries(createNames(12).map((key) => [key, 'x'.repeat(1000)]))
     for (const owner of ['alice', 'bob']) await pinAndRemove(consensus, owner, ['first'])
-    for (let round = 0; round < 15; round += 1) await pinAndRemove(consensus, 'bob', createNames(100), metadata)
+    const left = createNames(1500)
+    while (left.length > 0) await pinAndRemove(consensus, 'bob', left.splice(0, 100), metadata)
 
     const names = await listNames(consensus, 'bob')
     expect((names.length * 12_000) / MAX_BYTES_PER_OWNER).toBeCloseTo(1, 1)

@@ -104,9 +104,7 @@ describe('a CID that two owners pin', () => {
       expect((await ask('bob', `POST /pins?${query}`, { body: list.join('\n') })).text).not.toMatch(/alice|stays/u)
     }
     expect([(await stored(extra)).length, (await stored(ofAlice)).length]).toEqual([0, 1])
-    expect((await stored(shared)).find(({ owner }) => owner === 'alice')).toEqual(
-      before.find(({ owner }) => owner === 'alice'),
-    )
+    expect(await stored(shared)).toEqual(before)
     await ask('alice', `DELETE /pins/${ofAlice}`)
   })
 })
@@ -216,7 +214,6 @@ describe('a token that can only add', () => {
     for (const line of [
       `DELETE /pins/${first}`,
       ...['expire-in=1h', 'mode=direct', 'replication=1'].map((each) => `${pin}&${each}`),
-      `POST /pins/${first}?name=other&visibility=public`,
       'POST /names/prune?name=site',
       'POST /names/rollback?name=site',
       `POST /api/v0/pin/update?arg=${first}&arg=${shared}`,
@@ -224,6 +221,10 @@ describe('a token that can only add', () => {
     ]) {
       expect(await statusOf('ci', line), line).toBe(403)
     }
+    expect(await ask('ci', `POST /pins/${first}?name=other&visibility=public`)).toMatchObject({
+      status: 409,
+      text: expect.stringContaining('can only add'),
+    })
     // The scope `read` would show the content of all owners.
     const refused = await fetch(`${peer.urls.api}/ipfs/${first}`, {
       headers: { authorization: `Bearer ${peer.tokens.ci}` },

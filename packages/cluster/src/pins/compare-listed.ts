@@ -68,6 +68,10 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
   if (createdMs === undefined) {
     wanted = { ...present, ...wanted, createdMs: present.createdMs, successor: wanted.successor }
   }
+  // A line of `GET /allocations` has a date, but neither of these fields.
+  if (!wanted.version && present.version > 0) {
+    wanted = { ...wanted, version: present.version, isPartial: present.isPartial }
+  }
   if (context.keepsOrigins && wanted.origins.length === 0) wanted = { ...wanted, origins: present.origins }
   const isSame = listed.pinUpdate === null && haveSameFields(wanted, present, context.defaults)
   return { matches: [present], wanted: isSame ? null : wanted }
