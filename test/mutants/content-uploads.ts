@@ -120,12 +120,12 @@ export const uploadMutants: readonly Mutant[] = [
     test: { file: 'test/rules/public.test.ts', name: 'below a public direct pin' },
   },
   {
-    id: 'content-retry-cancels-no-removal',
-    file: 'packages/cluster/src/versions/write-version.ts',
-    find: '!isNew && !onlyAdds',
+    id: 'content-removal-ignores-a-higher-keep',
+    file: 'packages/consensus/src/machine/pin-table.ts',
+    find: 'isRemovalOutdated(request, this.names.settingsOf(request))',
     replace: 'false',
     harm: 'A higher keep succeeds, and old versions are still removed.',
-    test: { file: 'test/rules/name-settings.test.ts', name: 'an interrupted call' },
+    test: { file: 'packages/cluster/test/old-versions.test.ts', name: 'a higher keep' },
   },
   {
     id: 'content-import-exceeds-the-retention',

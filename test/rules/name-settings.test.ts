@@ -162,20 +162,30 @@ describe('the settings of a name', () => {
     expect([refused.status, (await staying('waiting')).length]).toEqual([409, 1])
 
     await alice.changeRequest(last?.id ?? '', { keep: 5 })
-    expect(await staying('waiting')).toHaveLength(2)
+    await expect.poll(() => staying('waiting'), PATIENT).toHaveLength(2)
   })
 
-  it('cancel the removals that an interrupted call has left', async () => {
-    for (const text of 'ABC') await alice.pin(cidText(`retried ${text}`), { name: 'retried', keep: 2 })
-    // Now more versions wait than the setting allows, as after an interrupted change from 1 to 2.
-    await alice.prune('retried', { keep: 1 })
-    const retry = `POST /pins/${cidText('retried C')}?name=retried&keep=2`
+  it.each([1, 30])('cancel no removal that a person has asked for under keep=%i', async (keep) => {
+    const name = `pruned-${keep}`
+    for (const text of 'ABC') await alice.pin(cidText(`${name} ${text}`), { name, keep })
+    await alice.prune(name, { keep: 1 })
+    await alice.pin(cidText(`${name} C`), { name, keep: 30 })
+    expect(await staying(name)).toHaveLength(1)
 
-    await must('ci', retry)
-    expect(await staying('retried')).toHaveLength(1)
+    await peer.add('alice', 'cid-version=1&raw-leaves=true', { file: `${name} C` })
+    await peer.admin.recover(cidText(`${name} C`))
+    await expect.poll(() => versions(name), PATIENT).toHaveLength(1)
+  })
 
-    await must('alice', retry)
-    expect(await staying('retried')).toHaveLength(2)
+  it('cancel a removal that a lower keep has caused, also if it arrives later', async () => {
+    for (const each of 'AB') await alice.pin(cidText(`late ${each}`), { name: 'late', keep: 1 })
+    const { text } = await peer.ask('alice', 'GET /state')
+    const marked = text.split('\n').find((line) => line.includes(cidText('late A'))) ?? ''
+    await alice.pin(cidText('late B'), { name: 'late', keep: 10 })
+    await expect.poll(() => staying('late'), PATIENT).toHaveLength(2)
+
+    expect(await importList([JSON.parse(marked) as object], '--merge')).toMatchObject({ code: 0 })
+    await expect.poll(() => staying('late'), PATIENT).toHaveLength(2)
   })
 
   it('stay for a token that only adds', async () => {

@@ -157,7 +157,7 @@ describe('retention', () => {
     const id = String((await add('4', 'keep=1'))?.['request_id'])
     expect(await leaving()).toEqual([1, 2, 3])
     await (kind === 'change' ? post(`/requests/${id}?keep=${keep}`) : add('5', `keep=${keep}`))
-    expect(await leaving()).toEqual(expected)
+    await expect.poll(leaving, { timeout: 20_000 }).toEqual(expected)
   })
 
   it('does not count a version that waits for its removal', async () => {

@@ -1,5 +1,5 @@
 /** When the leader removes old versions. `test/end-to-end/versions.test.ts` shows the same with real peers. */
-import { type PinStatus, silentLogger, type StoredRequest } from '@pinset/interface'
+import { NO_SETTINGS, type PinStatus, silentLogger, type StoredRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
@@ -81,6 +81,24 @@ describe('releaseOldVersions', () => {
       expect(await keepsOldVersion()).toBe(true)
     },
   )
+
+  it('keeps the old version if its name gets a higher keep during the check', async () => {
+    const name = { owner: '', name: 'site' }
+    const next = { ...requestOf(pinOf('new')), ...name }
+    const write = (request: StoredRequest, keep: number) =>
+      consensus.logPin(request, {
+        names: [{ ...name, settings: { ...NO_SETTINGS, keep }, versions: 0 }],
+        ifNameUnchangedSince: consensus.status().appliedIndex,
+      })
+    await write(next, 1)
+    await write({ ...requestOf(pinOf('old')), ...name, successor: requestIdOf(next), causedByKeep: 1 }, 1)
+
+    checked = async (): Promise<PinStatus> => {
+      await write(next, 10)
+      return 'pinned'
+    }
+    expect(await keepsOldVersion()).toBe(true)
+  })
 
   it('keeps the old version if somebody removes the new one during its check', async () => {
     await replace('old', 'new')

@@ -22,6 +22,7 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
         name_settings: REQUEST_FIELDS.name_settings,
         partial: ['isPartial', omitEmpty(z.boolean(), false)],
         successor: optional(text),
+        caused_by_keep: REQUEST_FIELDS.caused_by_keep,
         max_depth: optional(integer),
       },
       { shard_size: 0, type: 'pin', reference: null },
@@ -35,6 +36,7 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
     if (request.nameSettings !== undefined) json['name_settings'] = NAME_SETTINGS.write(request.nameSettings)
     if (request.isPartial) json['partial'] = true
     if (request.successor !== undefined) json['successor'] = request.successor
+    if (request.causedByKeep !== undefined) json['caused_by_keep'] = request.causedByKeep
     return json
   },
 }

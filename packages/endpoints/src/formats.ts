@@ -77,6 +77,7 @@ export const REQUEST_FIELDS = {
   name_settings: ['nameSettings', optional(NAME_SETTINGS.schema)],
   partial: ['isPartial', optional(z.boolean())],
   successor: optional(text),
+  caused_by_keep: ['causedByKeep', optional(integer.check(z.positive()))],
 } as const
 
 /** A request in a list of pins. It may have no date. */
@@ -90,6 +91,7 @@ export const PIN_REQUEST: Json<ListedPin> = {
       name_settings: nameSettings && NAME_SETTINGS.write(nameSettings),
       partial,
       successor,
+      caused_by_keep: request.causedByKeep,
     })
   },
 }

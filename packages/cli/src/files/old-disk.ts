@@ -87,6 +87,11 @@ async function noteDifferences(context: Context, disk: OldDisk, pins: readonly O
     return
   }
 
+  // The settings come first, because they protect the versions that an import brings back.
+  const requests = disk.hasWholePinset ? await Array.fromAsync(context.client.requests()) : []
+  const ofPeople = requests.filter(({ owner }) => !isReservedOwner(owner))
+  noteSettings(context, title, oldPins, ofPeople)
+
   const present = new Map(pins.map((pin) => [cidKey(pin.cid), visibilityOf(pin)]))
   const leftBehind = oldPins.filter(({ cid }) => !present.has(cidKey(cid)))
   notePins(context, leftBehind, `only in ${title}, and not copied; to bring them back, ${advice}`)
@@ -95,12 +100,7 @@ async function noteDifferences(context: Context, disk: OldDisk, pins: readonly O
   const exposed = oldPins.filter(({ cid }) => present.get(cidKey(cid)) === 'public' && !wasPublic.has(cidKey(cid)))
   notePins(context, exposed, `public here, but private in ${title}; to hide them, run \`pinset pin set CID --private\``)
 
-  if (disk.hasWholePinset) {
-    const requests = await Array.fromAsync(context.client.requests())
-    const ofPeople = requests.filter(({ owner }) => !isReservedOwner(owner))
-    noteRemovals(context, title, oldPins, ofPeople)
-    noteSettings(context, title, oldPins, ofPeople)
-  }
+  noteRemovals(context, title, oldPins, ofPeople)
   context.note(
     'deny rules, users and tokens were not compared; repeat what you have denied or revoked since the backup',
   )
@@ -141,9 +141,9 @@ function noteSettings(
   if (commands.size === 0) return
 
   context.note(
-    `some names are private or keep more versions in ${title}; here, their next version would be public or remove others. To prevent that, run:`,
+    `some names are private or keep more versions in ${title}; here, their next version would be public or remove others. To prevent that, first run:`,
   )
-  for (const line of someOf([...commands])) context.note(line)
+  for (const line of commands) context.note(line)
 }
 
 /** The flags of `pin set` for the old settings that hide or keep more. */

@@ -50,6 +50,7 @@ export function unpack(packed: ClusterEvent | PackedPin): ClusterEvent {
 }
 
 function areAlike(a: StoredRequest, b: StoredRequest): boolean {
-  const isSameVersion = a.version === b.version && a.isPartial === b.isPartial && a.successor === b.successor
-  return isSameVersion && a.owner === b.owner && haveSameOptions(a, b)
+  const isSameVersion = a.version === b.version && a.isPartial === b.isPartial
+  const isSameRemoval = a.successor === b.successor && a.causedByKeep === b.causedByKeep
+  return isSameVersion && isSameRemoval && a.owner === b.owner && haveSameOptions(a, b)
 }

@@ -85,7 +85,7 @@ export class ListedNames {
     return merge || replace || (isNew && isSameFolder && !isOverfull)
   }
 
-  /** The names of other writers that would have more versions than they keep, by `nameKey`. */
+  /** The `nameKey` of each name that would get more versions than it keeps, unless this list has created the name. */
   async #findOverfull(
     view: PinsetView,
     names: ReadonlyMap<string, ListedName>,

@@ -14,7 +14,7 @@ const MAX_REQUESTS = 8 * PIN_MANY_LIMITS.maxPins
 /** More requests with a successor keep their place in the list. */
 const MAX_POSTPONED = 10_000
 /** The fields of a request besides its name, its date and the options of its pin. */
-const REQUEST_FIELDS = ['owner', 'isPartial', 'successor'] as const
+const REQUEST_FIELDS = ['owner', 'isPartial', 'successor', 'causedByKeep'] as const
 
 /** Requests that are compared with the pinset together, and refused requests between them. */
 export class Group<Request extends ListedPin> {

@@ -2,10 +2,11 @@
  * Removes a request when its successor is verified. The successor is a part of the request, so every leader finds the
  * work.
  *
- * A removal takes effect only if the successor still exists. So two requests never replace each other.
+ * A removal takes effect only if the successor still exists. So two requests never replace each other. The state
+ * machine also refuses it if the name keeps more versions by now: see `PinRequest.causedByKeep`.
  */
-import type { Consensus, IndexedRequest, LeaderTask, Logger, PinRequestId } from '@pinset/interface'
-import { type FoundRequest, requestIdOf, take } from '@pinset/model'
+import type { Consensus, IndexedRequest, LeaderTask, Logger, PinRequestId, StoredRequest } from '@pinset/interface'
+import { type FoundRequest, isRemovalOutdated, requestIdOf, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 
 import { splitList } from '../rpc/methods.ts'
@@ -57,6 +58,8 @@ type Waiting = ReadonlyMap<PinRequestId, readonly IndexedRequest[]>
 async function releaseVerified(components: OldVersionsComponents, before: Seen, signal: AbortSignal): Promise<Seen> {
   const { consensus, logger } = components
   const waiting = await waitingRequests(consensus, signal)
+  await keepOutdated(components, waiting, signal)
+
   const seen = new Map([...waiting.keys()].map((id) => [id, before.get(id) ?? Date.now()]))
   for (const ids of splitList([...waiting.keys()])) {
     const successors: (FoundRequest & { readonly id: PinRequestId })[] = []
@@ -85,20 +88,45 @@ async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: Abor
   return Map.groupBy(requests, ({ successor = '' }) => successor)
 }
 
+/** Cancels the removals that a lower `keep` has caused. */
+async function keepOutdated(components: OldVersionsComponents, waiting: Waiting, signal: AbortSignal): Promise<void> {
+  for (const part of splitList([...waiting.values()].flat())) {
+    await using view = await components.consensus.state({ signal })
+    const records = await view.find(part.map(({ cid }) => cid))
+    const settings = await view.settings(part)
+    await view.close()
+
+    for (const [at, request] of part.entries()) {
+      const isOutdated = (stored: StoredRequest): boolean =>
+        isRemovalOutdated(stored, settings[at]) && requestIdOf(stored) === requestIdOf(request)
+      if (records[at]?.requests.some(isOutdated)) await cancelRemoval(components, request, isOutdated, signal)
+    }
+  }
+}
+
 /** The successor is gone, so the requests that waited for it are ordinary requests again. */
 async function keepAll(
-  { consensus, logger }: OldVersionsComponents,
+  components: OldVersionsComponents,
   gone: PinRequestId,
   waiting: Waiting,
   signal: AbortSignal,
 ): Promise<void> {
   for (const request of waiting.get(gone) ?? []) {
-    const options = { signal, onlyIf: ({ successor }: FoundRequest['request']) => successor === gone }
-    await setSuccessor(consensus, requestIdOf(request), undefined, options).catch((error: unknown) => {
-      signal.throwIfAborted()
-      logger.debug('A request still names a successor that is gone', { cid: request.cid.toString(), error })
-    })
+    await cancelRemoval(components, request, ({ successor }) => successor === gone, signal)
   }
+}
+
+/** After a failure, the next round tries again. */
+async function cancelRemoval(
+  { consensus, logger }: OldVersionsComponents,
+  request: IndexedRequest,
+  onlyIf: (stored: StoredRequest) => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  await setSuccessor(consensus, requestIdOf(request), undefined, { signal, onlyIf }).catch((error: unknown) => {
+    signal.throwIfAborted()
+    logger.debug('A request that stays still names a successor', { cid: request.cid.toString(), error })
+  })
 }
 
 /**

@@ -49,8 +49,8 @@ type Arrived = Pick<Charge, 'bytes' | 'state'>
 const MAX_WATCHED = 1_000
 const MIN_PRUNED = 256
 /**
- * So many stopped pins of a reserved owner do not count, because no user removes them to let later pins continue. Each
- * may have written as much as the free quota.
+ * The quota of a reserved owner ignores up to this number of stopped pins. No user removes them, so they would block
+ * later pins for ever. The number is small, because each may have written as much as the free quota.
  */
 const MAX_EXEMPT = 3
 

@@ -156,7 +156,7 @@ function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Op
   const kept = { createdMs: newest.createdMs, version: number, isPartial: next.isPartial === true && newest.isPartial }
   const request = { ...next, ...kept, visibility: visibilityInPlace(newest, next), metadata }
 
-  // The name decides about further blocks, unless this version has another visibility.
+  // A direct pin that becomes recursive inherits the visibility of its name only if both have the same one.
   const followsName = addsBlocks(newest, next) && next.inheritedVisibility === visibilityOf(newest)
   return followsName ? { request, isNew: false } : replaceInPlace(request)
 }

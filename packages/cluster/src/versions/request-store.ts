@@ -42,6 +42,10 @@ export function noRequest(id: string): NotFoundError {
   return new NotFoundError(`there is no request ${id.slice(0, 300)}; it was removed, or belongs to another user`)
 }
 
+interface SuccessorOptions extends RequestWriteOptions, Pick<PinRequest, 'causedByKeep'> {
+  readonly onlyIf?: (request: StoredRequest) => boolean
+}
+
 /**
  * Sets or removes the successor. This adds no data, so it skips the checks of `record`, and works on a disk that is
  * nearly full. It never brings a removed request back.
@@ -53,14 +57,14 @@ export async function setSuccessor(
   consensus: Pick<Consensus, 'find' | 'logPin'>,
   id: string,
   successor: string | undefined,
-  options: RequestWriteOptions & { readonly onlyIf?: (request: StoredRequest) => boolean },
+  options: SuccessorOptions,
 ): Promise<Written | undefined> {
-  const { actor, signal } = options
+  const { actor, causedByKeep, signal } = options
   for (;;) {
     const found = await findRequest({ consensus }, id, options)
     if (found === undefined || options.onlyIf?.(found.request) === false) return undefined
 
-    const next = { ...found.request, successor, pinUpdate: null }
+    const next = { ...found.request, successor, causedByKeep, pinUpdate: null }
     const ifModifiedIndex = found.record.modifiedIndex
     const { outcome, revision } = await consensus.logPin(next, { actor, signal, ifModifiedIndex })
     if (outcome.kind === 'refused') throw new RefusedError(`${next.cid.toString()} was not changed: ${outcome.reason}`)

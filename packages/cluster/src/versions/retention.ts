@@ -11,10 +11,19 @@ import {
   type PinOptions,
   type PinsetView,
   RefusedError,
+  type StoredRequest,
   type VersionWriteOptions,
   type WriteOptions,
 } from '@pinset/interface'
-import { inBatches, isReservedOwner, isWeaker, keepsLess, listRequests, versionsIn } from '@pinset/model'
+import {
+  inBatches,
+  isRemovalOutdated,
+  isReservedOwner,
+  isWeaker,
+  keepsLess,
+  listRequests,
+  versionsIn,
+} from '@pinset/model'
 
 import type { ReadName } from './read-name.ts'
 import { setSuccessor, type VersionComponents } from './request-store.ts'
@@ -45,27 +54,38 @@ export async function* prune(
   options: Options = {},
 ): AsyncGenerator<ListedRequest> {
   const { signal } = options
-  const mark = async ({ old, successor }: Replacement): Promise<ListedRequest[]> => {
-    const listed = { ...old, successor: successor.id }
-    if (dryRun || old.successor === successor.id) return [listed]
-    const onlyIf = (present: Content): boolean => canReplace(successor, present)
-    return (await setSuccessor(consensus, old.id, successor.id, { ...options, onlyIf })) ? [listed] : []
-  }
   await using view = await consensus.state({ consistency: 'linearizable', signal })
   const [settings] = await view.settings([{ owner, name }])
   const staying = keep ?? (settings?.keep || Infinity)
+  const causedByKeep = keep === undefined ? staying : undefined
+
+  const mark = async ({ old, successor }: Replacement): Promise<ListedRequest[]> => {
+    const listed = { ...old, successor: successor.id }
+    const isMarked = old.successor === successor.id && (keep === undefined || isRemovalAsked(old))
+    if (dryRun || isMarked) return [listed]
+
+    // If the retention took over a removal that somebody has asked for, a higher `keep` would cancel it.
+    const onlyIf = (present: StoredRequest): boolean =>
+      canReplace(successor, present) && (keep !== undefined || !isRemovalAsked(present))
+    return (await setSuccessor(consensus, old.id, successor.id, { ...options, causedByKeep, onlyIf })) ? [listed] : []
+  }
 
   let count = 0
   const versions = async function* (): AsyncGenerator<ListedRequest> {
     for await (const version of listRequests(view, { owner, name, signal })) {
       count += 1
-      yield version
+      yield isRemovalOutdated(version, settings) ? { ...version, successor: null } : version
     }
   }
   for await (const batch of inBatches(replacements(versions(), staying), MAX_CONCURRENT_WRITES)) {
     yield* (await Promise.all(batch.map(mark))).flat()
   }
   if (count === 0) throw noVersion(name)
+}
+
+/** Whether the request waits for a removal that does not come from the `keep` of its name. */
+function isRemovalAsked({ successor, causedByKeep }: ListedRequest | StoredRequest): boolean {
+  return Boolean(successor) && causedByKeep === undefined
 }
 
 /**
@@ -95,25 +115,6 @@ export async function checkFirstRetention(
     throw new RefusedError(
       `${name} has versions from an unknown folder, which --keep would remove; choose another name. If they come from ${given.source}, add the option new-source`,
     )
-  }
-}
-
-/**
- * The versions that wait for a later version lose their successor. So a person can undo a wrong `keep` while the
- * versions are still there.
- */
-export async function cancelRemovals(
-  { consensus }: VersionComponents,
-  { owner, name }: OwnedName,
-  { actor, signal }: Options,
-): Promise<void> {
-  await using view = await consensus.state({ consistency: 'linearizable', signal })
-  const newer = new Set<string>()
-  for await (const { id, successor } of listRequests(view, { owner, name, signal })) {
-    if (successor !== null && newer.has(successor)) {
-      await setSuccessor(consensus, id, undefined, { actor, signal, onlyIf: (now) => now.successor === successor })
-    }
-    if (newer.size < MAX_SUCCESSORS) newer.add(id)
   }
 }
 

@@ -4,7 +4,6 @@
  */
 import {
   type ClusterPins,
-  CommitOutcomeUnknownError,
   type Committed,
   type NameSettings,
   type PinOutcome,
@@ -26,9 +25,7 @@ import { checkNotEmpty } from './empty-version.ts'
 import { choosesSettings, countVersions, type ReadName, readName, type Wanted } from './read-name.ts'
 import { checkNotRenaming } from './rename.ts'
 import type { VersionComponents } from './request-store.ts'
-import { applyRetention, cancelRemovals, checkFirstRetention } from './retention.ts'
-
-const MAX_CANCELLATION_MS = 300_000
+import { applyRetention, checkFirstRetention } from './retention.ts'
 
 type Options = VersionWriteOptions &
   Pick<PinWriteOptions, 'idempotencyKey' | 'isNew' | 'original'> &
@@ -105,7 +102,6 @@ export async function writeVersion(
 
     const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
     if (outcome.kind === 'pinned') {
-      await keepMore(components, read, decision, options)
       await removeReplaced(components, decision, outcome.request, options)
       const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
       return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
@@ -181,35 +177,6 @@ async function checkSameContent(
   // Clients of IPFS Cluster and Kubo cannot allow an empty version. They choose none of these settings.
   const isGuarded = next !== undefined && (next.source !== '' || next.keep > 0 || next.visibility === 'public')
   if (isGuarded) await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
-}
-
-/**
- * Cancels the waiting removals after a higher `keep`. The same `keep` without a new version does so too, because the
- * call may repeat an interrupted one. The retention then chooses the old versions again.
- *
- * @throws {CommitOutcomeUnknownError} when some removals may go on.
- */
-async function keepMore(
-  components: VersionComponents,
-  read: ReadName,
-  { isNew }: Decision,
-  { actor, onlyAdds = false }: Options,
-): Promise<void> {
-  const { name, given, settings } = read
-  if (name === '' || given.keep === undefined) return
-
-  const [before, after] = [settings?.keep || Infinity, given.keep || Infinity]
-  const mayBeRetry = !isNew && !onlyAdds
-  if (after < before || (after === before && !mayBeRetry)) return
-
-  // The setting is written, so this goes on after the caller has left.
-  const signal = AbortSignal.timeout(MAX_CANCELLATION_MS)
-  await cancelRemovals(components, read, { actor, signal }).catch((cause: unknown) => {
-    throw new CommitOutcomeUnknownError(
-      `${name} is written, but its old versions may still be removed; set --keep again with \`pinset pin set\``,
-      { cause },
-    )
-  })
 }
 
 /** Never rejects, because the version is written. After a failure, the name only has more old versions. */

@@ -48,11 +48,11 @@ export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
 export function toLoggedRequest(request: PinRequest): LoggedRequest {
   const { owner = '', createdMs = 0, version = 0, isPartial = false } = request
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = request
-  const { metadata, pinUpdate, origins, visibility, successor, bytes, holders = [] } = request
+  const { metadata, pinUpdate, origins, visibility, successor, causedByKeep, bytes, holders = [] } = request
   // oxfmt-ignore
   return {
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
-    visibility, owner, createdMs, version, isPartial, successor, bytes, allocations: holders,
+    visibility, owner, createdMs, version, isPartial, successor, causedByKeep, bytes, allocations: holders,
   }
 }
 
@@ -85,6 +85,7 @@ const requestOptions = options.extend({
   owner,
   isPartial: z.boolean(),
   successor: optional(pinRequestId),
+  causedByKeep: optional(field.int()),
 })
 type Options = ValueOf<typeof requestOptions>
 
@@ -145,7 +146,7 @@ function withBits(allocatedPeers: readonly PeerId[], bits: Uint8Array | undefine
 }
 
 function haveSameRequestOptions(a: LoggedRequest, b: LoggedRequest): boolean {
-  const fields = ['owner', 'isPartial', 'successor'] as const
+  const fields = ['owner', 'isPartial', 'successor', 'causedByKeep'] as const
   return haveSameOptions(a, b) && fields.every((each) => a[each] === b[each])
 }
 

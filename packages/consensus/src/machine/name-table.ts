@@ -2,7 +2,7 @@
  * The settings of names. A name with settings accepts only writes that were decided from its present row. So no API,
  * and no peer that is behind, can go around the settings. The row counts the versions, and goes with the last one.
  */
-import type { DecidedName, OwnedName, StoredRequest } from '@pinset/interface'
+import type { DecidedName, NameSettings, OwnedName, StoredRequest } from '@pinset/interface'
 import { haveSameSettings, nameKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
@@ -64,9 +64,13 @@ export class NameWriter {
     return this.#row(given) === undefined
   }
 
+  settingsOf(name: OwnedName): NameSettings | undefined {
+    return this.#row(name)?.settings
+  }
+
   changesSettings(name: OwnedName): boolean {
     const decided = findName(this.#current, name)
-    return decided !== undefined && !haveSameSettings(decided.settings, this.#row(name)?.settings)
+    return decided !== undefined && !haveSameSettings(decided.settings, this.settingsOf(name))
   }
 
   /**

@@ -51,6 +51,7 @@ export function requestToStore(
   return {
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
     visibility, owner, createdMs, successor,
+    causedByKeep: successor === undefined ? undefined : given.causedByKeep,
     version: given.version || kept.version,
     isPartial: given.isPartial || kept.isPartial,
   }

@@ -10,7 +10,7 @@ import {
   type UnpinOutcome,
   type Visibility,
 } from '@pinset/interface'
-import { cidOfRequestId, mergeRequests, ownedBy, requestIdOf } from '@pinset/model'
+import { cidOfRequestId, isRemovalOutdated, mergeRequests, ownedBy, requestIdOf } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
 import { logField } from '@pinset/replica/internal'
@@ -143,7 +143,10 @@ export class PinWriter {
 
     const rest = withoutRequests(row, removed)
     const next = rest && this.#withIndexes(row, rest)
-    if (!this.#stays(removal, next)) return { kind: 'conflict', modifiedIndex: row.modifiedIndex }
+    const isOutdated =
+      removal.ifRequestExists !== undefined &&
+      removed.some((request) => isRemovalOutdated(request, this.names.settingsOf(request)))
+    if (isOutdated || !this.#stays(removal, next)) return { kind: 'conflict', modifiedIndex: row.modifiedIndex }
 
     const before = recordOfRow(row)
     this.#write(removal.cid, next, before, next && recordOfRow(next), [...new Set(removed.map(({ owner }) => owner))])

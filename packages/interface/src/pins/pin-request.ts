@@ -30,6 +30,11 @@ export interface PinRequest extends PinOptions {
   readonly isPartial?: boolean | undefined
   /** The id of another request. The cluster removes this request when the content of the successor is verified. */
   readonly successor?: PinRequestId | undefined
+  /**
+   * The `keep` of the name when its retention set `successor`. The request stays if the name keeps more by now.
+   * Missing: the removal does not depend on the name.
+   */
+  readonly causedByKeep?: number | undefined
   /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
   readonly bytes?: number | undefined
   /**
@@ -116,7 +121,10 @@ export interface UnpinWriteOptions extends WriteOptions {
   readonly owner?: string | undefined
   /** Only this request. */
   readonly requestId?: PinRequestId | undefined
-  /** Remove nothing, with the outcome `conflict`, unless this other request exists and is not removed too. */
+  /**
+   * Remove nothing, with the outcome `conflict`, unless this other request exists and is not removed too. Such a
+   * replacement also respects `PinRequest.causedByKeep`.
+   */
   readonly ifRequestExists?: PinRequestId | undefined
 }
 

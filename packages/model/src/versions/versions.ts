@@ -175,6 +175,14 @@ export function toListedRequest(
   return { ...request, id: requestIdOf(request), version, keep, source, nameVisibility, successor, ...ofContent }
 }
 
+/** Whether the retention has chosen this version for removal, but its name keeps more versions by now. */
+export function isRemovalOutdated(
+  { causedByKeep }: Pick<ListedRequest, 'causedByKeep'>,
+  settings: NameSettings | undefined,
+): boolean {
+  return causedByKeep !== undefined && (settings?.keep || Infinity) > causedByKeep
+}
+
 /** Whether `next` keeps fewer blocks than `present`, or keeps them for a shorter time. */
 export function keepsLess(next: PinOptions, present: PinOptions): boolean {
   const expiresEarlier = (next.expireAtMs ?? Infinity) < (present.expireAtMs ?? Infinity)
