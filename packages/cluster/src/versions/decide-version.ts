@@ -157,8 +157,8 @@ function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Op
   const request = { ...next, ...kept, visibility: visibilityInPlace(newest, next), metadata }
 
   // A direct pin that becomes recursive inherits the visibility of its name only if both have the same one.
-  const followsName = addsBlocks(newest, next) && next.inheritedVisibility === visibilityOf(newest)
-  return followsName ? { request, isNew: false } : replaceInPlace(request)
+  const inherits = addsBlocks(newest, next) && next.inheritedVisibility === visibilityOf(newest)
+  return inherits ? { request, isNew: false } : replaceInPlace(request)
 }
 
 function addsBlocks(present: PinOptions, given: Partial<PinOptions>): boolean {
