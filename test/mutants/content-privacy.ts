@@ -92,6 +92,14 @@ export const privacyMutants: readonly Mutant[] = [
     test: { file: 'packages/cluster/test/public-roots.test.ts' },
   },
   {
+    id: 'content-privacy-ignores-a-silent-node',
+    file: `${cluster}/privacy/private-content.ts`,
+    find: ' && required.every((peerId) => responders.includes(peerId))',
+    replace: '',
+    harm: 'An upload without a pin is published while its node is down.',
+    test: privateContent,
+  },
+  {
     id: 'content-privacy-doubt-means-public',
     file: `${cluster}/privacy/private-content.ts`,
     find: "isSure && !isKnownAs('undecided')",

@@ -110,6 +110,26 @@ describe('PrivateContent', () => {
     expect(await content.check([INNER])).toEqual(['undecided'])
   })
 
+  it('is undecided while the built-in node is down, although another member has all private pins', async () => {
+    const { consensus, rpc, content } = await start(undefined, { error: 'the node is down' })
+    rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map(() => 'unknown'))
+    await consensus.put(DIARY)
+    expect(await content.check([INNER])).toEqual(['undecided'])
+  })
+
+  it('keeps a doubt for ten minutes while the node of a running member is down', async () => {
+    const { consensus, content } = await start()
+    const records = [9, 11].map((minutes) => ({
+      pin: pinOf('waiting', { timestampMs: Date.now() - minutes * 60_000 }),
+      requests: [],
+      modifiedIndex: 100,
+    }))
+    expect(await content.checkAgain(records)).toEqual(['undecided', 'foreign'])
+
+    consensus.isReachable = false
+    expect(await content.checkAgain(records)).toEqual(['foreign', 'foreign'])
+  })
+
   it('is undecided about a stored block until the node has all public pins', async () => {
     const node = { provenance: 'private' as Provenance, hasListed: false }
     const { content } = await start(node)

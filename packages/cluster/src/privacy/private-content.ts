@@ -46,9 +46,19 @@ interface Question {
   readonly cid: CID
   /** The revision at which the CID was pinned, or `NOW`. */
   readonly since: number
+  /** The members that must respond, because only their nodes know their uploads without a pin. */
+  readonly required: readonly PeerId[]
+}
+
+interface Responses {
+  readonly lists: readonly (readonly Provenance[])[]
+  readonly responders: readonly PeerId[]
+  readonly certainAfter: number
 }
 
 const NOW = Number.MAX_SAFE_INTEGER
+/** An undecided pin waits so long for the nodes of all running members. A broken node must not hold it up for ever. */
+const NODE_WAIT_MS = 10 * 60_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
 export class PrivateContent implements Startable {
@@ -140,8 +150,13 @@ export class PrivateContent implements Startable {
   async checkAgain(records: readonly PinRecord[]): Promise<readonly Verdict[]> {
     if (this.#components.consensus.isDiverged()) return records.map(() => 'undecided')
 
-    const questions = records.map((each) => ({ cid: each.pin.cid, since: each.createdIndex ?? each.modifiedIndex }))
-    return await this.#askMembers(this.#listReachable(), questions)
+    const reachable = this.#listReachable()
+    const questions = records.map(({ pin, createdIndex, modifiedIndex }) => ({
+      cid: pin.cid,
+      since: createdIndex ?? modifiedIndex,
+      required: Date.now() - pin.timestampMs < NODE_WAIT_MS ? reachable : [],
+    }))
+    return await this.#askMembers(reachable, questions)
   }
 
   #pinChanged(change: PinsetChange): void {
@@ -191,7 +206,7 @@ export class PrivateContent implements Startable {
    * @param oldest - the caller has no question about an earlier revision.
    */
   async #findCertainAfter(peerIds: readonly PeerId[], oldest: number): Promise<number> {
-    // Only the built-in node of this peer knows its uploads that have no pin.
+    // No node could fetch the content now, so waiting costs nothing.
     if (peerIds.length === 0 && this.#components.access !== undefined) return Infinity
 
     const { membership, index } = this.#components.consensus.peers()
@@ -232,7 +247,8 @@ export class PrivateContent implements Startable {
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
     const pinned = await findVisibilities(this.#components.consensus, cids, this.#stopped.signal)
     const suspects = cids.filter((cid, at) => pinned[at] === undefined && !this.#filter.lacks(cid))
-    const questions = suspects.map((cid) => ({ cid, since: NOW }))
+    const required = this.#components.access === undefined ? [] : [this.#self]
+    const questions = suspects.map((cid) => ({ cid, since: NOW, required }))
     const verdicts = await this.#askMembers(this.#chooseMembers(), questions)
     const asked = new Map(suspects.map((cid, at) => [cid, verdicts[at]]))
     return cids.map((cid, at) => pinned[at] ?? asked.get(cid) ?? 'foreign')
@@ -240,10 +256,10 @@ export class PrivateContent implements Startable {
 
   async #askMembers(peerIds: readonly PeerId[], questions: readonly Question[]): Promise<readonly Verdict[]> {
     if (questions.length === 0) return []
-    const { lists, certainAfter } = await this.#collectResponses(peerIds, questions)
+    const { lists, responders, certainAfter } = await this.#collectResponses(peerIds, questions)
 
-    return questions.map(({ since }, at) => {
-      const isSure = since > certainAfter
+    return questions.map(({ since, required }, at) => {
+      const isSure = since > certainAfter && required.every((peerId) => responders.includes(peerId))
       const isKnownAs = (provenance: Provenance): boolean => lists.some((list) => list[at] === provenance)
       if (isKnownAs('in-private-pin')) return 'private'
       // A member that has read foreign content through another member takes it for private.
@@ -253,10 +269,7 @@ export class PrivateContent implements Startable {
   }
 
   /** Checks the copies first. Otherwise a copy could arrive after its node has said that it does not know a block. */
-  async #collectResponses(
-    peerIds: readonly PeerId[],
-    questions: readonly Question[],
-  ): Promise<{ readonly lists: readonly (readonly Provenance[])[]; readonly certainAfter: number }> {
+  async #collectResponses(peerIds: readonly PeerId[], questions: readonly Question[]): Promise<Responses> {
     const { signal } = this.#stopped
     const certainAfter = await this.#findCertainAfter(peerIds, Math.min(...questions.map(({ since }) => since)))
 
@@ -267,7 +280,7 @@ export class PrivateContent implements Startable {
         : this.#components.rpc.call(peerId, PROVENANCE, cids, { signal }),
     )
     const lists = [...responses.values()]
-    if (responses.size === peerIds.length) return { lists, certainAfter }
+    if (responses.size === peerIds.length) return { lists, responders: peerIds, certainAfter }
 
     const again = await this.#collectResponses([...responses.keys()], questions)
     return { ...again, lists: [...lists, ...again.lists] }
