@@ -101,7 +101,7 @@ describe('a site with a hidden version', () => {
     await say('pin set --private news')
 
     const [domain] = await Array.fromAsync(peer.admin.domains({ name: 'news' }))
-    const [steps = ''] = /first `.*?`, then `.*?`/u.exec(domain?.problem ?? '') ?? []
+    const [steps = ''] = /first run `.*?`, then `.*?`/u.exec(domain?.problem ?? '') ?? []
     expect(findCommands(steps)).toHaveLength(2)
 
     for (const command of findCommands(steps)) await peer.must(command.replace('VERSION', '1').split(' '))

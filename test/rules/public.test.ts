@@ -396,6 +396,17 @@ describe('a published name', () => {
     await expect.poll(() => listProblems('denied'), { timeout: 20_000 }).toEqual(['domain'])
   })
 
+  it.each(['root', 'domain'])('is listed as not served while its %s is denied', async (part) => {
+    const [name, domain] = [`blocked-${part}`, `blocked-${part}.test`]
+    const root = await publishSite(name)
+    await run(`deny add ${part === 'root' ? root : `/ipns/${domain}`}`)
+
+    const status = { served: null, problem: expect.stringContaining('deny rule') }
+    expect(await Array.fromAsync(peer.admin.domains({ name }))).toMatchObject([status])
+    expect((await peer.admin.publish(name, { domain })).domain).toMatchObject(status)
+    expect((await peer.visit('/', { headers: { host: domain } })).status).toBe(410)
+  })
+
   it('has a problem if its only version does not arrive @long', { timeout: 60_000 }, async () => {
     await peer.admin.pin((await folderToCar({ a: 'never' })).cid, { name: 'late' })
     await peer.admin.publish('late', { domain: 'late.test' })

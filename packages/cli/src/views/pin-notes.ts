@@ -87,8 +87,9 @@ export async function noteDomains(context: Context, names: readonly OwnedName[])
     if (name === '') continue
     const domains = await Array.fromAsync(context.client.domains({ owner, name })).catch(() => null)
     if (domains === null) return
-    const [first, ...others] = domains
-    if (first !== undefined) context.note(domainsText(first, others))
+    for (const [first, ...others] of Map.groupBy(domains, ({ problem }) => problem).values()) {
+      if (first !== undefined) context.note(domainsText(first, others))
+    }
   }
 }
 

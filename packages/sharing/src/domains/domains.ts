@@ -1,6 +1,6 @@
 /** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `Consensus.logPin`. */
 import type { Website } from '@pinset/api'
-import { ANY_DENY_RULE } from '@pinset/cluster'
+import { ANY_DENY_RULE, readDenylist } from '@pinset/cluster'
 import type { Domain, DomainResult, DomainStatus, ServedVersion } from '@pinset/endpoints'
 import {
   type AbortOptions,
@@ -16,6 +16,7 @@ import { raceSignal } from 'race-signal'
 
 import type { PeerParts } from '../feature.ts'
 import { checkPublishable, makePublic } from '../versions/make-public.ts'
+import { DENIED } from '../versions/name-problems.ts'
 import { DOMAIN_EXTENSION, DOMAIN_LIMITS, DOMAINS } from './domain-table.ts'
 import { hostToDomain, parseDomain } from './host-name.ts'
 
@@ -109,6 +110,7 @@ export class Domains {
 
   /**
    * The version that this peer serves. After the start of the peer, it waits up to five seconds to catch up.
+   * It may be denied: the gateway checks the rules for each path.
    *
    * @throws {NoLeaderError} when an entry that this peer has not applied yet may take the website down.
    */
@@ -116,7 +118,7 @@ export class Domains {
     const { consensus, served } = this.#peer
     await served.started
     const domain = consensus.all(DOMAINS).get(host)
-    const version = domain && (await this.#describe(domain, options)).served
+    const version = domain && (await raceSignal(served.choose(domain), options.signal)).served
     if (!domain || !version) return undefined
 
     const unapplied = await consensus.unapplied()
@@ -130,7 +132,13 @@ export class Domains {
   }
 
   async #describe(domain: Domain, { signal }: AbortOptions = {}): Promise<DomainStatus> {
-    return { ...domain, ...(await raceSignal(this.#peer.served.choose(domain), signal)) }
+    const { consensus, served } = this.#peer
+    const choice = await raceSignal(served.choose(domain), signal)
+
+    const denylist = readDenylist(consensus)
+    const isDenied =
+      choice.served !== null && (denylist.denies(choice.served.cid) || denylist.deniesName(domain.domain))
+    return { ...domain, ...choice, ...(isDenied && { served: null, problem: DENIED }) }
   }
 }
 

@@ -6,6 +6,8 @@ import { raceSignal } from 'race-signal'
 
 import type { Choice, ServedVersions } from './served-versions.ts'
 
+export const DENIED = 'a deny rule blocks it; see `pinset deny ls`'
+
 const ROUND_MS = 500
 const TIME_SHARE = 0.1
 /** A name that has not changed is checked again after this time, because copies come and go. */
@@ -63,7 +65,7 @@ export class NameProblems {
       checks.set(key, check)
 
       const isDenied = check.served !== null && denylist.denies(check.served.cid)
-      const problem = isDenied ? 'serves nothing, because a deny rule blocks it; see `pinset deny ls`' : describe(check)
+      const problem = isDenied ? `serves nothing, because ${DENIED}` : describe(check)
       if (problem !== undefined) problems.set(key, problem)
     }
 

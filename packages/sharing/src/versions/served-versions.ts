@@ -217,7 +217,7 @@ function problemOf(name: OwnedName, ...[newest, usable, chosen]: readonly (Liste
     return `the name has no version, or is not public any more; ${nameCommand('undelete', name)} brings a removed version back, ${nextSteps(name)}`
   }
   if (usable !== undefined && visibilityOf(usable) === 'private') {
-    return `version ${usable.version} is private; to serve another version, run first ${nameCommand('rollback', name, 'VERSION')}, then ${nameCommand('pin set --public', name)}. The second command alone publishes the private version. ${nameCommand('unpublish', name)} ends the site`
+    return `version ${usable.version} is private; to serve another version, first run ${nameCommand('rollback', name, 'VERSION')}, then ${nameCommand('pin set --public', name)}. The second command alone publishes the private version. ${nameCommand('unpublish', name)} ends the site`
   }
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
   if (chosen === newest) return ''
