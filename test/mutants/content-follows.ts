@@ -137,10 +137,18 @@ export const followMutants: readonly Mutant[] = [
   {
     id: 'content-follow-copies-no-private-version',
     file: `${follows}/poll-name.ts`,
-    find: 'copyPins(poll, source, [pin])',
+    find: 'copyPins(poll, source, [{ ...pin, isNew }])',
     replace: 'copyPins(poll, source, [])',
     harm: 'A followed name gets no more content after it was made private.',
     test: { file: rules, name: 'copies private versions' },
+  },
+  {
+    id: 'content-follow-new-quota-at-each-poll',
+    file: `${follows}/copy-pins.ts`,
+    find: 'meters.get(signal) ?? ',
+    replace: '',
+    harm: 'A pin that is too large writes the free quota at each poll.',
+    test: { file: rules, name: 'no new quota' },
   },
   {
     id: 'content-follow-fills-the-store',

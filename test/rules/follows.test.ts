@@ -2,6 +2,7 @@
 import type { ListedRequest, NewFollow } from '@pinset/client'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
+import { sha256 } from 'multiformats/hashes/sha2'
 import { randomBytes } from 'node:crypto'
 import { afterAll, afterEach, describe, expect, it } from 'vitest'
 
@@ -377,6 +378,92 @@ describe('a followed name', () => {
 
     expect(await poll(follow)).toContain('went back')
     expect(await requestsOf(follow)).toContainEqual(expect.objectContaining({ version: 2, successor: null }))
+  })
+})
+
+describe('a poll that copies content', () => {
+  async function offerPrivateName(name: string): ReturnType<typeof offerName> {
+    const offered = await offerName(name)
+    await offered.point(inline(name))
+    await poll(offered.follow)
+    await box.must(['pin', 'set', name, '--owner', `follow:${name}`, '--private'])
+    return offered
+  }
+
+  /** Offers blocks of 1,000 bytes below a DAG-JSON root, which declares no size. */
+  async function offerUnsized(length: number): Promise<{ root: string; leaves: CID[] }> {
+    async function offerBytes(codec: number, bytes: Uint8Array): Promise<CID> {
+      const cid = CID.createV1(codec, await sha256.digest(bytes))
+      offer({ cid, bytes })
+      return cid
+    }
+
+    const leaves = await Promise.all(Array.from({ length }, () => offerBytes(0x55, randomBytes(1000))))
+    return { root: String(await offerBytes(0x0129, Buffer.from(JSON.stringify(leaves)))), leaves }
+  }
+
+  const findStatus = async () => (await Array.fromAsync(box.admin.follows()))[0]
+  const countStored = async (cids: CID[]): Promise<number> =>
+    (await box.cluster.content.has(cids)).filter(Boolean).length
+
+  /** Unlike `poll`, this does not change the follow. */
+  async function untilNextPoll(): Promise<void> {
+    const before = (await findStatus())?.lastSuccessMs
+    await until(async () => (await findStatus())?.lastSuccessMs !== before)
+  }
+
+  it('reports a stored pin without a verified copy', async () => {
+    await using home = await startPeer()
+    const file = randomBytes(5000)
+    const { '': cid } = await home.add('root', 'name=large', { file })
+    await box.untilPinned((await box.add('root', 'visibility=public', { 'inner/file': file }))[''])
+
+    const { follow, point } = await offerPrivateName('unverified')
+    await point(cid)
+    for (const each of [{ name: 'unverified-list', source: home.urls.api, token: home.tokens.reader }, follow]) {
+      await poll({ ...each, maxBytes: 1000 })
+      expect.soft(await poll(each), each.name).toContain('has not arrived yet')
+      await box.admin.rmFollow(each.name, { removePins: true })
+    }
+  })
+
+  it('gives a large pin no new quota, and goes on with the next pin', async () => {
+    const { follow, point } = await offerPrivateName('unsized')
+    const [large, small] = [await offerUnsized(10), await offerUnsized(2)]
+    await point(large.root)
+    expect(await poll({ ...follow, maxBytes: 3000, everyMs: 1000 })).toContain('--max-bytes')
+    await untilNextPoll()
+    expect(await countStored(large.leaves)).toBe(2)
+
+    await point(small.root)
+    await until(() => isStored(small.root))
+  })
+
+  it('stores no more after four large pins', async () => {
+    const { follow, point } = await offerPrivateName('changing')
+    await poll({ ...follow, maxBytes: 3000, everyMs: 1000 })
+
+    const counts: number[] = []
+    while (counts.length < 5) {
+      const { root, leaves } = await offerUnsized(10)
+      await point(root)
+      await until(async () => (await findStatus())?.problem.includes(root) === true)
+      counts.push(await countStored(leaves))
+    }
+    expect(counts).toEqual([2, 2, 2, 2, 0])
+  })
+
+  it('resumes a pin that barely fits', async () => {
+    const { follow, point } = await offerPrivateName('resuming')
+    const { root, leaves } = await offerUnsized(3)
+    const key = leaves.at(-1)?.multihash.bytes.join() ?? ''
+    const late = blocks.get(key) as Uint8Array
+    blocks.delete(key)
+    await point(root)
+    expect(await poll({ ...follow, maxBytes: 3300, everyMs: 1000 })).toContain('cannot copy')
+
+    blocks.set(key, late)
+    await box.untilPinned(root)
   })
 })
 

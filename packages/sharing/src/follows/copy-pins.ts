@@ -1,31 +1,51 @@
 /** Copies content from a source, within the quota of the follow. A pin that fails stops no other. */
-import { MAX_CIDS_ASKED, messageOf, type Pin, QuotaExceededError } from '@pinset/interface'
-import { attempt, cidKey, inBatches } from '@pinset/model'
+import { MAX_CIDS_ASKED, messageOf, type Pin } from '@pinset/interface'
+import { inBatches } from '@pinset/model'
 import { copyContent, type Destination, type Source } from '@pinset/sources'
-import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
+import { setTimeout as delay } from 'node:timers/promises'
 
-import { OVER_BYTES, type Poll } from './poll.ts'
+import type { Poll } from './poll.ts'
+import { QuotaMeter } from './quota-meter.ts'
+
+const VERIFY_MS = 2_000
+const VERIFY_PAUSE_MS = 100
+
+/** All polls of a follow have the same signal, until the follow or the leader changes. */
+const meters = new WeakMap<AbortSignal, QuotaMeter>()
 
 /** A recorded pin without a verified copy. If it has a size, the quota counts it already. */
-export type LackingPin = Pick<Pin, 'cid' | 'mode' | 'bytes'>
+export interface LackingPin extends Pick<Pin, 'cid' | 'mode' | 'bytes'> {
+  /** This poll has recorded the pin, so it is not overdue. */
+  readonly isNew: boolean
+}
 
 interface BlockSource extends Pick<Source, 'title' | 'getBlock'> {
   /** Rejects if the whole source has failed. */
   readonly probe: () => Promise<unknown>
 }
 
-/** @throws {SourceError} when the source is down, or refuses the token. */
+/**
+ * Notes the failed and the overdue pins in the poll. Without `getBlock`, the content is left to the IPFS nodes.
+ *
+ * @throws {SourceError} when the source is down, or refuses the token.
+ */
 export async function copyPins(
   poll: Poll,
   { title, getBlock, probe }: BlockSource,
   pins: readonly LackingPin[],
 ): Promise<void> {
-  if (getBlock === undefined || pins.length === 0) return
-  const { peer, signal } = poll
+  if (getBlock === undefined) {
+    poll.overdue = pins.filter(({ isNew }) => !isNew).length
+    return
+  }
 
-  const { bytes, maxBytes } = await poll.usage()
-  const meter = new QuotaMeter(pins, (maxBytes ?? Infinity) - bytes)
+  const { peer, signal } = poll
+  const meter = meters.get(signal) ?? new QuotaMeter()
+  meters.set(signal, meter)
+  await meter.begin(poll, pins)
+
+  const due: LackingPin[] = []
   const source = { title, getBlock: async (cid: CID, pin: CID) => await meter.read(cid, pin, getBlock) }
   const destination: Destination = {
     retry: (cids, options) => peer.cluster.retry(cids, { ...options, signal }),
@@ -38,6 +58,10 @@ export async function copyPins(
     try {
       const { failures } = await copyContent(source, some, destination)
       for (const [cid, reason] of failures) poll.skip(cid, reason)
+      for (const pin of some.filter(({ cid }) => !failures.has(cid.toString()))) {
+        meter.finish(pin.cid)
+        if (!pin.isNew) due.push(pin)
+      }
     } catch (error) {
       await probe()
       for (const pin of some) {
@@ -48,40 +72,20 @@ export async function copyPins(
   }
 
   for await (const batch of inBatches(pins, MAX_CIDS_ASKED)) await copy(batch)
+  poll.overdue = await countUnverified(poll, due)
 }
 
-/**
- * A pin reserves the size that its root declares, so a pin that is too large costs only one block. The root may lie, so
- * the bytes that arrive count too.
- */
-class QuotaMeter {
-  /** The pins that the quota does not count yet, by `cidKey`. */
-  readonly #accounts = new Map<string, { readonly isRecursive: boolean; reserved: number; arrived: number }>()
-  #freeBytes: number
-
-  constructor(pins: readonly LackingPin[], freeBytes: number) {
-    this.#freeBytes = freeBytes
-    for (const { cid, mode, bytes } of pins) {
-      if (bytes !== undefined) continue
-      this.#accounts.set(cidKey(cid), { isRecursive: mode === 'recursive', reserved: 0, arrived: 0 })
+/** A peer needs a moment to verify content that has just arrived. */
+async function countUnverified({ peer, signal }: Poll, pins: readonly LackingPin[]): Promise<number> {
+  const endMs = performance.now() + VERIFY_MS
+  let cids: readonly CID[] = pins.map(({ cid }) => cid)
+  while (cids.length > 0 && performance.now() < endMs) {
+    await delay(VERIFY_PAUSE_MS, undefined, { signal })
+    const lacking: CID[] = []
+    for await (const batch of inBatches(cids, MAX_CIDS_ASKED)) {
+      lacking.push(...(await peer.cluster.retry(batch, { dryRun: true, signal })))
     }
+    cids = lacking
   }
-
-  /** @throws {QuotaExceededError} when the pin does not fit. */
-  async read(cid: CID, pin: CID, getBlock: NonNullable<Source['getBlock']>): Promise<Uint8Array> {
-    const account = this.#accounts.get(cidKey(pin))
-    if (account === undefined) return await getBlock(cid, pin)
-    if (account.arrived > account.reserved) throw new QuotaExceededError(OVER_BYTES)
-
-    const block = await getBlock(cid, pin)
-    const isRoot = cid.equals(pin)
-    account.arrived = (isRoot ? 0 : account.arrived) + block.length
-    const declared = isRoot && account.isRecursive ? attempt(() => decodeNode(cid, block).dagBytes) : undefined
-
-    const needed = Math.max(declared ?? 0, account.arrived, account.reserved) - account.reserved
-    if (needed > this.#freeBytes) throw new QuotaExceededError(OVER_BYTES)
-    account.reserved += needed
-    this.#freeBytes -= needed
-    return block
-  }
+  return cids.length
 }

@@ -106,9 +106,8 @@ class ListPoll {
         const isLacking = lacking.has(cidKey(cid))
         if (isLacking) {
           const known = record?.pin.mode === mode ? record.pin.bytes : undefined
-          this.#lacking.set(listedKey(request), { cid, mode, ...(known !== undefined && { bytes: known }) })
+          this.#lacking.set(listedKey(request), { cid, mode, isNew, ...(known !== undefined && { bytes: known }) })
           this.#noteIncomplete(request)
-          if (!isNew && this.#source.getBlock === undefined) this.#poll.overdue += 1
         }
         yield* findChange(request, record, isLacking)
       }

@@ -47,8 +47,7 @@ export async function pollName(poll: Poll): Promise<void> {
 
   const settings = { keep: poll.seen.wentBack ? 0 : follow.keep, source: withoutQuery(follow.source) }
   if (isNewest && newest?.keep === settings.keep && newest.source === settings.source) {
-    if (await copyIfPrivate(poll, cid, source.getBlock)) return
-    poll.overdue = (await peer.cluster.retry([cid], { dryRun: true, signal })).length
+    await copyVersion(poll, cid, source.getBlock, { isNew: false })
     return
   }
 
@@ -65,29 +64,26 @@ export async function pollName(poll: Poll): Promise<void> {
     throw new RefusedError(`${cid.toString()} was not pinned: ${reason}`)
   }
 
-  await copyIfPrivate(poll, cid, source.getBlock)
+  await copyVersion(poll, cid, source.getBlock, { isNew: true })
 }
 
 /**
  * The IPFS node asks no gateway for a private pin. So the poll copies the value that the source itself has published.
- *
- * @returns false if the content is left to the IPFS node.
+ * Other content is left to the node.
  */
-async function copyIfPrivate(poll: Poll, cid: CID, getBlock: GetBlock): Promise<boolean> {
+async function copyVersion(poll: Poll, cid: CID, getBlock: GetBlock, { isNew }: { isNew: boolean }): Promise<void> {
   const { peer, follow, signal } = poll
-  if (!listGateways(follow).some((origin) => parseGateway(origin))) return false
+  const lacking = await peer.cluster.retry([cid], { dryRun: true, signal })
+  const pin = (await peer.consensus.find(lacking, { signal })).records[0]?.pin
+  if (pin === undefined) return
 
-  const { records } = await peer.consensus.find([cid], { signal })
-  const pin = records[0]?.pin
-  if (pin === undefined || visibilityOf(pin) === 'public') return false
-
+  const needsCopy = visibilityOf(pin) !== 'public' && listGateways(follow).some((origin) => parseGateway(origin))
   const source = {
     title: withoutQuery(follow.source),
-    getBlock: async (block: CID) => await getBlock(block),
+    ...(needsCopy && { getBlock: async (block: CID) => await getBlock(block) }),
     probe: () => resolveSource(peer, follow, { signal }),
   }
-  await copyPins(poll, source, [pin])
-  return true
+  await copyPins(poll, source, [{ ...pin, isNew }])
 }
 
 export async function findNewest(
@@ -107,7 +103,7 @@ async function hasVisibility({ peer, follow, signal }: Poll): Promise<boolean> {
   return settings?.visibility !== undefined
 }
 
-/** No gateway is asked for other private content, and the owner of the name must not publish it. */
+/** A new value may be private content of this cluster. No gateway is asked for it, and no source may publish it. */
 async function checkNotPrivate({ peer, signal }: Poll, cid: CID): Promise<void> {
   if (!(await peer.privateContent.check([cid], { signal })).some(isHidden)) return
   throw new RefusedError(
