@@ -51,16 +51,49 @@ const PINS: Record<string, PinByCid> = {
     must('alice', 'POST /pins', { api: 'pinningService', body: JSON.stringify({ cid, name }) }),
 }
 
-const NEXT_VERSIONS: Record<string, PinByCid> = {
-  ...PINS,
-  'pinset pin add': (cid, name) => peer.run(['pin', 'add', cid, '--name', name], { user: 'alice' }),
+const REPLACEMENTS: Record<string, PinByCid> = {
   'proxy pin update': async (cid, name) =>
     must('alice', `POST /api/v0/pin/update?arg=${(await cidsOf(name))[0]}&arg=${cid}`),
   'Pinning Service replace': async (cid, name) =>
     must('alice', `POST /pins/${(await newest(name))?.id}`, { api: 'pinningService', body: JSON.stringify({ cid }) }),
 }
 
+const NEXT_VERSIONS: Record<string, PinByCid> = {
+  ...PINS,
+  ...REPLACEMENTS,
+  'pinset pin add': (cid, name) => peer.run(['pin', 'add', cid, '--name', name], { user: 'alice' }),
+}
+
+describe('a replacement', () => {
+  it.each(Object.entries(REPLACEMENTS))('by %s pushes no other version out', async (_api, replace) => {
+    const name = randomUUID()
+    await upload(name, 'one', 'keep=2')
+    await upload(name, 'two')
+
+    await replace(await upload(`${name}-preview`, 'three'), name)
+    expect(await staying(name)).toMatchObject([{ version: 3 }, { version: 1 }])
+  })
+
+  it('by partial content is refused, and changes nothing', async () => {
+    const name = randomUUID()
+    const cid = await upload(name, 'one', 'partial=true')
+    const complete = await upload(name, 'two')
+
+    await expect(REPLACEMENTS['Pinning Service replace']?.(cid, name)).rejects.toThrow('lacks some files')
+    expect(await cidsOf(name)).toEqual([complete, cid])
+  })
+})
+
 describe.each(Object.entries(NEXT_VERSIONS))('%s', (_api, pin) => {
+  it('gives the copies of the name to the content of an old version', async () => {
+    const name = randomUUID()
+    const cid = await upload(name, 'one')
+    await upload(name, 'two', 'replication=1')
+
+    await pin(cid, name)
+    expect(await newest(name)).toMatchObject({ version: 3, replicationFactorMax: 1 })
+  })
+
   it('keeps a site up, with its retention and its copies', async () => {
     const name = randomUUID()
     await upload(name, 'one', 'keep=2&replication=1')

@@ -88,7 +88,12 @@ export const replaceByService: Action = (world, choices) => {
   const send = () => home.ask(choices.user, `POST /pins/${home.lineOf(old).id}`, request)
   return extend(planVersion(world, choices, 'cid', send), {
     mustRefuse: lacksRightToChange(choices.user, old.name),
-    mayRefuse: { 'the pin is replaced already': home.lineOf(old).successor !== null },
+    mayRefuse: {
+      'the pin is replaced already': home.lineOf(old).successor !== null,
+      'the content is partial': model
+        .versions(old.name)
+        .some((pin) => pin.content === choices.content && pin.isPartial),
+    },
     onSuccess: () => model.replace([old]),
   })
 }

@@ -39,8 +39,10 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   const next = withOptions(present, { replicationFactorMin, replicationFactorMax, mode, expireAtMs })
   if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
   if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
-  // Without a date, the request becomes the newest version.
-  return { ...asked, ...next, visibility: asked.visibility, pinUpdate: null, createdMs: undefined }
+
+  // Without a date, the request becomes the newest version. Without factors, it gets the copies of its name.
+  const factors = replicationFactorMin || replicationFactorMax ? {} : { replicationFactorMin, replicationFactorMax }
+  return { ...asked, ...next, ...factors, visibility: asked.visibility, pinUpdate: null, createdMs: undefined }
 }
 
 /** @param action - for example `remove a pin`. */

@@ -1,6 +1,6 @@
 /** The commands `pin/add`, `pin/rm`, `pin/update` and `pin/ls`, with the messages of Kubo. */
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type Pin, type PinRecord, RefusedError } from '@pinset/interface'
-import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
+import { newestRequest, ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type ApiResponse, json } from '../endpoint.ts'
@@ -43,15 +43,14 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
       throw new InvalidRequestError('pin/update takes two arguments: the path that is pinned, and the path to pin')
     }
     const { cluster, actor, owner, signal } = call
-    const { outcome } = await cluster.addVersion({ cid: to, owner, pinUpdate: from }, { actor, signal })
-    const { request: next } = pinnedOrThrow(outcome, to)
-    const isReplaced = call.query.unpin !== false && !from.equals(to)
+    const old = await recordOf(call, from, owner)
+    const name = newestRequest(old, (request) => request.name !== '')?.name ?? ''
+
     // The old content stays under its other names.
-    for (const old of isReplaced ? ((await recordOf(call, from, owner))?.requests ?? []) : []) {
-      if (old.successor === undefined && [next.name, ''].includes(old.name)) {
-        await cluster.rmRequest(requestIdOf(old), { successor: requestIdOf(next), actor, signal })
-      }
-    }
+    const requests = old?.requests.filter((each) => each.successor === undefined && [name, ''].includes(each.name))
+    const replaces = call.query.unpin === false || from.equals(to) ? [] : requests
+    const { outcome } = await cluster.addVersion({ cid: to, owner, name, pinUpdate: from }, { actor, replaces, signal })
+    pinnedOrThrow(outcome, to)
     return changed(call, cids)
   },
 

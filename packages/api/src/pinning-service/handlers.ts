@@ -46,11 +46,8 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
   },
 
   async replaceRequest(call) {
-    const { cluster, actor, signal } = call
     const [old] = await find(call.params.id, call)
-    const value = await add(call.body, old, call)
-    await cluster.rmRequest(requestIdOf(old), { successor: value.requestid, actor, signal })
-    return { kind: 'json', status: 202, value }
+    return { kind: 'json', status: 202, value: await add(call.body, old, call) }
   },
 
   async removeRequest(call) {
@@ -100,7 +97,7 @@ async function add(
     origins: origins.length > 0 ? origins.slice(0, PIN_LIMITS.maxOrigins) : oldOrigins,
     metadata: Object.keys(meta).length > 0 ? meta : old.metadata,
   }
-  const { outcome } = await cluster.pin(wanted, { actor, signal, isNew: true })
+  const { outcome } = await cluster.pin(wanted, { actor, signal, isNew: true, replaces: replaced ? [replaced] : [] })
   return resultOf(pinnedOrThrow(outcome, cid).request, await cluster.status(cid, { signal }))
 }
 

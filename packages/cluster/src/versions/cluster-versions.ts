@@ -10,7 +10,6 @@ import {
   RefusedError,
   type RequestChange,
   type RequestWriteOptions,
-  type StoredRequest,
   type UnpinOptions,
   type UnpinOutcome,
 } from '@pinset/interface'
@@ -28,7 +27,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { Wanted } from './read-name.ts'
 import { rename } from './rename.ts'
-import { findRequest, noRequest, setSuccessor, type VersionComponents } from './request-store.ts'
+import { checkSuccessor, findRequest, noRequest, setSuccessor, type VersionComponents } from './request-store.ts'
 import { noVersion, prune } from './retention.ts'
 import { writeVersion } from './write-version.ts'
 
@@ -62,6 +61,7 @@ export function clusterVersions(components: VersionComponents): ClusterVersions 
       if (found === undefined) throw noRequest(id)
       const request = await asVersion(components, found, options)
       if (successor !== undefined) {
+        if (successor === id) throw new InvalidRequestError('a request cannot be its own successor')
         const next = await findRequest(components, successor, options)
         if (next === undefined) throw new RefusedError(`${id} stays, because ${noRequest(successor).message}`)
         checkSuccessor(found.request, next.request)
@@ -142,19 +142,6 @@ export async function unpinAfter(
   })
   for (const pair of pairs) revision = (await setSuccessor(consensus, ...pair, { actor, signal }))?.revision ?? revision
   return { outcome: { kind: 'unpinned', pin: old.pin }, revision }
-}
-
-function checkSuccessor(old: StoredRequest, next: StoredRequest): void {
-  if (requestIdOf(old) === requestIdOf(next)) throw new InvalidRequestError('a request cannot be its own successor')
-  const stays = `${old.cid.toString()} stays, because`
-  if (next.mode === 'direct' && old.mode === 'recursive') {
-    throw new RefusedError(
-      `${stays} the cluster keeps only the first block of its successor; pin ${next.cid.toString()} recursively first`,
-    )
-  }
-  if (next.isPartial) {
-    throw new RefusedError(`${stays} its successor lacks some files; add the folder again when all files are readable`)
-  }
 }
 
 function checkName(name: string): void {

@@ -128,13 +128,13 @@ function optionsOf(given: VersionRequest): Partial<PinRequest> {
 }
 
 /** A pin replaces the options of the newest version if that has its CID. */
-function placePin(read: ReadName, next: PinRequest, { isNew = false }: Options): Placed {
+function placePin(read: ReadName, next: PinRequest, { isNew = false, onlyAdds = false }: Options): Placed {
   const { same, newest, isPlain } = read
   if (same === undefined && isPlain) return { request: next, isNew }
   if (same === undefined) return append(read, next)
 
   const request = { ...next, isPartial: next.isPartial ?? same.isPartial }
-  if (isNew) return append(read, request)
+  if (isNew || (onlyAdds && isWeaker(request, same))) return append(read, request)
 
   // The log refuses to make a recursive request direct.
   const isRefused = next.mode === 'direct' && same.mode === 'recursive'

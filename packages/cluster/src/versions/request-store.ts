@@ -42,6 +42,19 @@ export function noRequest(id: string): NotFoundError {
   return new NotFoundError(`there is no request ${id.slice(0, 300)}; it was removed, or belongs to another user`)
 }
 
+/** @throws {RefusedError} when `next` keeps less than the whole content. */
+export function checkSuccessor(old: StoredRequest, next: PinRequest): void {
+  const stays = `${old.cid.toString()} stays, because`
+  if (next.mode === 'direct' && old.mode === 'recursive') {
+    throw new RefusedError(
+      `${stays} the cluster keeps only the first block of its successor; pin ${next.cid.toString()} recursively first`,
+    )
+  }
+  if (next.isPartial) {
+    throw new RefusedError(`${stays} its successor lacks some files; add the folder again when all files are readable`)
+  }
+}
+
 interface SuccessorOptions extends RequestWriteOptions, Pick<PinRequest, 'causedByKeep'> {
   readonly onlyIf?: (request: StoredRequest) => boolean
 }

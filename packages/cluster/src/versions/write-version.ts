@@ -24,7 +24,7 @@ import { decide, type Decision, hasFactors } from './decide-version.ts'
 import { checkNotEmpty } from './empty-version.ts'
 import { choosesSettings, countVersions, type ReadName, readName, type Wanted } from './read-name.ts'
 import { checkNotRenaming } from './rename.ts'
-import type { VersionComponents } from './request-store.ts'
+import { checkSuccessor, setSuccessor, type VersionComponents } from './request-store.ts'
 import { applyRetention, checkFirstRetention } from './retention.ts'
 
 type Options = VersionWriteOptions &
@@ -151,6 +151,7 @@ async function commit(
   options: Options & PinWriteOptions,
 ): Promise<Committed<PinOutcome>> {
   checkSettings(settings)
+  for (const old of options.replaces ?? []) checkSuccessor(old, request)
   await checkSameContent(components, read, settings, options)
 
   const holders = options.isUpload === true ? read.newestPin?.allocations : request.holders
@@ -179,13 +180,21 @@ async function checkSameContent(
   if (isGuarded) await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
 }
 
-/** Never rejects, because the version is written. After a failure, the name only has more old versions. */
+/**
+ * The version is written. After a failure, the name only has more old versions.
+ *
+ * @throws only when a removal fails that the caller has asked for.
+ */
 async function removeReplaced(
   components: VersionComponents,
   { moved, prunes, settings }: Decision,
   written: StoredRequest,
-  { actor, signal }: Options,
+  { actor, replaces = [], signal }: Options,
 ): Promise<void> {
+  for (const old of replaces) {
+    await setSuccessor(components.consensus, requestIdOf(old), requestIdOf(written), { actor, signal })
+  }
+
   if (moved !== undefined) {
     const removal = { requestId: requestIdOf(moved), ifRequestExists: requestIdOf(written) }
     await components.consensus.logUnpin(moved.cid, { ...removal, actor, signal }).catch(() => {})

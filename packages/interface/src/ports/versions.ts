@@ -84,6 +84,8 @@ export interface VersionWriteOptions extends Pick<
    * @default reads only the blocks that this peer stores
    */
   readonly getBlock?: ((cid: CID) => Promise<Uint8Array>) | undefined
+  /** Remove these requests once the new one is verified. The retention does not count them. Needs `pinUpdate`. */
+  readonly replaces?: readonly StoredRequest[] | undefined
 }
 
 /** What `addVersion` did. Only `pinned` is a success. */
