@@ -46,6 +46,8 @@ export interface Pin {
   readonly content: Content
   readonly createdMs: number
   readonly visibility: Visibility
+  /** The pin is hidden until the members know whether its content is private. */
+  readonly isUndecided: boolean
   readonly copies: number
   readonly isPartial: boolean
   /** Infinity: never. */
@@ -269,6 +271,9 @@ export class Model {
     const before = this.state.pins.get(keyOf(pin))
     if (JSON.stringify(before) === JSON.stringify(pin)) return
 
+    const isDecision = JSON.stringify(before) === JSON.stringify({ ...pin, visibility: 'private', isUndecided: true })
+    if (isDecision && (pin.visibility === 'private' || this.#madePublic.has(pin.content))) return
+
     const wish = wishes.find((each) => means(each, pin))
     assert(wish, `a pin has ${before ? 'changed' : 'come'} unasked: ${describe(pin)}`)
     assert(before ?? this.room(pin.name) > 0, `a pin is above the quota: ${describe(pin)}`)
@@ -320,9 +325,10 @@ export class Model {
       }
     }
 
+    const decided = this.pins.filter((pin) => !pin.isUndecided).flatMap((pin) => partsOf(pin.content))
     for (const content of this.oncePublic) {
       if (this.isPublic(content)) this.#madePublic.add(content)
-      else if (this.isWanted(content)) this.#madePublic.delete(content)
+      else if (decided.includes(content)) this.#madePublic.delete(content)
     }
 
     forgetBefore(this.stored, this.nowMs - REMOVED_STAYS_MS)

@@ -182,6 +182,7 @@ function lineToPin(line: RequestLine): Pin {
     content,
     createdMs: Date.parse(line.created),
     visibility: isPublic ? 'public' : 'private',
+    isUndecided: line.visibility === 'undecided' && content !== 'absent',
     copies: line.replication_factor_max,
     isPartial: line.partial,
     expiresMs: expiresMs > 0 ? expiresMs : Infinity,

@@ -157,6 +157,20 @@ const OBSTRUCTED: readonly Step[] = [
   { kind: 'add' },
   { kind: 'poll' },
 ]
+/** Another twentieth begins with a full volunteer, whose source goes back to other content. */
+const CROWDED: readonly Step[] = [
+  { kind: 'add', name: 'docs', content: 'green', visibility: 'public' },
+  { kind: 'backUp' },
+  { kind: 'unpin', content: 'green' },
+  { kind: 'add', content: 'blue', visibility: 'public' },
+  { kind: 'publishList' },
+  { kind: 'follow', role: 'volunteer', maxPins: 1 },
+  { kind: 'poll' },
+  { kind: 'restore' },
+  { kind: 'resume' },
+  { kind: 'publishList' },
+  { kind: 'poll' },
+]
 const FOR_FOLLOWERS = new Set<Kind>(['poll', 'passDays', 'restore', 'publishList', 'deny', 'denyAtFriend'])
 
 /** An odd seed leaves out some kinds of steps, and prefers others. The full mix would undo many states at once. */
@@ -184,6 +198,7 @@ export function generateSteps(seed: number, count: number): Step[] {
   const steps = JSON.parse(JSON.stringify(sample(fc.oneof(...kinds), count))) as Step[]
   if (isObstructed) return [...OBSTRUCTED, ...steps]
   if (seed % 20 === 14) return [...FOLLOWED, ...WENT_BACK, ...steps]
+  if (seed % 20 === 18) return [...CROWDED, ...steps]
   return isFollowed ? [...FOLLOWED, ...steps] : steps
 }
 

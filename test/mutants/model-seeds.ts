@@ -23,6 +23,7 @@ export const MODEL_SEEDS: Readonly<Record<string, number>> = {
   'content-follow-shares-its-name': 4,
   'content-follow-misses-a-restore': 14,
   'content-follow-evicts-without-need': 8,
+  'content-follow-evicts-after-a-restore': 18,
   'content-follow-has-no-quota': 8,
   'content-follow-stops-at-a-denied-pin': 8,
   'content-follow-drops-the-path': 8,

@@ -483,6 +483,29 @@ describe('a volunteer', () => {
     expect(await read('acd')).toEqual(new Set(cidsOf('acd')))
   })
 
+  it('evicts nothing for a stored list while its source is down', async () => {
+    const { follow, key, point } = await offerName('charts')
+    const [first, second] = [inline('first chart'), inline('second chart')]
+    async function read(sizes: readonly (readonly [string, number])[]): Promise<void> {
+      const { block } = await updateList(undefined, new Map(sizes), offer)
+      await point(`${block.cid.toString()}/pinset-list-v1`)
+      await poll({ ...follow, maxBytes: 1000, maxPins: 1 })
+    }
+
+    await read([[first, 1]])
+    await untilComplete(follow)
+    // The first poll of a new follow evicts nothing, but stores the list.
+    await box.admin.rmFollow(follow.name)
+    await read([
+      [first, 1001],
+      [second, 1],
+    ])
+
+    pages.set(`/ipns/${key}`, 503)
+    expect(await poll({ ...follow, maxBytes: 1000, maxPins: 1 })).toContain('503')
+    expect(await kept(follow)).toEqual(new Set([first]))
+  })
+
   it('does not take a pin outside of its share for a lost one', async () => {
     const { follow, point } = await offerName('atlas')
     const cid = inline('atlas')

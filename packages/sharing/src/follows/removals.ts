@@ -48,13 +48,13 @@ export async function removeUnlisted(
 }
 
 /**
- * Keeps as many of the pins outside of a volunteer's share as fit.
+ * The pins outside of a volunteer's share that do not fit.
  *
  * @param surplus - the first ones go first.
  * @param room - what the share leaves of the quota.
  */
-export async function evict(poll: Poll, surplus: readonly FoundRequest[], room: Amount): Promise<void> {
-  if (poll.seen.wentBack) return
+export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], room: Amount): IndexedRequest[] {
+  if (poll.seen.wentBack) return []
 
   const free = { ...room }
   const evicted: IndexedRequest[] = []
@@ -67,7 +67,7 @@ export async function evict(poll: Poll, surplus: readonly FoundRequest[], room: 
       evicted.push(request)
     }
   }
-  await unpin(poll, evicted)
+  return evicted
 }
 
 /** @returns the last revision. Undefined: there was no request. */

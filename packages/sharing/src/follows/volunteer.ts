@@ -27,11 +27,11 @@ import { readHistory } from '../ipns/keys.ts'
 import { diffLists, LIST_LIMITS, type ListChanges } from '../public-list/list-dag.ts'
 import { parseListPath } from '../public-list/list-paths.ts'
 import { type ListVersion, ListVersions } from '../public-list/list-versions.ts'
-import { Share } from '../public-list/share.ts'
+import { type Amount, Share } from '../public-list/share.ts'
 import { listGateways, openBlocks, resolveSource } from './name-source.ts'
 import { findChange, type Poll } from './poll.ts'
 import { keepProof } from './proofs.ts'
-import { evict, removeUnlisted, unpin } from './removals.ts'
+import { chooseEvictions, removeUnlisted, unpin } from './removals.ts'
 import { alignPause, SCHEDULE_HEADER } from './schedule.ts'
 
 /** Even the smallest quota allows a list of this size. */
@@ -74,10 +74,14 @@ export class Volunteer {
   }
 
   async run(poll: Poll): Promise<void> {
-    const { unknownSizes } = await poll.usage()
+    const { unknownSizes, pins, bytes } = await poll.usage()
     const stored = await this.#versions.newest(poll.signal)
-    // Neither a new leader nor a new quota has to wait for the source.
-    if (stored && !this.#findPlan(poll, stored.root)) await this.#recordPins(poll, unchanged(stored))
+    if (stored && !this.#findPlan(poll, stored.root)) {
+      // Neither a new leader nor a new quota has to wait for the source. But the source may have lost its content, so
+      // only a lower quota takes copies away here.
+      const quota = quotaOf(poll.follow)
+      await this.#recordPins(poll, unchanged(stored), { mayEvict: pins > quota.pins || bytes > quota.bytes })
+    }
 
     const { root, records } = await this.#resolve(poll)
     const isStored = stored !== undefined && root.equals(stored.root)
@@ -86,7 +90,7 @@ export class Volunteer {
 
     const list = isStored ? unchanged(stored) : await this.#store(poll, root, stored)
     await poll.see({ records: accepted })
-    const plan = await this.#recordPins(poll, list)
+    const plan = await this.#recordPins(poll, list, { mayEvict: true })
     await keepProof(poll, list.index, records)
 
     const surplus = await readSurplus(poll, plan)
@@ -132,12 +136,18 @@ export class Volunteer {
   }
 
   /** Step 3. The next poll repeats the refused pins. After an error, it compares the whole list again. */
-  async #recordPins(poll: Poll, list: StoredList): Promise<Plan> {
+  async #recordPins(poll: Poll, list: StoredList, { mayEvict }: { readonly mayEvict: boolean }): Promise<Plan> {
     const before = this.#findPlan(poll, list.base)
     this.#plan = undefined
     const plan = (before && (await updatePlan(before, list))) ?? (await createPlan(poll, list))
 
-    if (plan.share !== undefined) await evict(poll, await readSurplus(poll, plan), plan.share.room)
+    const evicted = plan.share ? chooseEvictions(poll, await readSurplus(poll, plan), plan.share.room) : []
+    if (evicted.length > 0 && !mayEvict) {
+      this.#plan = plan
+      return plan
+    }
+
+    await unpin(poll, evicted)
     const refused = await poll.pin(findWrites(poll, plan.wanted))
 
     this.#plan = { ...plan, wanted: new Set(refused.map(({ cid }) => cidText(cid))) }
@@ -150,6 +160,10 @@ export class Volunteer {
   }
 }
 
+function quotaOf({ maxBytes, maxPins }: Poll['follow']): Amount {
+  return { bytes: maxBytes || Infinity, pins: maxPins || Infinity }
+}
+
 function unchanged(version: ListVersion): StoredList {
   return { ...version, base: version.root, changes: new Map() }
 }
@@ -160,7 +174,7 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
   using stored = await cluster.content.open(root, { offline: true, signal })
   const all = base === undefined ? changes : await diffLists(undefined, { root, get: stored.getBlock })
 
-  const quota = { bytes: follow.maxBytes || Infinity, pins: follow.maxPins || Infinity }
+  const quota = quotaOf(follow)
   const share = follow.maxBytes || follow.maxPins ? new Share(consensus.status().clusterId ?? '', quota) : undefined
   const wanted = new Set(((await share?.update(all)) ?? all).keys())
 
