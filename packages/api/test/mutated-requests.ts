@@ -7,7 +7,9 @@
  */
 import { type RouteDefinition, CORE_REST } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
+import { isRemovalOutdated, requestIdOf } from '@pinset/model'
 import { connect } from 'node:net'
+import { mock } from 'node:test'
 
 import {
   AS_ADMIN,
@@ -122,6 +124,8 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
   const { cluster } = peer
   isolate(peer)
   const openViews = trackViews(cluster)
+  const newSecrets = mock.method(cluster, 'newSecret').mock
+  const readAll = async (): Promise<string> => `${await readState(peer)} and ${newSecrets.callCount()} new secrets`
 
   const limits = { headersMs: 200, deadlineMs: 200, uploadIdleMs: 200, lingerMs: 50, stopGraceMs: 50 }
   const api = createApi({ cluster, logger: silentLogger }, { port: 0, ...limits })
@@ -140,7 +144,7 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
       }
       const endpoint = endpoints[random(endpoints.length)] ?? CORE_REST.id
       const bytes = mutate(bytesOf(await sampleRequest(target, endpoint, random(4) === 0)), random)
-      const before = await readState(peer)
+      const before = await readAll()
       const response = await exchange(port, bytes)
       const status = response.slice(9, 12)
       responses[status] = (responses[status] ?? 0) + 1
@@ -149,7 +153,7 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
       const hasResponse = response !== '' && !/HTTP\/1\.1 (?:2\d\d|504)/u.test(response)
       // The log has one order. So a write whose outcome was unknown is applied before this one.
       if (!hasResponse) await cluster.unpin(await cidOf('not pinned'))
-      const after = hasResponse ? await readState(peer) : before
+      const after = hasResponse ? await readAll() : before
       if (after !== before) fail(`changed ${before} to ${after}, but answered ${status}`)
       if (status === '500') fail('answered 500')
       await until(() => openViews.size === 0).catch(() => fail('left a view open'))
@@ -161,14 +165,24 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
   return { responses, failures }
 }
 
-/** All that a request can change. The revision would not do, because a refused write has one too. */
+/**
+ * What a request can change. The revision would not do, because a refused write has one too. This leaves out what the
+ * leader drops some time after an earlier request: an old secret, and a successor that no longer counts.
+ */
 async function readState({ cluster, urls }: TestPeer): Promise<string> {
-  const requests = [...(await readPinset(cluster)).values()].map((record) => record.requests)
-  const { replication, visibility, membershipIndex } = cluster.clusterStatus()
+  const stored = [...(await readPinset(cluster)).values()].flatMap((record) => record.requests)
   await using view = await cluster.state()
+  const names = await view.settings(stored)
+  const requests = stored.map(({ successor, causedByKeep, ...request }, at) => {
+    const hasSuccessor = stored.some((each) => requestIdOf(each) === successor)
+    return hasSuccessor && !isRemovalOutdated({ causedByKeep }, names[at]) ? { ...request, successor } : request
+  })
+
+  const { replication, visibility, members } = cluster.clusterStatus()
+  const votes = members.map(({ peerId, vote, mayBeAway }) => [peerId, vote, mayBeAway])
   const { maxPins, maxBytes } = await view.usage('alice')
   const denylist = await send(`${urls.api}/denylist`, { headers: AS_ADMIN })
 
-  const settings = { replication, visibility, membershipIndex, maxPins, maxBytes }
+  const settings = { names, replication, visibility, votes, maxPins, maxBytes }
   return JSON.stringify([requests, settings, denylist.text, cluster.users.list(), cluster.invitations.list()])
 }
