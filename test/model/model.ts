@@ -113,6 +113,8 @@ export class Model {
   readonly oncePlain = new Set<Content>()
   /** Public content, also after its removal. Until somebody keeps it privately, a plain pin of it is public. */
   readonly #madePublic = new Set<Content>()
+  /** The part of it whose own public pin was removed. Only a private pin of exactly this content hides it again. */
+  readonly #removedPublic = new Set<Content>()
   #wishes: Wish[] = []
 
   /** The oldest first. */
@@ -190,6 +192,7 @@ export class Model {
       this.state.pins.delete(keyOf(pin))
       this.state.replaced.delete(keyOf(pin))
       this.state.removed.set(pin, this.nowMs)
+      if (pin.visibility === 'public') this.#removedPublic.add(pin.content)
       if (this.versions(pin.name).length === 0) this.state.settings.delete(pin.name)
     }
   }
@@ -325,10 +328,12 @@ export class Model {
       }
     }
 
-    const decided = this.pins.filter((pin) => !pin.isUndecided).flatMap((pin) => partsOf(pin.content))
+    const decided = this.pins.filter((pin) => !pin.isUndecided)
+    for (const { content } of decided) this.#removedPublic.delete(content)
     for (const content of this.oncePublic) {
+      const isKept = decided.some((pin) => partsOf(pin.content).includes(content))
       if (this.isPublic(content)) this.#madePublic.add(content)
-      else if (decided.includes(content)) this.#madePublic.delete(content)
+      else if (isKept && !this.#removedPublic.has(content)) this.#madePublic.delete(content)
     }
 
     forgetBefore(this.stored, this.nowMs - REMOVED_STAYS_MS)

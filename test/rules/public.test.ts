@@ -1,6 +1,6 @@
 /** Content becomes public only by an explicit wish, and without files such as `.env`. */
 import { CID } from 'multiformats/cid'
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import {
   blocksToCar,
@@ -38,6 +38,23 @@ async function run(line: string): Promise<string> {
   const { code, stdout, stderr } = await peer.run(line.split(' '))
   return `${code} ${stdout}${stderr}`
 }
+
+describe('a folder that has just become private', () => {
+  it('keeps a pin of its file hidden, also while the node still takes it for public', async () => {
+    const { '': folder, page = '' } = await peer.add('root', 'visibility=public', { page: 'taken back' })
+    await until(() => peer.node.access.isPublic(CID.parse(page)))
+    const changeRoots = vi.spyOn(peer.node.access, 'changeRoots').mockImplementation(() => {
+      throw new Error('the node is busy')
+    })
+
+    await peer.ask('root', `POST /pins/${folder}/visibility?visibility=private`)
+    const pinned = json(await peer.ask('root', `POST /pins/${page}`))
+    changeRoots.mockRestore()
+
+    expect(pinned['visibility']).toMatch(/private|undecided/u)
+    await until(async () => json(await peer.ask('root', `GET /allocations/${page}`))['visibility'] === 'private')
+  })
+})
 
 describe('files such as .env', () => {
   it('stop the next version of a site, unless the command allows them', async () => {

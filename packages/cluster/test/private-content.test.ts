@@ -36,6 +36,7 @@ async function start(
       access,
       tracker,
       hasListedRoots: () => node.hasListed,
+      untilHidden: async () => {},
       watch,
       logger: silentLogger,
     },

@@ -86,7 +86,11 @@ export async function createContent(
   // Only the built-in node can keep blocks from outsiders.
   const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
   const hasListedRoots = (): boolean => roots?.hasListed === true
-  const privateContent = new PrivateContent({ consensus, rpc, access, watch, tracker, hasListedRoots, logger }, peerId)
+  const untilHidden = async (signal: AbortSignal): Promise<void> => await roots?.untilHidden(signal)
+  const privateContent = new PrivateContent(
+    { consensus, rpc, access, watch, tracker, hasListedRoots, untilHidden, logger },
+    peerId,
+  )
   const roots = access && new PublicRoots({ consensus, access, watch, privateContent, pace: tracker.pace, logger })
   const publicContent = new PublicContent({
     consensus,

@@ -38,6 +38,8 @@ export interface PrivateContentComponents extends PrivateCopiesComponents {
   readonly access: Pick<IpfsAccess, 'listBlocks' | 'provenance'> | undefined
   /** See `PublicRoots.hasListed`. */
   readonly hasListedRoots: () => boolean
+  /** See `PublicRoots.untilHidden`. */
+  readonly untilHidden: (signal: AbortSignal) => Promise<void>
   readonly watch: Pick<IpfsWatch, 'error'>
   readonly logger: Logger
 }
@@ -287,7 +289,10 @@ export class PrivateContent implements Startable {
   }
 
   async #askOwnNode(cids: readonly CID[], signal: AbortSignal): Promise<readonly Provenance[]> {
-    const { hasListedRoots } = this.#components
+    const { hasListedRoots, untilHidden } = this.#components
+    // Otherwise a pin of a file could publish it again, just after its folder has become private.
+    await untilHidden(signal)
+
     const hadListed = hasListedRoots()
     const known = (await this.#node?.provenance(cids, { signal })) ?? cids.map((): Provenance => 'unknown')
     if (hadListed && hasListedRoots()) return known

@@ -13,6 +13,7 @@ import { cidFromBytes, cidKey, visibilityOf } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
+import { raceSignal } from 'race-signal'
 
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
@@ -57,6 +58,8 @@ export class PublicRoots implements Startable {
   #denyRows: ReadonlyMap<string, string> = new Map()
   /** Resolves when the node has the present deny rules. Undefined: nobody waits. */
   #rulesSent: PromiseWithResolvers<void> | undefined
+  /** Resolves when the node knows the public pins that have become private. Undefined: it knows them. */
+  #hiddenSent: PromiseWithResolvers<void> | undefined
   /** When the next batch of public pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
   /** Resolves when the node has got all pins that wait now. */
@@ -104,6 +107,11 @@ export class PublicRoots implements Startable {
   get hasListed(): boolean {
     const { store } = this.#components.watch
     return this.#instance !== undefined && this.#instance === store?.instance && this.#pages === 'none'
+  }
+
+  /** Resolves when the node takes no pin for public that has become private. */
+  async untilHidden(signal: AbortSignal): Promise<void> {
+    if (this.#hiddenSent !== undefined) await raceSignal(this.#hiddenSent.promise, signal)
   }
 
   /**
@@ -157,6 +165,8 @@ export class PublicRoots implements Startable {
       } else {
         // A change of an existing pin may take rights away, and somebody may wait for an upload.
         this.#change(rootOf(change.pin))
+        const wasPublic = change.before !== undefined && visibilityOf(change.before.pin) === 'public'
+        if (wasPublic && change.pin.visibility === 'private') this.#hiddenSent ??= Promise.withResolvers()
       }
     }
     this.#sender.wake()
@@ -225,6 +235,8 @@ export class PublicRoots implements Startable {
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
       await access.setRoots(roots, 'changes', { signal })
     }
+    this.#hiddenSent?.resolve()
+    this.#hiddenSent = undefined
     if (isResumed && instance === this.#instance) {
       await access.resume({ signal })
       this.#isOnHold = false
