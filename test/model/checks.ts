@@ -59,7 +59,7 @@ export async function checkStore(world: World): Promise<void> {
 
   // Bitswap asks this function before it sends a block to an outsider. A node learns of changes a moment later.
   const here = home.peers.length === 1 ? stored : await home.findStored([...stored], [home.peer])
-  const hidden = [...here].filter((content) => !model.isServed(content))
+  const hidden = [...here].filter((content) => model.isHidden(content))
   await world.eventually(() => {
     const sent = hidden.find((content) => home.peer.node.access.isPublic(CID.parse(cidOf(content))))
     assert(sent === undefined, `the IPFS node sends hidden content: ${sent}`)
@@ -90,7 +90,7 @@ async function checkContent(world: World, content: Content): Promise<void> {
   const isServed = async (): Promise<boolean> => (await home.visit(`/ipfs/${cidOf(content)}`)) === content
   if (model.isServed(content)) {
     await world.eventually(async () => assert(await isServed(), `the gateway lacks public content: ${content}`))
-  } else {
+  } else if (model.isHidden(content)) {
     assert(!(await isServed()), `the gateway serves hidden content: ${content}`)
   }
 

@@ -166,6 +166,13 @@ export class Model {
     return open.some((pin) => partsOf(pin.content).includes(content))
   }
 
+  /** An undecided pin of content that was public may become public between two checks. */
+  isHidden(content: Content): boolean {
+    const open = this.pins.filter((pin) => pin.isUndecided && this.#madePublic.has(pin.content))
+    const mayBecomePublic = !this.isOnHold && open.some((pin) => partsOf(pin.content).includes(content))
+    return !this.isServed(content) && !mayBecomePublic
+  }
+
   /** The content that a published name must serve. Undefined: there is a reason for a problem. */
   promisedAt(address: Address): Content | undefined {
     const name = this.state.sites.get(address)
@@ -353,8 +360,8 @@ export function keyOf({ name, content, createdMs }: Pin): string {
   return `${name} ${content} ${createdMs}`
 }
 
-export function describe({ content, name, visibility }: Pin): string {
-  return `${content} as ${name} (${visibility})`
+export function describe({ content, name, visibility, isUndecided }: Pin): string {
+  return `${content} as ${name} (${isUndecided ? 'undecided' : visibility})`
 }
 
 function means({ name, content, createdMs }: Wish, pin: Pin): boolean {

@@ -176,6 +176,8 @@ describe('a restored cluster', () => {
     await until(async () => !(await isPinned(outsider, later)))
 
     expect([await isPinned(peer, cids.draft), await isPinned(peer, cids.expiring)]).toEqual([true, true])
+    // A pin that has expired, but stays, can still be changed.
+    await peer.must(['pin', 'set', 'brief', '--private'])
     expect(await findPublication(peer, keys.blog)).toMatchObject({ value: `/ipfs/${cids.blog}` })
     expect(routing.has(keys.site, cids.newerSite)).toBe(true)
     expect(warnings, 'a job would notice the private photo').not.toContain('An IPNS name has a problem')

@@ -116,10 +116,8 @@ function createWrites(
     ...components,
     async record(given, options) {
       if (isReservedOwner(given.owner)) await checkReservedOwners(consensus, [given], options)
-      const isUpload = options.isUpload === true
-      const valid = isUpload
-        ? await withSize(components, validatePinRequest(given), options)
-        : validatePinRequest(given)
+      const checked = validatePinRequest(given, options.keepsExpiry === true ? 0 : undefined)
+      const valid = options.isUpload === true ? await withSize(components, checked, options) : checked
       if (!reserve.hasRoom()) await reserve.check(options)
       const written = await counters.write(gate.logPin(valid, options))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)

@@ -109,7 +109,6 @@ export const change: Action = ({ home, model }, given) => {
       'a file .env would become public': mayPublish && pin.content === 'secret' && !allowSecrets,
       'absent content cannot be checked': mayPublish && pin.content === 'absent',
       'only the newest version has a retention': keep !== undefined && !isNewest,
-      'the pin has expired': pin.expiresMs < model.nowMs,
     },
     send: () => home.ask(user, `POST /requests/${home.lineOf(pin).id}`, { query: settingsQuery(choices) }),
     onSuccess() {

@@ -41,7 +41,6 @@ export const publish: Action = (world, choices) => {
       'absent content cannot be checked': published.some(({ content }) => content === 'absent'),
       'the public list has this name': address === 'ipns' && choices.name === 'pinset-list',
       'the newest version is partial': newest !== shown,
-      'the pin has expired': published.some(({ expiresMs }) => expiresMs < model.nowMs),
     },
     send: () =>
       address === 'domain'

@@ -17,12 +17,13 @@ import type { CID } from 'multiformats/cid'
 import { parseGivenPeerId } from './given-peer-id.ts'
 
 /**
+ * @param nowMs - an expiry must be later.
  * @returns the request, with multiaddrs for its URLs.
  * @throws {InvalidRequestError} with the option and its limit.
  */
-export function validatePinRequest<Request extends PinRequest>(request: Request): Request {
+export function validatePinRequest<Request extends PinRequest>(request: Request, nowMs?: number): Request {
   checkCid(request.cid)
-  checkPinOptions(request)
+  checkPinOptions(request, nowMs)
   checkText('the owner', request.owner ?? '', USER_LIMITS.maxNameBytes)
   return request.origins.length === 0
     ? request
@@ -45,7 +46,7 @@ export function checkCid({ multihash }: CID): void {
 }
 
 /** @throws {InvalidRequestError} with the option and its limit. */
-export function checkPinOptions(request: PinOptions): void {
+export function checkPinOptions(request: PinOptions, nowMs?: number): void {
   checkReplication({ min: request.replicationFactorMin, max: request.replicationFactorMax })
   checkText('the name', request.name, PIN_LIMITS.maxNameBytes)
   const metadata = Object.entries(request.metadata)
@@ -63,7 +64,7 @@ export function checkPinOptions(request: PinOptions): void {
     refuse(`there are more than ${PIN_LIMITS.maxUserAllocations} allocations`)
   }
   for (const peerId of request.userAllocations) parseGivenPeerId(peerId)
-  if (request.expireAtMs !== null) checkExpiry('the pin', request.expireAtMs, Date.now())
+  if (request.expireAtMs !== null) checkExpiry('the pin', request.expireAtMs, nowMs ?? Date.now())
   if (request.pinUpdate !== null) checkCid(request.pinUpdate)
 }
 

@@ -16,12 +16,17 @@ import {
 import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+interface RecordOptions extends PinWriteOptions {
+  /** The request exists with this expiry. It may have passed, because a cluster on hold removes nothing. */
+  readonly keepsExpiry?: boolean
+}
+
 export interface VersionComponents {
   readonly consensus: Pick<Consensus, 'find' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
   readonly ipfs: Pick<IpfsContent, 'open'>
   readonly privateContent: { isOnNoMember(cid: CID): boolean }
   /** Checks the options of a request, and writes it to the log. */
-  readonly record: (request: PinRequest, options: PinWriteOptions) => Promise<Committed<PinOutcome>>
+  readonly record: (request: PinRequest, options: RecordOptions) => Promise<Committed<PinOutcome>>
   readonly logger: Logger
 }
 

@@ -155,7 +155,8 @@ async function commit(
   await checkSameContent(components, read, settings, options)
 
   const holders = options.isUpload === true ? read.newestPin?.allocations : request.holders
-  return await components.record({ ...request, holders }, { ...options, isNew })
+  const keepsExpiry = read.kind === 'change' && request.expireAtMs === read.same?.expireAtMs
+  return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry })
 }
 
 /** Refuses a version that probably belongs to something else. Retention would remove the real versions. */

@@ -76,7 +76,7 @@ function completeWith<Result>(
     then(requests.map((request) => completePin(request, { nowMs: context.timeMs, defaults, find, allocate })))
   const keys: Uint8Array[] = []
   for (const request of requests) {
-    for (const { bytes } of pinsToRead(request, defaults)) keys.push(bytes)
+    for (const { bytes } of pinsToRead(request, defaults, context.timeMs)) keys.push(bytes)
   }
   if (keys.length === 0) return complete(() => undefined)
   return context.get(PINS, keys).then((rows) => {
@@ -85,10 +85,11 @@ function completeWith<Result>(
   })
 }
 
-/** The CIDs whose present pins `completePin` needs. Empty for a pin that all peers hold. */
-export function pinsToRead(request: LoggedRequest, defaults: ReplicationFactors): readonly CID[] {
-  const { cid, pinUpdate } = request
+/** The CIDs whose present pins `completePin` needs. Usually none for a pin that all peers hold. */
+export function pinsToRead(request: LoggedRequest, defaults: ReplicationFactors, nowMs: number): readonly CID[] {
+  const { cid, expireAtMs, pinUpdate } = request
   if (pinUpdate !== null) return [cid, pinUpdate]
+  if (expireAtMs !== null && expireAtMs <= nowMs) return [cid]
   return isEverywhere(factorsOf(request, defaults)) ? [] : [cid]
 }
 

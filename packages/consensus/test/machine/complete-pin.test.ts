@@ -34,7 +34,7 @@ function complete(
 describe('completePin', () => {
   it('needs no look-up for a pin that all peers hold', async () => {
     const request = await requestOf('x', defaults)
-    expect(pinsToRead(toLoggedRequest(request), EVERYWHERE)).toEqual([])
+    expect(pinsToRead(toLoggedRequest(request), EVERYWHERE, 7)).toEqual([])
     const { pin, asked } = complete(request)
     expect(asked).toBeUndefined()
     expect(pin).toMatchObject({ replicationFactorMin: -1, replicationFactorMax: -1, allocations: [], createdMs: 0 })
