@@ -30,8 +30,9 @@ const LONG = [
   // Many processes or libp2p nodes, or much content.
   'test/end-to-end/**/!(clients).test.ts',
   'test/machines/*.test.ts',
-  'packages/api/test/{browser,car,gateway-like-kubo}.test.ts',
-  'packages/cli/test/{add-again,closed-output,completion,verify}.test.ts',
+  'test/rules/follows.test.ts',
+  'packages/api/test/{browser,car,contract,gateway-like-kubo,pinning-service}.test.ts',
+  'packages/cli/test/{add-again,closed-output,completion,terminal,verify}.test.ts',
   'packages/ipfs-node/test/{dag-transfer,gateways,process,providers,requests}.test.ts',
   'packages/ipfs-connector/test/conformance/kubo.test.ts',
   'packages/peer/test/{block-cache,client-names,owners,signed-urls,start-peer}.test.ts',
