@@ -13,7 +13,7 @@ import type { CID } from 'multiformats/cid'
 
 import { OVER_BYTES, type Poll } from './poll.ts'
 
-/** So many unfinished pins take no room from other pins, as in `QuotaGuard`. */
+/** Up to this number of unfinished pins do not count against the quota, as in `QuotaGuard`. */
 const MAX_EXEMPT = 3
 
 interface Account {

@@ -74,14 +74,10 @@ export class Volunteer {
   }
 
   async run(poll: Poll): Promise<void> {
-    const { unknownSizes, pins, bytes } = await poll.usage()
+    const { unknownSizes } = await poll.usage()
     const stored = await this.#versions.newest(poll.signal)
-    if (stored && !this.#findPlan(poll, stored.root)) {
-      // Neither a new leader nor a new quota has to wait for the source. But the source may have lost its content, so
-      // only a lower quota takes copies away here.
-      const quota = quotaOf(poll.follow)
-      await this.#recordPins(poll, unchanged(stored), { mayEvict: pins > quota.pins || bytes > quota.bytes })
-    }
+    // Neither a new leader nor a new quota has to wait for the source.
+    if (stored && !this.#findPlan(poll, stored.root)) await this.#recordPins(poll, unchanged(stored), 'stored')
 
     const { root, records } = await this.#resolve(poll)
     const isStored = stored !== undefined && root.equals(stored.root)
@@ -90,7 +86,7 @@ export class Volunteer {
 
     const list = isStored ? unchanged(stored) : await this.#store(poll, root, stored)
     await poll.see({ records: accepted })
-    const plan = await this.#recordPins(poll, list, { mayEvict: true })
+    const plan = await this.#recordPins(poll, list, 'confirmed')
     await keepProof(poll, list.index, records)
 
     const surplus = await readSurplus(poll, plan)
@@ -136,13 +132,16 @@ export class Volunteer {
   }
 
   /** Step 3. The next poll repeats the refused pins. After an error, it compares the whole list again. */
-  async #recordPins(poll: Poll, list: StoredList, { mayEvict }: { readonly mayEvict: boolean }): Promise<Plan> {
+  async #recordPins(poll: Poll, list: StoredList, state: 'stored' | 'confirmed'): Promise<Plan> {
     const before = this.#findPlan(poll, list.base)
     this.#plan = undefined
     const plan = (before && (await updatePlan(before, list))) ?? (await createPlan(poll, list))
 
-    const evicted = plan.share ? chooseEvictions(poll, await readSurplus(poll, plan), plan.share.room) : []
-    if (evicted.length > 0 && !mayEvict) {
+    const surplus = plan.share ? await readSurplus(poll, plan) : []
+    const evicted = plan.share ? chooseEvictions(poll, surplus, plan.share.room) : []
+    if (evicted.length > 0 && state === 'stored') {
+      // The source may have lost its content. Until it confirms the list, no copy makes room for a new pin.
+      await unpin(poll, chooseEvictions(poll, surplus, await findPresentRoom(poll, surplus)))
       this.#plan = plan
       return plan
     }
@@ -162,6 +161,14 @@ export class Volunteer {
 
 function quotaOf({ maxBytes, maxPins }: Poll['follow']): Amount {
   return { bytes: maxBytes || Infinity, pins: maxPins || Infinity }
+}
+
+/** What the quota leaves for the surplus, if the follow gets no new pins. */
+async function findPresentRoom(poll: Poll, surplus: readonly FoundRequest[]): Promise<Amount> {
+  const quota = quotaOf(poll.follow)
+  const { pins, bytes } = await poll.usage()
+  const surplusBytes = surplus.reduce((sum, { record }) => sum + (record.pin.bytes ?? 0), 0)
+  return { pins: quota.pins - pins + surplus.length, bytes: quota.bytes - bytes + surplusBytes }
 }
 
 function unchanged(version: ListVersion): StoredList {
