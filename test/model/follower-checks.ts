@@ -116,9 +116,9 @@ async function findLacking(
   const hidden = (await friend.list()).filter(({ pin }) => pin.visibility === 'private')
   for (const content of hidden.flatMap(({ pin }) => partsOf(pin.content))) follower.oncePrivate.add(content)
 
-  // No gateway is asked for content that is private at the friend. Only the box can bring it.
+  // A volunteer asks no gateway for content that the box keeps privately.
   const mustArrive = (content: Content): boolean =>
-    role === 'box' || !follower.follows.has('box') || !hidden.some(({ pin }) => pin.content === content)
+    role !== 'volunteer' || !follower.follows.has('box') || !hidden.some(({ pin }) => pin.content === content)
   const isLacking = (content: Content): boolean => stored?.has(content) === false && mustArrive(content)
   return follower.due(role).find((content) => !pinsOf(friend, role).includes(content) || isLacking(content))
 }

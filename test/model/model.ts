@@ -113,8 +113,6 @@ export class Model {
   readonly oncePlain = new Set<Content>()
   /** Public content, also after its removal. Until somebody keeps it privately, a plain pin of it is public. */
   readonly #madePublic = new Set<Content>()
-  /** The part of it whose own public pin was removed. Only a private pin of exactly this content hides it again. */
-  readonly #removedPublic = new Set<Content>()
   #wishes: Wish[] = []
 
   /** The oldest first. */
@@ -159,18 +157,23 @@ export class Model {
 
   /** Whether an outsider gets the first block of this content. */
   isServed(content: Content): boolean {
+    return this.#isOpen(content, (pin) => pin.visibility === 'public')
+  }
+
+  #isOpen(content: Content, isPublic: (pin: Pin) => boolean): boolean {
     const { denied } = this.state
     if (this.isOnHold || denied.has(content)) return false
 
-    const open = this.pins.filter((pin) => pin.visibility === 'public' && !denied.has(pin.content))
+    const open = this.pins.filter((pin) => isPublic(pin) && !denied.has(pin.content))
     return open.some((pin) => partsOf(pin.content).includes(content))
   }
 
   /** An undecided pin of content that was public may become public between two checks. */
   isHidden(content: Content): boolean {
-    const open = this.pins.filter((pin) => pin.isUndecided && this.#madePublic.has(pin.content))
-    const mayBecomePublic = !this.isOnHold && open.some((pin) => partsOf(pin.content).includes(content))
-    return !this.isServed(content) && !mayBecomePublic
+    return !this.#isOpen(
+      content,
+      (pin) => pin.visibility === 'public' || (pin.isUndecided && this.#madePublic.has(pin.content)),
+    )
   }
 
   /** The content that a published name must serve. Undefined: there is a reason for a problem. */
@@ -199,7 +202,6 @@ export class Model {
       this.state.pins.delete(keyOf(pin))
       this.state.replaced.delete(keyOf(pin))
       this.state.removed.set(pin, this.nowMs)
-      if (pin.visibility === 'public') this.#removedPublic.add(pin.content)
       if (this.versions(pin.name).length === 0) this.state.settings.delete(pin.name)
     }
   }
@@ -336,11 +338,10 @@ export class Model {
     }
 
     const decided = this.pins.filter((pin) => !pin.isUndecided)
-    for (const { content } of decided) this.#removedPublic.delete(content)
     for (const content of this.oncePublic) {
       const isKept = decided.some((pin) => partsOf(pin.content).includes(content))
       if (this.isPublic(content)) this.#madePublic.add(content)
-      else if (isKept && !this.#removedPublic.has(content)) this.#madePublic.delete(content)
+      else if (isKept) this.#madePublic.delete(content)
     }
 
     forgetBefore(this.stored, this.nowMs - REMOVED_STAYS_MS)

@@ -58,7 +58,7 @@ describe('PrivateContent', () => {
 
   it.each(['has just started', 'was cut off'])('catches up first on a peer that %s', async (past) => {
     const { consensus, rpc, content } = await start()
-    rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
     if (past === 'was cut off') {
       await content.check([cidOf('film')])
       consensus.emit('leader:change', { leader: null, term: 1 })
@@ -113,7 +113,7 @@ describe('PrivateContent', () => {
 
   it('is undecided while the built-in node is down, although another member has all private pins', async () => {
     const { consensus, rpc, content } = await start(undefined, { error: 'the node is down' })
-    rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map(() => 'unknown'))
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map(() => 'unknown'))
     await consensus.put(DIARY)
     expect(await content.check([INNER])).toEqual(['undecided'])
   })
@@ -147,7 +147,7 @@ describe('PrivateContent with a private pin that no member has', () => {
   async function startWithoutCopy(bytes?: number): ReturnType<typeof start> {
     const started = await start()
     started.rpc.respond(HOLDER.peerId, LACKING_PRIVATE, () => [DIARY.cid])
-    started.rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map(() => 'unknown'))
+    started.rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map(() => 'unknown'))
     const index = await started.consensus.put({ ...DIARY, bytes })
 
     // The pin is not newer than the last change of the members.
@@ -165,7 +165,7 @@ describe('PrivateContent with a private pin that no member has', () => {
 
   it('is undecided if the content arrives right after the response of its node', async () => {
     const { rpc, content } = await startWithoutCopy(100)
-    rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => {
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => {
       rpc.respond(HOLDER.peerId, LACKING_PRIVATE, () => [])
       return cids.map(() => 'unknown')
     })
@@ -293,7 +293,7 @@ describe('PrivateContent.mayBePrivate', () => {
     const { consensus, rpc, content } = await startWithLists()
     await consensus.put(DIARY)
     rpc.respond(HOLDER.peerId, INFO, () => toResponse())
-    rpc.respond(HOLDER.peerId, PROVENANCE, (cids) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
     const counters = { write: (write: unknown) => write }
     const parts = withReports({ consensus, rpc, counters, privateContent: content, freeLogBytes: async () => 1e12 })
     const init = { peerId: SELF.peerId, name: '', version: '', tags: {} }

@@ -1,5 +1,6 @@
 /** What the store has room for. */
-import type { Content, Model } from '../model.ts'
+import { cidOf } from '../contents.ts'
+import { type Content, type Model, partsOf } from '../model.ts'
 import type { World } from '../world.ts'
 
 export function isFilm(content: Content): boolean {
@@ -21,6 +22,12 @@ export function canSend(world: World, content: Content): boolean {
 
 /** No outside node has the content of a pin by CID. So its blocks are uploaded first, unless the store has them. */
 export async function provide({ home, model }: World, content: Content): Promise<void> {
+  // For blocks that were public, a private pin above them counts only after a node has made this pin.
+  const parents = model.pins.filter((pin) => pin.content !== content && partsOf(pin.content).includes(content))
+  if (parents[0] && model.oncePublic.has(content) && !model.isPublic(content)) {
+    await home.peer.untilPinned(cidOf(parents[0].content))
+  }
+
   if (content === 'absent' || model.stored.has(content)) return
 
   if (isFilm(content)) model.giveUpRemovedContent()

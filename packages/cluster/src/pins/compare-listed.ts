@@ -68,7 +68,7 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
   if (createdMs === undefined) {
     wanted = { ...present, ...wanted, createdMs: present.createdMs, successor: wanted.successor }
   }
-  // A line of `GET /allocations` has a date, but neither of these fields.
+  // A line of `GET /allocations` has a date, but no `version` and no `partial`.
   if (wanted.version === undefined && present.version > 0) {
     wanted = { ...wanted, version: present.version, isPartial: present.isPartial }
   }

@@ -18,7 +18,7 @@ import {
   type Rpc,
   type Startable,
 } from '@pinset/interface'
-import { absenceText, bothVersionsOf } from '@pinset/model'
+import { absenceText, bothVersionsOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
@@ -59,7 +59,7 @@ interface Responses {
 }
 
 const NOW = Number.MAX_SAFE_INTEGER
-/** An undecided pin waits so long for the nodes of all running members. A broken node must not hold it up for ever. */
+/** The longest wait of an undecided pin for the nodes of all running members. One of them may be broken. */
 const NODE_WAIT_MS = 10 * 60_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
@@ -77,6 +77,8 @@ export class PrivateContent implements Startable {
   #leadership = { hasCaughtUp: false }
   /** No private pin was removed after this revision. */
   #lastRemoval = 0
+  /** The revision at which a pin has last stopped being public. A member must have applied it before it responds. */
+  #lastHiding = 0
 
   constructor(components: PrivateContentComponents, self: PeerId) {
     this.#components = components
@@ -89,7 +91,10 @@ export class PrivateContent implements Startable {
     const { consensus, rpc } = this.#components
     this.#lastRemoval = consensus.status().appliedIndex
     this.#ends.push(
-      rpc.handle(PROVENANCE, (cids, { signal }) => this.#askOwnNode(cids, signal)),
+      rpc.handle(PROVENANCE, async ({ cids, minRevision }, { signal }) => {
+        await consensus.find([], { minRevision, signal })
+        return await this.#askOwnNode(cids, signal)
+      }),
       rpc.handle(LACKING_PRIVATE, ({ minRevision }, { signal }) => this.#copies.listLacking(minRevision, signal)),
       rpc.handle(
         LIST_BLOCKS,
@@ -163,6 +168,7 @@ export class PrivateContent implements Startable {
 
   #pinChanged(change: PinsetChange): void {
     if (endsPrivatePin(change)) this.#lastRemoval = change.revision
+    if (endsPublicPin(change)) this.#lastHiding = change.revision
 
     for (const pin of [change.before?.pin, change.kind === 'pin' ? change.pin : undefined]) {
       if (pin?.visibility !== 'private') continue
@@ -279,7 +285,7 @@ export class PrivateContent implements Startable {
     const responses = await this.#poll.ask(peerIds, (peerId) =>
       peerId === this.#self
         ? this.#askOwnNode(cids, signal)
-        : this.#components.rpc.call(peerId, PROVENANCE, cids, { signal }),
+        : this.#components.rpc.call(peerId, PROVENANCE, { cids, minRevision: this.#lastHiding }, { signal }),
     )
     const lists = [...responses.values()]
     if (responses.size === peerIds.length) return { lists, responders: peerIds, certainAfter }
@@ -311,6 +317,13 @@ export class PrivateContent implements Startable {
     if (watch.error !== null) throw new Error(watch.error)
     return access
   }
+}
+
+/** Whether some blocks may have lost their public pin. */
+export function endsPublicPin(change: PinsetChange): boolean {
+  const before = change.before?.pin
+  if (before === undefined || visibilityOf(before) !== 'public') return false
+  return change.kind !== 'pin' || visibilityOf(change.pin) !== 'public' || change.pin.mode !== before.mode
 }
 
 /** Whether some blocks may have lost their private pin. */

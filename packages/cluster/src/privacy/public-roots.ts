@@ -18,7 +18,7 @@ import { raceSignal } from 'race-signal'
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
-import type { PrivateContent } from './private-content.ts'
+import { endsPublicPin, type PrivateContent } from './private-content.ts'
 
 const RETRY_MS = 1_000
 const IDLE_MS = 60_000
@@ -58,8 +58,8 @@ export class PublicRoots implements Startable {
   #denyRows: ReadonlyMap<string, string> = new Map()
   /** Resolves when the node has the present deny rules. Undefined: nobody waits. */
   #rulesSent: PromiseWithResolvers<void> | undefined
-  /** Resolves when the node knows the public pins that have become private. Undefined: it knows them. */
-  #hiddenSent: PromiseWithResolvers<void> | undefined
+  /** The revision at which a pin has last stopped being public, and the last such revision that the node knows. */
+  readonly #hidden = { applied: 0, sent: 0, nextSent: Promise.withResolvers<void>() }
   /** When the next batch of public pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
   /** Resolves when the node has got all pins that wait now. */
@@ -109,9 +109,10 @@ export class PublicRoots implements Startable {
     return this.#instance !== undefined && this.#instance === store?.instance && this.#pages === 'none'
   }
 
-  /** Resolves when the node takes no pin for public that has become private. */
+  /** Resolves when the node knows all pins that have stopped being public until now. */
   async untilHidden(signal: AbortSignal): Promise<void> {
-    if (this.#hiddenSent !== undefined) await raceSignal(this.#hiddenSent.promise, signal)
+    const { applied } = this.#hidden
+    while (this.#hidden.sent < applied) await raceSignal(this.#hidden.nextSent.promise, signal)
   }
 
   /**
@@ -156,6 +157,8 @@ export class PublicRoots implements Startable {
 
   #onApply(changes: readonly PinsetChange[]): void {
     for (const change of changes) {
+      if (endsPublicPin(change)) this.#hidden.applied = change.revision
+
       if (change.kind !== 'pin' || !isDecided(change.pin)) {
         const cid = change.kind === 'pin' ? change.pin.cid : change.cid
         const wasSent = change.before === undefined ? change.kind !== 'pin' : isDecided(change.before.pin)
@@ -165,8 +168,6 @@ export class PublicRoots implements Startable {
       } else {
         // A change of an existing pin may take rights away, and somebody may wait for an upload.
         this.#change(rootOf(change.pin))
-        const wasPublic = change.before !== undefined && visibilityOf(change.before.pin) === 'public'
-        if (wasPublic && change.pin.visibility === 'private') this.#hiddenSent ??= Promise.withResolvers()
       }
     }
     this.#sender.wake()
@@ -231,12 +232,7 @@ export class PublicRoots implements Startable {
     this.#rulesSent = undefined
     await this.#sendDenyRules(signal)
     waiting?.resolve()
-    while (this.#urgent.size > 0) {
-      const roots = takeBatch(this.#urgent).map(([, root]) => root)
-      await access.setRoots(roots, 'changes', { signal })
-    }
-    this.#hiddenSent?.resolve()
-    this.#hiddenSent = undefined
+    await this.#sendUrgent(signal)
     if (isResumed && instance === this.#instance) {
       await access.resume({ signal })
       this.#isOnHold = false
@@ -254,6 +250,19 @@ export class PublicRoots implements Startable {
     // A rest of the worker would delay urgent changes too.
     this.#nextBatchMs = performance.now() + pace.gatherMs()
     return 0
+  }
+
+  async #sendUrgent(signal: AbortSignal): Promise<void> {
+    const hidden = this.#hidden
+    while (this.#urgent.size > 0 || hidden.sent < hidden.applied) {
+      const roots = takeBatch(this.#urgent).map(([, root]) => root)
+      const sent = this.#urgent.size === 0 ? hidden.applied : hidden.sent
+      await this.#components.access.setRoots(roots, 'changes', { signal })
+
+      hidden.sent = sent
+      hidden.nextSent.resolve()
+      hidden.nextSent = Promise.withResolvers()
+    }
   }
 
   /** A node that has started gets all rules before the first public pin. */

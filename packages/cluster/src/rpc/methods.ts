@@ -255,7 +255,11 @@ export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), {
 const provenance = word(['unknown', 'private', 'foreign', 'undecided', 'in-private-pin'], 'undecided')
 
 /** See `IpfsAccess.provenance`. */
-export const PROVENANCE = declareCall('ipfs.provenance', list(cid, MAX_PROVENANCES), list(provenance, MAX_PROVENANCES))
+export const PROVENANCE = declareCall(
+  'ipfs.provenance',
+  z.object({ cids: list(cid, MAX_PROVENANCES), minRevision: count }),
+  list(provenance, MAX_PROVENANCES),
+)
 
 /** The private pins that the member still has to fetch. Null: it cannot tell, or they are too many. */
 export const LACKING_PRIVATE = declareCall(

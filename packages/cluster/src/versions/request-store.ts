@@ -17,7 +17,7 @@ import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 interface RecordOptions extends PinWriteOptions {
-  /** The request exists with this expiry. It may have passed, because a cluster on hold removes nothing. */
+  /** The request exists with this expiry, which may have passed: a cluster on hold removes nothing. */
   readonly keepsExpiry?: boolean
 }
 

@@ -151,7 +151,10 @@ async function commit(
   options: Options & PinWriteOptions,
 ): Promise<Committed<PinOutcome>> {
   checkSettings(settings)
-  for (const old of options.replaces ?? []) checkSuccessor(old, request)
+  for (const old of options.replaces ?? []) {
+    if (options.onlyAdds === true) throw new RefusedError('this token can only add; use a token with the scope "pin"')
+    checkSuccessor(old, request)
+  }
   await checkSameContent(components, read, settings, options)
 
   const holders = options.isUpload === true ? read.newestPin?.allocations : request.holders
