@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
+import { leaf } from '../../packages/ipfs-connector/test/conformance/blocks.ts'
 import { blocksToCar, folderToCar, multipart, startPeer, until } from '../peers/index.ts'
 
 const KB = 1000
@@ -44,6 +45,18 @@ describe('a full store', () => {
     const folder = await peer.writeFiles({ film: randomBytes(size * KB) })
 
     expect((await peer.run(['add', folder])).stderr).toContain('storage limit')
+    expect(await hasRemoved()).toBe(true)
+  })
+
+  it('deletes no removed content for an upload that cannot fit, and is written together with a small one', async () => {
+    const [film, note] = [leaf(1500 * KB), leaf(KB)]
+    using large = peer.node.store.begin()
+    using small = peer.node.store.begin()
+    large.expect(film.bytes.length)
+    await Promise.all([large.put(film.cid, film.bytes), small.put(note.cid, note.bytes)])
+
+    await expect(large.flush()).rejects.toThrow('storage limit')
+    await small.flush()
     expect(await hasRemoved()).toBe(true)
   })
 

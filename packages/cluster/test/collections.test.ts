@@ -4,6 +4,7 @@
  */
 import type { Block } from '@pinset/dag'
 import { type Lease, type Pin, silentLogger } from '@pinset/interface'
+import { setTimeout } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { leaf, parent, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
@@ -61,6 +62,11 @@ async function upload(): Promise<{ readonly block: Block; readonly endRequest: (
   const entries = streamOf([file('a.car', carOf([block], [block]))])
   await readAll(node.ipfs.add(entries, { format: 'car', onLease: lease.resolve }))
   return { block, endRequest: tracker.uploads.begin(await lease.promise) }
+}
+
+function delayUnpins(): void {
+  const unpin = node.ipfs.unpin.bind(node.ipfs)
+  vi.spyOn(node.ipfs, 'unpin').mockImplementation((...args) => setTimeout(300).then(() => unpin(...args)))
 }
 
 describe.each<[string, () => Promise<unknown>]>([
@@ -137,6 +143,28 @@ describe.each<[string, () => Promise<unknown>]>([
     expect(await readable(node.ipfs, first.block, second.block, open.block)).toEqual([false, false, true])
   })
 
+  it('deletes an upload whose pin was just removed in a stream of changes', async () => {
+    vi.spyOn(tracker.pace, 'gatherMs').mockReturnValue(400)
+    const { block, endRequest } = await upload()
+    await pinInBurst(block)
+    await endRequest()
+    await tracker.uploads.flush(signal)
+    await consensus.logUnpin(block.cid)
+    await collect()
+    expect(await readable(node.ipfs, block)).toEqual([false])
+  })
+
+  it('waits for a removal that is on its way to the node', async () => {
+    const block = leaf()
+    await store(node.ipfs, block)
+    await pinInBurst(block)
+    await tracker.reconciled(signal)
+    delayUnpins()
+    await consensus.logUnpin(block.cid)
+    await collect()
+    expect(await readable(node.ipfs, block)).toEqual([false])
+  })
+
   it('lets no burst put off a pin until its end', async () => {
     const [lastStep, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     vi.spyOn(must(node.running).store, 'createBallast').mockImplementationOnce(async () => {
@@ -157,5 +185,30 @@ describe.each<[string, () => Promise<unknown>]>([
       await collecting
     }
     await expect.poll(() => tracker.pace.putOffMs(), WAIT).toBeGreaterThan(0)
+  })
+})
+
+describe('an upload that does not fit', () => {
+  it('gets the space of a pin that was just removed, although the node knows of no garbage', async () => {
+    const { garbage } = must(node.running)
+    const block = leaf(1000)
+    await store(node.ipfs, block)
+    await pinInBurst(block)
+    expect(await garbage.freeUpSpace(500, 500)).toBe(false)
+
+    delayUnpins()
+    await consensus.logUnpin(block.cid)
+    expect(await garbage.freeUpSpace(500, 500)).toBe(true)
+  })
+
+  it('spares content whose pin was removed before the node had it', async () => {
+    const [removed, junk] = [leaf(1000), leaf(1000)]
+    await store(node.ipfs, removed, junk)
+    delayUnpins()
+    await pinInBurst(removed)
+    await consensus.logUnpin(removed.cid)
+
+    await must(node.running).garbage.freeUpSpace(500, 500)
+    expect(await readable(node.ipfs, removed, junk)).toEqual([true, false])
   })
 })

@@ -39,12 +39,6 @@ export const fillStore: Action = (world) => {
 
   return {
     async send() {
-      // A node that has not pinned the content yet learns only from the removal that it had a pin.
-      await world.eventually(async () => {
-        const waiting = await world.home.read('root', 'GET /pins?filter=unpin_queued,unpinning')
-        assert(waiting.length === 0, 'a removal does not reach the IPFS node')
-      })
-
       for (let count = 0; count < 4; count++) await upload(0.25)
       assert(!isSuccess(await upload(1.1)), 'the store takes more than its limit')
     },

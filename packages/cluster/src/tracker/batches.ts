@@ -1,12 +1,16 @@
 /** The steps that pin and unpin many CIDs with one call to the IPFS node. */
 import type { PinStatus } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import { setTimeout } from 'node:timers/promises'
 
 import type { Row, RowChange } from './copy-row.ts'
 import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
 
 /** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
 const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
+/** A write may wait for the collection, so a long queue of unpins must not hold it up. */
+const UNPINS_WAIT_MS = 3_000
+const UNPINS_LOOK_MS = 20
 
 /**
  * Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed
@@ -74,6 +78,19 @@ export async function unpin(
     signal.throwIfAborted()
     // The node may have removed some of the pins.
     return rows.map((row) => ({ ...jobs.fail(row, error), mode: null }))
+  }
+}
+
+/**
+ * Gives the node some time to hear of all removed pins. Call this before a garbage collection. Otherwise their content
+ * gives no space, or counts as content that never had a pin.
+ */
+export async function waitForUnpins({ jobs, table, watch }: JobContext, signal: AbortSignal): Promise<void> {
+  const timeout = AbortSignal.timeout(UNPINS_WAIT_MS)
+  const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && table.failure === null
+
+  while (!timeout.aborted && canUnpin() && (await table.hasWork('unpin'))) {
+    await setTimeout(UNPINS_LOOK_MS, undefined, { signal })
   }
 }
 

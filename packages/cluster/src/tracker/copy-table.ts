@@ -158,6 +158,15 @@ export class CopyTable {
     return (await this.#database.run<[Count[]]>([COUNTS]))[0]
   }
 
+  /** Whether a row of this queue is due or taken. */
+  async hasWork(queue: Queue): Promise<boolean> {
+    const lists = await this.#database.run<StoredRow[][]>(
+      [`SELECT ${ROW} ${DUE}`, queue, this.nowMs, 1],
+      [`SELECT ${ROW} FROM copies WHERE takenFrom NOT NULL AND queue = ? LIMIT 1`, queue],
+    )
+    return lists.some((rows) => rows.length > 0)
+  }
+
   /** The row of each CID, in order. */
   async find(cids: readonly CID[]): Promise<readonly (Row | undefined)[]> {
     const keys = cids.map(rowKey)

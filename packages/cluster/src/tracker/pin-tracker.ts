@@ -16,7 +16,7 @@ import type { CID } from 'multiformats/cid'
 import { WritePace } from '../monitor/write-pace.ts'
 import type { Changes, PinInfoResponse } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
-import { pinWaiting } from './batches.ts'
+import { pinWaiting, waitForUnpins } from './batches.ts'
 import { ChangedPins } from './changed-pins.ts'
 import type { PinTrackerComponents } from './context.ts'
 import { CopyTable } from './copy-table.ts'
@@ -343,6 +343,7 @@ export class PinTracker implements Startable {
     await wanted.catchUp()
     // The peer may have caught up with a snapshot, whose pins have no rows yet.
     if (cursor.isBehind) await reconciler.reconciled(signal)
+    await waitForUnpins({ ...this.#parts, table: this.#table }, signal)
     await pinWaiting({ ...this.#parts, table: this.#table }, signal)
     return wanted
   }

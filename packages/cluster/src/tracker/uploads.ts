@@ -24,7 +24,6 @@ interface Ended {
   roots: readonly CID[]
   /** True until the roots were looked at once. */
   isFresh: boolean
-  readonly looked: PromiseWithResolvers<void>
 }
 
 /** In these queues, a row without a failure finds the uploaded content by itself. */
@@ -42,8 +41,8 @@ export class Uploads {
   readonly #ended = new Set<Ended>()
   /** In a stream of changes, the worker rests until this time. As in `performance.now()`. */
   #restsUntilMs = 0
-  /** Belongs to the request that ended last. Its round also covers all earlier requests. */
-  #lastLooked = Promise.resolve()
+  /** Resolved at the end of the next round that begins, or at the stop. */
+  #nextLook = Promise.withResolvers<void>()
 
   constructor(context: UploadsContext) {
     this.#context = context
@@ -64,10 +63,8 @@ export class Uploads {
   /** Leaves the remaining leases to the connector. */
   async stop(): Promise<void> {
     await this.#worker.stop()
-    for (const { lease, looked } of this.#ended) {
-      lease.abandon()
-      looked.resolve()
-    }
+    for (const { lease } of this.#ended) lease.abandon()
+    this.#nextLook.resolve()
   }
 
   /** The number of roots that have only a lease. Perhaps no other peer has their content. */
@@ -94,18 +91,19 @@ export class Uploads {
     for (const root of lease.roots) count(this.#roots, root, 1)
     return async () => {
       if (this.#context.stopping.aborted) return lease.abandon()
-      const ended = { lease, roots: lease.roots, isFresh: true, looked: Promise.withResolvers<void>() }
-      this.#ended.add(ended)
-      this.#lastLooked = ended.looked.promise
+      this.#ended.add({ lease, roots: lease.roots, isFresh: true })
       this.#worker.wake()
       const isGathering = this.#context.pace.gatherMs() > 0 || performance.now() < this.#restsUntilMs
-      if (!isGathering) await ended.looked.promise
+      if (!isGathering) await this.#nextLook.promise
     }
   }
 
-  /** Waits for one attempt to end the leases of all finished requests. A lease stays if a pin may still need it. */
+  /** Waits for a new attempt to end the leases of all finished requests. A lease stays if a pin may still need it. */
   async flush(signal: AbortSignal): Promise<void> {
-    await raceSignal(this.#lastLooked, signal)
+    if (this.#ended.size === 0) return
+
+    this.#worker.wake()
+    await raceSignal(this.#nextLook.promise, signal)
   }
 
   /** A root of an upload is being pinned. Its lease stays until the outcome is known. */
@@ -125,14 +123,16 @@ export class Uploads {
   }
 
   async #look(signal: AbortSignal): Promise<number> {
-    const all = [...this.#ended]
+    const look = this.#nextLook
+    this.#nextLook = Promise.withResolvers()
+
     try {
-      const decided = all.filter(
+      const decided = [...this.#ended].filter(
         ({ roots }) => this.#writes.size === 0 || !roots.some((root) => this.#writes.has(cidKey(root))),
       )
       if (decided.length > 0) await this.#release(decided, signal)
     } finally {
-      for (const { looked } of all) looked.resolve()
+      look.resolve()
     }
     return Infinity
   }
@@ -166,8 +166,8 @@ export class Uploads {
     }
     await table.begin([...works.values()])
     const done = leases.filter(({ roots }) => roots.length === 0)
-    for (const ended of done) this.#ended.delete(ended)
     await Promise.all(done.map(({ lease }) => lease.release()))
+    for (const ended of done) this.#ended.delete(ended)
   }
 }
 

@@ -395,24 +395,25 @@ export class BlockStore {
       if (await freeUpSpace(lackingBytes + spareBytes, uploadBytes)) continue
 
       const cause = await this.#noSpace()
-      const largest = this.#findGrowing(batch).reduce((a, b) => (countAllBytes(b) > countAllBytes(a) ? b : a))
+      const largest = findLargest(this.#findGrowing(batch))
       largest.failure = { cause }
       // Otherwise the node would look full, and get no small pins. What was spared so far stays.
       while (await freeUpSpace(Infinity, uploadBytes > 0 ? Infinity : 0));
     }
   }
 
-  /** The space that is needed to finish at least one transfer of this batch. 0: unknown. */
+  /**
+   * The space that is needed to finish the largest transfer of this batch. 0: unknown. If that transfer fails, the
+   * others ask again.
+   */
   #countUploadBytes({ blocks }: Batch, lackingBytes: number): number {
-    const transfers = [...new Set(blocks.map(({ transfer }) => transfer))]
-    if (transfers.some(({ expectedBytes }) => expectedBytes === undefined)) return 0
+    const largest = findLargest(blocks.map(({ transfer }) => transfer))
+    if (largest.expectedBytes === undefined) return 0
 
-    const newBlocks = this.#batch?.blocks.filter(({ cid }) => this.size(cid) === undefined) ?? []
-    const laterBytes = transfers.map((transfer) => {
-      const waiting = newBlocks.filter((block) => block.transfer === transfer)
-      return waiting.reduce((sum, { bytes }) => sum + bytes.byteLength, countAllBytes(transfer) - transfer.bytes)
-    })
-    return lackingBytes + Math.min(...laterBytes)
+    const next = this.#batch?.blocks ?? []
+    const waiting = next.filter(({ cid, transfer }) => transfer === largest && this.size(cid) === undefined)
+    const waitingBytes = waiting.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
+    return lackingBytes + waitingBytes + countAllBytes(largest) - largest.bytes
   }
 
   /**
@@ -476,6 +477,10 @@ export class BlockStore {
 
 function countAllBytes({ bytes, expectedBytes = 0 }: TransferState): number {
   return Math.max(bytes, expectedBytes)
+}
+
+function findLargest(transfers: readonly TransferState[]): TransferState {
+  return transfers.reduce((a, b) => (countAllBytes(b) > countAllBytes(a) ? b : a))
 }
 
 function lacksSpace({ failure }: TransferState): boolean {

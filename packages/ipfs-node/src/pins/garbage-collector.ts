@@ -4,7 +4,8 @@
  *
  * - A lease ends after `leaseMs`. The oldest leases end earlier if the disk is almost full, or if a write does not fit.
  * - One collection runs at a time, and none that is known to find nothing.
- * - Collections use at most a tenth of the time, except when a write does not fit and there is garbage for certain.
+ * - Collections use at most a tenth of the time, except when a write does not fit and there is garbage for certain. An
+ *   upload of known size that does not fit always gets a collection.
  * - The pins may be incomplete after a start: a crash can lose the newest, and a rebuilt index has none. So nothing is
  *   deleted before `allow`.
  * - The peer may know pins that the node lacks still. So each collection that it has not asked for waits for its
@@ -149,7 +150,8 @@ export class GarbageCollector {
    * @returns true if space was freed. The write may need more, so call this again.
    */
   async freeUpSpace(neededBytes: number, uploadBytes = 0): Promise<boolean> {
-    if (neededBytes === Infinity) this.#hasGarbage = 'yes'
+    // The peer may know of a removed pin that the node has still. A fetch is tried again, but an upload is not.
+    if (neededBytes === Infinity || uploadBytes > 0) this.#hasGarbage = 'yes'
     const goal = { expiredMs: -Infinity, neededBytes, uploadBytes }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
     const isDue = this.#running !== undefined || isPromising
