@@ -23,9 +23,9 @@ export function canSend(world: World, content: Content): boolean {
 /** No outside node has the content of a pin by CID. So its blocks are uploaded first, unless the store has them. */
 export async function provide({ home, model }: World, content: Content): Promise<void> {
   // For blocks that were public, a private pin above them counts only after a node has made this pin.
-  const parents = model.pins.filter((pin) => pin.content !== content && partsOf(pin.content).includes(content))
-  if (parents[0] && model.oncePublic.has(content) && !model.isPublic(content)) {
-    await home.peer.untilPinned(cidOf(parents[0].content))
+  const parent = model.pins.find((pin) => pin.content !== content && partsOf(pin.content).includes(content))
+  if (parent && model.oncePublic.has(content) && !model.isPublic(content)) {
+    await home.peer.untilPinned(cidOf(parent.content))
   }
 
   if (content === 'absent' || model.stored.has(content)) return
