@@ -1,5 +1,5 @@
 /** `pinset follow` and `pinset unfollow`. */
-import { type Follow, FOLLOW, followOwner, inherits, type FollowStatus } from '@pinset/endpoints'
+import { type Follow, FOLLOW, followOwner, followsName, type FollowStatus } from '@pinset/endpoints'
 import { bytesText, countText, durationText, parseBytes } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'
 
@@ -128,12 +128,12 @@ function quotaText({ maxBytes, maxPins }: Follow): string {
 }
 
 function keepText({ source, keep, keepRemovedMs, isPublicList }: Follow): string {
-  if (inherits({ source }) && !isPublicList) return keep === 0 ? 'all' : countText(keep, 'version')
+  if (followsName({ source }) && !isPublicList) return keep === 0 ? 'all' : countText(keep, 'version')
   return keepRemovedMs === 0 ? 'all' : `${durationText(keepRemovedMs)} after removal`
 }
 
 function listCommand(follow: Follow): string {
-  return inherits(follow) && !follow.isPublicList
+  return followsName(follow) && !follow.isPublicList
     ? commandText('versions', followOwner(follow), follow.name)
     : commandText('ls', followOwner(follow))
 }

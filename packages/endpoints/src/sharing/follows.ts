@@ -84,7 +84,7 @@ export interface FollowStatus extends Follow {
 }
 
 /** Whether the source is an IPNS key or a DNSLink domain. Any other source is a list. */
-export function inherits({ source }: Pick<Follow, 'source'>): boolean {
+export function followsName({ source }: Pick<Follow, 'source'>): boolean {
   return parseContentAddress(source)?.namespace === 'ipns'
 }
 

@@ -1,6 +1,6 @@
 /** Keeps the follows. The leader polls each source in a job of its own. */
 import { checkText } from '@pinset/cluster'
-import { type Follow, followOwner, inherits, type FollowStatus, LIST_NAME, type NewFollow } from '@pinset/endpoints'
+import { type Follow, followOwner, followsName, type FollowStatus, LIST_NAME, type NewFollow } from '@pinset/endpoints'
 import {
   type AbortOptions,
   InvalidRequestError,
@@ -143,7 +143,7 @@ export class Follows implements Startable {
 
     // A volunteer can change the budget while the source is down.
     let isPublicList = same?.isPublicList === true && !replace
-    if (!inherits(given)) {
+    if (!followsName(given)) {
       await openSource(source, { token, signal })
     } else if (!isPublicList) {
       const { path } = await resolveSource(this.#components, { source, origins }, { signal })
@@ -247,7 +247,7 @@ export class Follows implements Startable {
   async #read(poll: Poll): Promise<number> {
     const { peer, follow, signal } = poll
     if (!follow.isPublicList) {
-      await (inherits(follow) ? pollName(poll) : pollList(poll))
+      await (followsName(follow) ? pollName(poll) : pollList(poll))
       return follow.everyMs
     }
 
@@ -314,11 +314,11 @@ function checkFollow(follow: NewFollow): void {
 
   if (/^\w+:\/\/[^/]*@/u.test(source)) refuse('the URL must not contain a password; use --token-file')
   if (parseContentAddress(source)?.namespace === 'ipfs') refuse('a CID never changes; pin it with `pinset pin add`')
-  if (!inherits(follow) && !source.includes('://')) {
+  if (!followsName(follow) && !source.includes('://')) {
     refuse(`${JSON.stringify(source)} is not a source; write /ipns/NAME, or a URL`)
   }
 
-  if (inherits(follow) ? token !== '' : origins.length > 0) {
+  if (followsName(follow) ? token !== '' : origins.length > 0) {
     refuse('a name takes no token, and only a name takes --origin')
   }
   if (origins.length > FOLLOW_LIMITS.maxOrigins || origins.some((each) => !parseGateway(each) || !URL.canParse(each))) {
@@ -334,7 +334,7 @@ function checkName(name: string): void {
 
 /** @throws {InvalidRequestError} when an option does not fit the kind of the source. */
 function checkOptions(follow: NewFollow, isPublicList: boolean): void {
-  const isList = isPublicList || !inherits(follow)
+  const isList = isPublicList || !followsName(follow)
   if (isList && follow.keep !== undefined) refuse('this source is a list, so use --keep-removed instead of --keep')
   if (!isList && follow.keepRemovedMs !== undefined) {
     refuse('this source is no list, so use --keep instead of --keep-removed')
