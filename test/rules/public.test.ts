@@ -56,6 +56,39 @@ describe('a folder that has just become private', () => {
   })
 })
 
+describe('an upload without a pin, in a cluster without private pins', () => {
+  const file = (content: string) => multipart([{ path: 'diary', content }])
+
+  it.each([
+    ['api', 'POST /add?no-pin=true', 'cid'],
+    ['ipfsProxy', 'POST /api/v0/add?pin=false', 'Hash'],
+    ['ipfsProxy', 'POST /api/v0/block/put', 'Key'],
+  ] as const)('stays private when another peer pins its CID: %s, %s', async (api, line, field) => {
+    const cluster = await startCluster(2)
+    onTestFinished(cluster.stop)
+    const [other, holder = other] = cluster.peers
+
+    const cid = json(await holder.ask('root', line, { ...file('only here'), api }))[field]
+    const pinned = json(await other.ask('root', `POST /pins/${String(cid)}`))
+
+    expect(pinned['visibility']).toMatch(/private|undecided/u)
+  })
+
+  it('stays hidden while its peer is off, and is private afterwards', async () => {
+    const cluster = await startCluster(3)
+    onTestFinished(cluster.stop)
+    const [other, , holder = other] = cluster.peers
+    const cid = String(json(await holder.ask('root', 'POST /add?no-pin=true', file('only here')))['cid'])
+
+    await holder.restart({
+      async whileStopped() {
+        expect(json(await other.ask('root', `POST /pins/${cid}`))['visibility']).toBe('undecided')
+      },
+    })
+    await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
+  })
+})
+
 describe('files such as .env', () => {
   it('stop the next version of a site, unless the command allows them', async () => {
     await publishSite('blog')

@@ -7,6 +7,7 @@ import { clusterPins } from '../src/cluster-pins.ts'
 import type { ClusterComponents } from '../src/components.ts'
 import { PrivateContent } from '../src/privacy/private-content.ts'
 import { PrivateCopies } from '../src/privacy/private-copies.ts'
+import { UPLOADERS_EXTENSION } from '../src/privacy/uploaders.ts'
 import { VisibilityGate, type VisibilityGateComponents } from '../src/privacy/visibility-gate.ts'
 import { INFO, LACKING_PRIVATE, LIST_BLOCKS, MAX_UNFINISHED, PROVENANCE } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -21,7 +22,7 @@ async function start(
   node = { provenance: 'unknown' as Provenance, hasListed: true },
   watch: { error: string | null } = { error: null },
 ): Promise<{ consensus: SoloConsensus; rpc: FakeRpc; content: PrivateContent }> {
-  const [consensus, rpc] = [await startConsensus(), new FakeRpc()]
+  const [consensus, rpc] = [await startConsensus({ extensions: [UPLOADERS_EXTENSION] }), new FakeRpc()]
   consensus.members.push(SELF, HOLDER)
   for (const { peerId } of consensus.members) rpc.respond(peerId, LACKING_PRIVATE, () => [])
   const access = {
@@ -129,6 +130,16 @@ describe('PrivateContent', () => {
 
     consensus.isReachable = false
     expect(await content.checkAgain(records)).toEqual(['foreign', 'foreign'])
+  })
+
+  it('asks members at the revision at which a pin has stopped being public', async () => {
+    const { consensus, rpc, content } = await start()
+    await consensus.put({ ...DIARY, visibility: 'public' })
+    await consensus.put(DIARY)
+    const hiddenAt = consensus.status().appliedIndex
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ minRevision }) => [minRevision < hiddenAt ? 'foreign' : 'in-private-pin'])
+
+    expect(await content.check([INNER])).toEqual(['private'])
   })
 
   it('is undecided about a stored block until the node has all public pins', async () => {

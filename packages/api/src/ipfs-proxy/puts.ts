@@ -68,7 +68,8 @@ async function* put(
       carHeader(isRoot ? [block.cid] : []),
       ...carSection(isRoot ? block : asImportable(block)),
     ])
-    for await (const { cid } of whole.createImportStream([{ path: '', content }], { format: 'car', signal })) {
+    const options = { format: 'car', noPin: !isRoot, signal } as const
+    for await (const { cid } of whole.createImportStream([{ path: '', content }], options)) {
       await pinRoot({ cid, owner })
     }
   }

@@ -37,7 +37,7 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
       const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) => {
         Stats = { BlockCount: blocks, BlockBytesCount: blockBytes }
       }
-      const options = { format: 'car', onImported, signal: call.signal } as const
+      const options = { format: 'car', noPin: !isPinned, onImported, signal: call.signal } as const
       const imported = addedFrom(call, options, isPinned ? nameUnnamed : withoutRoots)
       for await (const { cid, droppedBlocks, uncheckedBlocks } of imported) {
         if (!isPinned) continue
@@ -75,6 +75,7 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   const options = {
     ...chosenUnixfsOptions({ ...query, layout }),
     onlyHash,
+    noPin: !pin,
     isOneVersion: Boolean(name),
     versionOf: { owner: call.owner, name },
     signal,

@@ -46,6 +46,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       await using pinRoot = createRootPinner(call)
       const options = {
         ...addOptions,
+        noPin,
         isOneVersion,
         expectedBytes: query.expectedBytes,
         versionOf: pinOptions,

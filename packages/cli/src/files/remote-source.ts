@@ -39,7 +39,7 @@ export async function copyPins(
   advice: string,
 ): Promise<Error | undefined> {
   const { client, progress } = context
-  const destination: Destination = { ...client, store: async (car) => await client.addCar(car, { noPin: true }) }
+  const destination: Destination = { ...client, store: async (car) => await client.addCar(car) }
   const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
     progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),
   ).catch((error: unknown) => {

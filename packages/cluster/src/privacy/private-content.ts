@@ -3,7 +3,7 @@
  * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked, unless the
  * `BlockFilter` lacks the CID.
  *
- * A CID is undecided while the only copy of a private pin may be on a silent member, or on a former member.
+ * A CID is undecided while the only copy of private content may be on a silent member, or on a former member.
  */
 import {
   type AbortOptions,
@@ -27,6 +27,7 @@ import { LACKING_PRIVATE, LIST_BLOCKS, MAX_PROVENANCES, PROVENANCE, splitList } 
 import { BlockFilter } from './block-filter.ts'
 import { PrivateCopies, type PrivateCopiesComponents } from './private-copies.ts'
 import { QuickPoll } from './quick-poll.ts'
+import { listUploaders } from './uploaders.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = PinVisibility | 'foreign'
@@ -48,7 +49,7 @@ interface Question {
   readonly cid: CID
   /** The revision at which the CID was pinned, or `NOW`. */
   readonly since: number
-  /** The members that must respond, because only their nodes know their uploads without a pin. */
+  /** The members that must respond, because only their nodes know the blocks of refused or broken uploads. */
   readonly required: readonly PeerId[]
 }
 
@@ -90,6 +91,7 @@ export class PrivateContent implements Startable {
   async start(): Promise<void> {
     const { consensus, rpc } = this.#components
     this.#lastRemoval = consensus.status().appliedIndex
+    let uploaders = listUploaders(consensus)
     this.#ends.push(
       rpc.handle(PROVENANCE, async ({ cids, minRevision }, { signal }) => {
         await consensus.find([], { minRevision, signal })
@@ -101,6 +103,11 @@ export class PrivateContent implements Startable {
         async (after, { signal }) => (await this.#node?.listBlocks(after, { signal })) ?? NO_BLOCKS,
       ),
       consensus.events.on('pin:apply', ({ changes }) => changes.forEach((change) => this.#pinChanged(change))),
+      consensus.events.on('entries:apply', () => {
+        if (listUploaders(consensus) === uploaders) return
+        uploaders = listUploaders(consensus)
+        this.#filter.invalidate()
+      }),
       // This includes a new leader, and a member that has become reachable.
       consensus.events.on('status:change', () => this.#filter.invalidate()),
       consensus.events.on('leader:change', () => {
@@ -204,7 +211,11 @@ export class PrivateContent implements Startable {
   /** The members to ask about a new CID. */
   #chooseMembers(): readonly PeerId[] {
     const hasPrivateContent = this.#hasPrivatePins || this.#copies.listRecentRemovals().length > 0
-    return hasPrivateContent ? this.#listReachable() : [this.#self]
+    if (hasPrivateContent) return this.#listReachable()
+
+    const uploaders = new Set(listUploaders(this.#components.consensus).map(({ peerId }) => peerId))
+    if (uploaders.size === 0) return [this.#self]
+    return this.#listReachable().filter((peerId) => peerId === this.#self || uploaders.has(peerId))
   }
 
   /**
@@ -218,7 +229,9 @@ export class PrivateContent implements Startable {
     if (peerIds.length === 0 && this.#components.access !== undefined) return Infinity
 
     const { membership, index } = this.#components.consensus.peers()
-    if (membership.members.some(({ peerId }) => !peerIds.includes(peerId))) {
+    const silent = membership.members.filter(({ peerId }) => !peerIds.includes(peerId))
+    if (silent.some(({ peerId }) => this.#copies.hasRecentUpload(peerId))) return Infinity
+    if (silent.length > 0) {
       // A silent member may be the only one that knows the blocks of a removed pin.
       const knowAll = (await this.#copies.areAllOn(peerIds)) && this.#copies.wereRemovedOn(peerIds)
       return knowAll ? this.#lastRemoval : Infinity

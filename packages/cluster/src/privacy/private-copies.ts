@@ -1,4 +1,5 @@
 /** Finds out whether some members together have all private pins. Then their nodes know all blocks of these pins. */
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { Consensus, PeerId, Pin, PinRecord, PrivatePinCount, PrivateRemoval, Rpc } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -6,9 +7,10 @@ import type { CID } from 'multiformats/cid'
 import { LACKING_PRIVATE, MAX_UNFINISHED } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { QuickPoll } from './quick-poll.ts'
+import { listUploaders } from './uploaders.ts'
 
 export interface PrivateCopiesComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'privatePins' | 'privateRemovals' | 'status'>
+  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'privatePins' | 'privateRemovals' | 'status'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly tracker: Pick<PinTracker, 'isBehind' | 'unfinished'>
 }
@@ -85,6 +87,12 @@ export class PrivateCopies {
   wereRemovedOn(peerIds: readonly PeerId[]): boolean {
     const removals = this.listRecentRemovals()
     return removals.length === 0 || areAllocated(removals, peerIds)
+  }
+
+  /** Whether this member has lately stored an upload without a pin. */
+  hasRecentUpload(member: PeerId): boolean {
+    const last = listUploaders(this.#components.consensus).find(({ peerId }) => peerId === member)
+    return last !== undefined && Date.now() - last.timeMs < REMOVED_MS
   }
 
   /** Responds to `LACKING_PRIVATE`. */

@@ -213,6 +213,11 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 /** The options of `Cluster.createImportStream`. */
 export interface ImportOptions extends AddOptions {
   /**
+   * The caller will not pin the content. The peer tells the cluster, so that a later pin by CID does not publish the
+   * content. This may need a quorum.
+   */
+  readonly noPin?: boolean
+  /**
    * Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the
    * stream does so at its end.
    */
