@@ -144,9 +144,9 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-follow-new-quota-at-each-poll',
-    file: `${follows}/copy-pins.ts`,
-    find: 'meters.get(signal) ?? ',
-    replace: '',
+    file: `${follows}/follows.ts`,
+    find: 'follow, meter, signal)',
+    replace: 'follow, new QuotaMeter(), signal)',
     harm: 'A pin that is too large writes the free quota at each poll.',
     test: { file: rules, name: 'no new quota' },
   },

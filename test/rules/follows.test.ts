@@ -506,6 +506,22 @@ describe('a volunteer', () => {
     expect(await kept(follow)).toEqual(new Set([first]))
   })
 
+  it('evicts only the excess over a lower quota while its source is down, and pins without a copy first', async () => {
+    const { follow, key, point } = await offerName('plans')
+    const [stored, next] = [inline('stored plan'), inline('next plan')]
+    const absent = CID.createV1(0x55, await sha256.digest(Buffer.from('absent plan'))).toString()
+    for (const cid of [stored, absent, next]) {
+      const { block } = await updateList(undefined, new Map([[cid, 1]]), offer)
+      await point(`${block.cid.toString()}/pinset-list-v1`)
+      await poll({ ...follow, maxBytes: 1000, maxPins: 3 })
+      if (cid === stored) await untilComplete(follow)
+    }
+
+    pages.set(`/ipns/${key}`, 503)
+    expect(await poll({ ...follow, maxBytes: 1000, maxPins: 2 })).toContain('503')
+    expect(await kept(follow)).toEqual(new Set([stored, next]))
+  })
+
   it('does not take a pin outside of its share for a lost one', async () => {
     const { follow, point } = await offerName('atlas')
     const cid = inline('atlas')

@@ -40,12 +40,8 @@ interface LeaderJobsInit {
   readonly table: Table<{ readonly revision: number }>
   /** A call that only this table uses. */
   readonly results: RpcMethod<null, readonly Result[]>
-  /**
-   * One round of one job.
-   *
-   * @returns the pause before its next round.
-   */
-  readonly run: (name: string, signal: AbortSignal) => Promise<number>
+  /** Called at the start of a job. The function does one round, and returns the pause before the next round. */
+  readonly createRound: (name: string) => (signal: AbortSignal) => Promise<number>
   /** The pause before the first round of a job that an earlier leader may have run. Without it, there is no pause. */
   readonly takeOverMs?: (name: string) => number
 }
@@ -120,7 +116,7 @@ export class LeaderJobs implements Startable {
 
   /** Afterwards, exactly these rows have a job. */
   async #setJobs(rows: Rows): Promise<void> {
-    const { logger, table, run, takeOverMs = () => 0 } = this.#init
+    const { logger, table, createRound, takeOverMs = () => 0 } = this.#init
     const ended = [...this.#jobs].filter(([name, { revision }]) => rows.get(name)?.revision !== revision)
     await Promise.all(ended.map(([name, { worker }]) => worker.stop().then(() => this.#jobs.delete(name))))
     for (const [name, { revision }] of rows) {
@@ -129,7 +125,7 @@ export class LeaderJobs implements Startable {
       const isInherited = this.#inherited?.rows.get(name)?.revision === revision
       const firstAfterMs = isInherited ? takeOverMs(name) : 0
       const task = `update the ${table.name} ${name}`
-      const worker = new Worker({ task, logger, firstAfterMs }, (signal) => run(name, signal))
+      const worker = new Worker({ task, logger, firstAfterMs }, createRound(name))
       this.#jobs.set(name, { revision, worker })
       await worker.start()
     }

@@ -6,13 +6,9 @@ import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Poll } from './poll.ts'
-import { QuotaMeter } from './quota-meter.ts'
 
 const VERIFY_MS = 2_000
 const VERIFY_PAUSE_MS = 100
-
-/** All polls of a follow have the same signal, until the follow or the leader changes. */
-const meters = new WeakMap<AbortSignal, QuotaMeter>()
 
 /** A recorded pin without a verified copy. If it has a size, the quota counts it already. */
 export interface LackingPin extends Pick<Pin, 'cid' | 'mode' | 'bytes'> {
@@ -40,9 +36,7 @@ export async function copyPins(
     return
   }
 
-  const { peer, signal } = poll
-  const meter = meters.get(signal) ?? new QuotaMeter()
-  meters.set(signal, meter)
+  const { meter, peer, signal } = poll
   await meter.begin(poll, pins)
 
   const due: LackingPin[] = []

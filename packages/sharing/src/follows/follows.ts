@@ -27,6 +27,7 @@ import { pollList } from './poll-list.ts'
 import { findNewest, pollName } from './poll-name.ts'
 import { forgetRows, Poll, readRows, type RowScope } from './poll.ts'
 import { findProof, versionsOf } from './proofs.ts'
+import { QuotaMeter } from './quota-meter.ts'
 import { unpin } from './removals.ts'
 import { SCHEDULE_HEADER, scheduleText } from './schedule.ts'
 import { Volunteer } from './volunteer.ts'
@@ -43,14 +44,16 @@ const MAX_TAKE_OVER_MS = 30_000
 
 const RESULTS = declareCall('follows.results', z.null(), jobResults)
 
+/** What the polls of a follow share, until the follow or the leader changes. */
+interface Job {
+  readonly name: string
+  readonly meter: QuotaMeter
+  readonly volunteer: Volunteer
+}
+
 export class Follows implements Startable {
   readonly #components: PeerParts
   readonly #jobs: LeaderJobs
-  /**
-   * A job has the same signal in all its rounds. So a new job, after a change of the follow or the leader, gets a new
-   * volunteer.
-   */
-  readonly #volunteers = new WeakMap<AbortSignal, Volunteer>()
 
   constructor(components: PeerParts) {
     this.#components = components
@@ -58,7 +61,10 @@ export class Follows implements Startable {
       self: components.peerId,
       table: FOLLOWS,
       results: RESULTS,
-      run: this.#poll.bind(this),
+      createRound: (name) => {
+        const job = { name, meter: new QuotaMeter(), volunteer: new Volunteer(components, name) }
+        return (signal) => this.#poll(job, signal)
+      },
       takeOverMs: this.#takeOverMs.bind(this),
     })
   }
@@ -206,7 +212,7 @@ export class Follows implements Startable {
   }
 
   /** @returns the pause before the next poll. */
-  async #poll(name: string, signal: AbortSignal): Promise<number> {
+  async #poll({ name, meter, volunteer }: Job, signal: AbortSignal): Promise<number> {
     const { consensus, logger } = this.#components
     // A new leader may not have applied the newest records yet.
     await consensus.find([], { consistency: 'linearizable', signal })
@@ -222,11 +228,11 @@ export class Follows implements Startable {
     }
     using _ = setTimeout(() => this.#jobs.report(slow), RETRY_MS)
 
-    const poll = new Poll(this.#components, follow, signal)
+    const poll = new Poll(this.#components, follow, meter, signal)
     const failures: string[] = []
     let pauseMs = follow.everyMs
     try {
-      pauseMs = await this.#read(poll)
+      pauseMs = await this.#read(poll, volunteer)
       lastSuccessMs = Date.now()
     } catch (error) {
       signal.throwIfAborted()
@@ -244,15 +250,13 @@ export class Follows implements Startable {
   }
 
   /** @returns the pause before the next poll. */
-  async #read(poll: Poll): Promise<number> {
-    const { peer, follow, signal } = poll
+  async #read(poll: Poll, volunteer: Volunteer): Promise<number> {
+    const { follow } = poll
     if (!follow.isPublicList) {
       await (followsName(follow) ? pollName(poll) : pollList(poll))
       return follow.everyMs
     }
 
-    const volunteer = this.#volunteers.get(signal) ?? new Volunteer(peer, follow.name)
-    this.#volunteers.set(signal, volunteer)
     await volunteer.run(poll)
     return volunteer.pauseMs
   }

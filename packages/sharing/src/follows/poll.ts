@@ -24,6 +24,7 @@ import {
   type Seen,
   type StoredFollow,
 } from './follow-table.ts'
+import type { QuotaMeter } from './quota-meter.ts'
 
 const PAGE_ROWS = 1000
 /** The text of a problem has a limit, so a long path must leave room for the reason. */
@@ -43,6 +44,7 @@ export class Poll {
   readonly peer: PeerParts
   readonly follow: Omit<StoredFollow, 'seen'>
   readonly owner: string
+  readonly meter: QuotaMeter
   readonly signal: AbortSignal
   /** The pins of earlier polls without a verified copy. */
   overdue = 0
@@ -50,10 +52,11 @@ export class Poll {
   #skipped = 0
   #firstSkipped: string | undefined
 
-  constructor(peer: PeerParts, follow: StoredFollow, signal: AbortSignal) {
+  constructor(peer: PeerParts, follow: StoredFollow, meter: QuotaMeter, signal: AbortSignal) {
     this.peer = peer
     this.follow = follow
     this.owner = followOwner(follow)
+    this.meter = meter
     this.signal = signal
     this.#seen = follow.seen
   }

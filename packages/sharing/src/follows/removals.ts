@@ -50,15 +50,19 @@ export async function removeUnlisted(
 /**
  * The pins outside of a volunteer's share that do not fit.
  *
- * @param surplus - the first ones go first.
+ * @param surplus - pins without a copy go first, and then the first ones.
  * @param room - what the share leaves of the quota.
  */
 export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], room: Amount): IndexedRequest[] {
   if (poll.seen.wentBack) return []
 
+  const { copied = [], lacking = [] } = Object.groupBy(surplus.toReversed(), ({ record }) =>
+    record.pin.bytes === undefined ? 'lacking' : 'copied',
+  )
+
   const free = { ...room }
   const evicted: IndexedRequest[] = []
-  for (const { request, record } of surplus.toReversed()) {
+  for (const { request, record } of [...copied, ...lacking]) {
     const { bytes = 0 } = record.pin
     if (free.pins > 0 && bytes <= free.bytes) {
       free.pins -= 1

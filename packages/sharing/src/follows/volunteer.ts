@@ -131,7 +131,11 @@ export class Volunteer {
     return { ...version, base: base?.root, changes }
   }
 
-  /** Step 3. The next poll repeats the refused pins. After an error, it compares the whole list again. */
+  /**
+   * Step 3. The next poll repeats the refused pins. After an error, it compares the whole list again.
+   *
+   * @param state - `stored`: the source has not confirmed the list in this poll.
+   */
   async #recordPins(poll: Poll, list: StoredList, state: 'stored' | 'confirmed'): Promise<Plan> {
     const before = this.#findPlan(poll, list.base)
     this.#plan = undefined

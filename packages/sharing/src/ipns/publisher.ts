@@ -58,7 +58,12 @@ export class Publisher implements Startable {
   constructor(components: PublisherComponents, self: PeerId) {
     const { consensus, logger } = components
     this.#components = components
-    this.#jobs = new LeaderJobs(components, { self, table: PUBLICATIONS, results: RESULTS, run: this.#send.bind(this) })
+    this.#jobs = new LeaderJobs(components, {
+      self,
+      table: PUBLICATIONS,
+      results: RESULTS,
+      createRound: (name) => (signal) => this.#send(name, signal),
+    })
 
     /** By IPNS name: its sequence number and the problem of the list. When they change, the job must run. */
     let due = new Map<string, string>()
