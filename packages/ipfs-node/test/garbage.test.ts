@@ -226,6 +226,23 @@ describe('a full disk', () => {
     expect(await node.pinned()).toEqual([cid])
   })
 
+  it('asks for the space of the largest upload, also if only a small upload writes at the moment', async () => {
+    const freeUpSpace = vi.fn<(neededBytes: number, uploadBytes?: number) => Promise<boolean>>(async () => false)
+    const store = await openStore({ maxBytes: 10_000, freeUpSpace })
+    const [first, second] = [blockOf('l'.repeat(8000)), blockOf('s'.repeat(4000))]
+    using large = store.begin()
+    large.expect(1_000_000)
+    await large.put(first.cid, first.bytes)
+    await large.flush()
+
+    using small = store.begin()
+    small.expect(4000)
+    await small.put(second.cid, second.bytes)
+    await expect(small.flush()).rejects.toThrow(NoSpaceError)
+
+    expect(freeUpSpace.mock.calls[0]?.[1]).toBeGreaterThan(900_000)
+  })
+
   it('does not end a larger fetch that only waits for a lost block', async () => {
     const store = await openStore({ maxBytes: 10_000 })
     const [fetched, uploaded] = [blockOf('f'.repeat(8000)), blockOf('u'.repeat(4000))]

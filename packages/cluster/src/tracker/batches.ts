@@ -82,8 +82,8 @@ export async function unpin(
 }
 
 /**
- * Gives the node some time to hear of all removed pins. Call this before a garbage collection. Otherwise their content
- * gives no space, or counts as content that never had a pin.
+ * Waits briefly for the queued unpins. Call this before a garbage collection, so that it treats their blocks as removed
+ * content.
  */
 export async function waitForUnpins({ jobs, table, watch }: JobContext, signal: AbortSignal): Promise<void> {
   const timeout = AbortSignal.timeout(UNPINS_WAIT_MS)

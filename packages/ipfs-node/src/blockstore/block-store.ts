@@ -403,11 +403,11 @@ export class BlockStore {
   }
 
   /**
-   * The space that is needed to finish the largest transfer of this batch. 0: unknown. If that transfer fails, the
+   * The space that is needed to finish the largest growing transfer. 0: unknown. If that transfer fails, the
    * others ask again.
    */
-  #countUploadBytes({ blocks }: Batch, lackingBytes: number): number {
-    const largest = findLargest(blocks.map(({ transfer }) => transfer))
+  #countUploadBytes(batch: Batch, lackingBytes: number): number {
+    const largest = findLargest(this.#findGrowing(batch))
     if (largest.expectedBytes === undefined) return 0
 
     const next = this.#batch?.blocks ?? []

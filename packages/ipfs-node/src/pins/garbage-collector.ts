@@ -150,7 +150,7 @@ export class GarbageCollector {
    * @returns true if space was freed. The write may need more, so call this again.
    */
   async freeUpSpace(neededBytes: number, uploadBytes = 0): Promise<boolean> {
-    // The peer may know of a removed pin that the node has still. A fetch is tried again, but an upload is not.
+    // An upload is not retried, so always collect for it: the peer may have unpins that have not reached the node.
     if (neededBytes === Infinity || uploadBytes > 0) this.#hasGarbage = 'yes'
     const goal = { expiredMs: -Infinity, neededBytes, uploadBytes }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
