@@ -54,6 +54,17 @@ describe('a folder that has just become private', () => {
     expect(pinned['visibility']).toMatch(/private|undecided/u)
     await until(async () => json(await peer.ask('root', `GET /allocations/${page}`))['visibility'] === 'private')
   })
+
+  it('stays private if it is removed before the node has heard of the change', async () => {
+    const folder = await add('visibility=public', { page: 'taken back and removed' })
+    const cid = CID.parse(folder)
+    await until(() => peer.node.access.isPublic(cid))
+
+    // The peer joins both changes into this one.
+    peer.node.access.changeRoots([{ cid, state: 'unpinned', mode: 'recursive' }], false)
+
+    expect(peer.node.access.provenance(cid)).toMatch(/private/u)
+  })
 })
 
 describe('an upload without a pin, in a cluster without private pins', () => {

@@ -81,6 +81,19 @@ describe('PublicRoots', () => {
     }
   })
 
+  it('takes the public pins from the node before `untilHidden` resolves after a snapshot', async () => {
+    await using started = await start()
+    const { consensus, following, pace, roots } = started
+    await consensus.put(pinOf('a'))
+    await expect.poll(() => roots.size, WAIT).toBe(1)
+
+    pace.count(1e40)
+    consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
+    await following.untilHidden(AbortSignal.timeout(WAIT.timeout))
+
+    expect(roots.size).toBe(0)
+  })
+
   it('lets `parentOf` find a public pin in a burst, and right after a restart of the node', async () => {
     const [nodes, consensus, pace] = [new TestNodes(), await startConsensus(), new WritePace()]
     onTestFinished(() => nodes.close())

@@ -196,12 +196,9 @@ export class Access {
 
   #change({ cid, state, mode }: IpfsRoot): void {
     const { db } = this.#store
-    const wasPublic =
-      state === 'unpinned' && db.get(`SELECT 1 FROM roots WHERE cid = ? AND kind = 'public'`, cid.bytes) !== undefined
     db.run(`DELETE FROM roots WHERE cid = ? OR (multihash = ? AND kind <> 'public')`, cid.bytes, cid.multihash.bytes)
     if (state === 'private') return
-    const kind = wasPublic ? 'foreign' : state
-    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, kind, Number(mode === 'recursive'))
+    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, state, Number(mode === 'recursive'))
   }
 
   /** SQLite empties a whole table at once. Deleting millions of single rows would block the node for minutes. */

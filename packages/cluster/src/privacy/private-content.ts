@@ -91,6 +91,7 @@ export class PrivateContent implements Startable {
   async start(): Promise<void> {
     const { consensus, rpc } = this.#components
     this.#lastRemoval = consensus.status().appliedIndex
+    this.#lastHiding = this.#lastRemoval
     let uploaders = listUploaders(consensus)
     this.#ends.push(
       rpc.handle(PROVENANCE, async ({ cids, minRevision }, { signal }) => {
@@ -115,6 +116,7 @@ export class PrivateContent implements Startable {
       }),
       consensus.events.on('snapshot:install', ({ revision }) => {
         this.#lastRemoval = revision
+        this.#lastHiding = revision
         this.#copies.invalidate()
         this.#filter.invalidate()
       }),

@@ -72,7 +72,10 @@ export class PublicRoots implements Startable {
     this.#decider = decideReads(components, (root) => this.#isWaiting(root.cid) || this.#change(root))
     const subscribe = (): (() => void)[] => [
       consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
-      consensus.events.on('snapshot:install', () => this.#beginAgain()),
+      consensus.events.on('snapshot:install', ({ revision }) => {
+        this.#hidden.applied = revision
+        this.#beginAgain()
+      }),
       watchDenylist(consensus, () => this.#sender.wake()),
       consensus.events.on('status:change', () => this.#sender.wake()),
       consensus.events.on('entries:apply', () => this.#isOnHold && this.#sender.wake()),
@@ -162,7 +165,7 @@ export class PublicRoots implements Startable {
       if (change.kind !== 'pin' || !isDecided(change.pin)) {
         const cid = change.kind === 'pin' ? change.pin.cid : change.cid
         const wasSent = change.before === undefined ? change.kind !== 'pin' : isDecided(change.before.pin)
-        if (wasSent) this.#change({ cid, state: 'unpinned', mode: 'recursive' })
+        if (wasSent) this.#change({ cid, state: endsPublicPin(change) ? 'foreign' : 'unpinned', mode: 'recursive' })
       } else if (change.isNew && change.isUpload !== true && change.pin.visibility !== 'private') {
         this.#addPublic(change.pin)
       } else {
@@ -186,9 +189,8 @@ export class PublicRoots implements Startable {
     this.#sender.wake()
     if (this.#urgent.size >= this.#maxChanges) this.#beginAgain()
     const key = cidKey(root.cid)
-    // The node remembers a removed pin as private, unless it knew the pin as public.
-    const wasPublic = this.#published.delete(key) || this.#urgent.get(key)?.state === 'public'
-    this.#urgent.set(key, wasPublic && root.state === 'unpinned' ? { ...root, state: 'foreign' } : root)
+    this.#published.delete(key)
+    this.#urgent.set(key, root)
   }
 
   /** The node forgets all public pins, and gets the whole pinset. */
@@ -255,7 +257,11 @@ export class PublicRoots implements Startable {
   async #sendUrgent(signal: AbortSignal): Promise<void> {
     const hidden = this.#hidden
     while (this.#urgent.size > 0 || hidden.sent < hidden.applied) {
+      // Changes were dropped, so the node must first forget all public pins.
+      if (this.#instance === undefined) return
+
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
+      // Only the batch that empties the queue covers all applied revisions.
       const sent = this.#urgent.size === 0 ? hidden.applied : hidden.sent
       await this.#components.access.setRoots(roots, 'changes', { signal })
 
