@@ -288,7 +288,7 @@ describe('endpoints/content.ts', () => {
   it.each([
     [{ haltedReason: 'the disk is full' }, /^nothing was added: .*restart it.*: the disk is full$/u],
     [{ relation: 'removed' }, /^nothing was added: this peer was removed/u],
-  ] as const)('POST /add refuses files at once if this peer has %o, except with no-pin', async (change, message) => {
+  ] as const)('POST /add refuses files at once if this peer has %o, also with no-pin', async (change, message) => {
     const calls = recordAllCalls(cluster)
     shared.showClusterStatus(change)
     const file = multipart([{ path: 'a', content: 'A' }])
@@ -297,7 +297,7 @@ describe('endpoints/content.ts', () => {
     expect(response.status).toBe(503)
     expect(json(response)['message']).toMatch(message)
     expect(calls).toEqual([])
-    expect((await send(`${url}/add?no-pin=true`, file)).status).toBe(200)
+    expect((await send(`${url}/add?no-pin=true`, file)).status).toBe(503)
   })
 
   it('POST /add refuses invalid pin options before it adds a file, except with no-pin', async () => {

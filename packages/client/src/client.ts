@@ -323,7 +323,7 @@ export interface ContentCalls {
    * Needs the scope `pin`.
    *
    * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may
-   * delete them.
+   * delete them. If no such file follows, set `noPin`, so that all peers know that the blocks are private.
    *
    * @example
    *   const [root] = await client.addCar(createReadStream('site.car'), { pin: { name: 'site' } })

@@ -27,7 +27,6 @@ import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { isHidden } from './privacy/private-content.ts'
-import { announceUpload } from './privacy/uploaders.ts'
 import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, RETRY, splitList, VERIFY } from './rpc/methods.ts'
@@ -174,7 +173,7 @@ function createWrites(
       return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
     async *createImportStream(entries, options = {}) {
-      if (options.noPin === true) await announceUpload(consensus, init.peerId, options)
+      if (options.noPin === true) await components.privateContent.announceUpload(options)
 
       let own: AsyncDisposable | undefined
       const keepProtection = (protection: AsyncDisposable): void => {

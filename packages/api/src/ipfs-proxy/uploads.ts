@@ -22,7 +22,7 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
     if (call.query.pinName !== undefined && (call.query.pin === false || call.query.onlyHash === true)) {
       throw new InvalidRequestError('option pin-name needs a pin; leave out pin-name, or pin=false and only-hash')
     }
-    if (call.query.pin !== false && call.query.onlyHash !== true) checkCanPinFiles(call.cluster)
+    if (call.query.onlyHash !== true) checkCanPinFiles(call.cluster)
     const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, onProgress)
     return valuesResponse(call.query.progress === true ? withProgress(add) : add(), { heartbeat: true })
   },
@@ -30,7 +30,7 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
   'dag/import'(call) {
     const { localOnly: isLocal = false, pinRoots: isPinned = !isLocal, stats } = call.query
     if (isLocal && isPinned) throw new InvalidRequestError('local-only pins nothing; leave out local-only or pin-roots')
-    if (isPinned) checkCanPinFiles(call.cluster)
+    checkCanPinFiles(call.cluster)
     const roots = async function* (): AsyncGenerator {
       const pinRoot = createRootPinner(call)
       let Stats: unknown

@@ -35,10 +35,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       )
     }
     const noPin = query.noPin === true
-    if (!noPin) {
-      checkCanPinFiles(cluster)
-      cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
-    }
+    checkCanPinFiles(cluster)
+    if (!noPin) cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
 
     // An update gets the name of the old pin.
     const isOneVersion = !noPin && Boolean(pinOptions.name || pinOptions.pinUpdate)

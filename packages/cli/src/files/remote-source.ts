@@ -39,6 +39,7 @@ export async function copyPins(
   advice: string,
 ): Promise<Error | undefined> {
   const { client, progress } = context
+  // These CAR files have no roots, and their pins are recorded already.
   const destination: Destination = { ...client, store: async (car) => await client.addCar(car) }
   const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
     progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),

@@ -5,6 +5,7 @@
  *
  * A CID is undecided while the only copy of private content may be on a silent member, or on a former member.
  */
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
   type Consensus,
@@ -25,15 +26,16 @@ import { addAbortListener } from 'node:events'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { LACKING_PRIVATE, LIST_BLOCKS, MAX_PROVENANCES, PROVENANCE, splitList } from '../rpc/methods.ts'
 import { BlockFilter } from './block-filter.ts'
-import { PrivateCopies, type PrivateCopiesComponents } from './private-copies.ts'
+import { PrivateCopies, type PrivateCopiesComponents, REMOVED_MS } from './private-copies.ts'
 import { QuickPoll } from './quick-poll.ts'
-import { listUploaders } from './uploaders.ts'
+import { hasAnnounced, listUploaders, UPLOADERS_EXTENSION } from './uploaders.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = PinVisibility | 'foreign'
 
 export interface PrivateContentComponents extends PrivateCopiesComponents {
-  readonly consensus: PrivateCopiesComponents['consensus'] & Pick<Consensus, 'events' | 'isDiverged' | 'peers'>
+  readonly consensus: PrivateCopiesComponents['consensus'] &
+    Pick<Consensus & ExtensionHost, 'all' | 'events' | 'isDiverged' | 'logChange' | 'peers'>
   readonly rpc: Rpc
   /** Undefined: the node knows nothing about privacy. */
   readonly access: Pick<IpfsAccess, 'listBlocks' | 'provenance'> | undefined
@@ -49,7 +51,7 @@ interface Question {
   readonly cid: CID
   /** The revision at which the CID was pinned, or `NOW`. */
   readonly since: number
-  /** The members that must respond, because only their nodes know the blocks of refused or broken uploads. */
+  /** The members that must respond, because only their nodes know the blocks of refused or unfinished uploads. */
   readonly required: readonly PeerId[]
 }
 
@@ -62,6 +64,8 @@ interface Responses {
 const NOW = Number.MAX_SAFE_INTEGER
 /** The longest wait of an undecided pin for the nodes of all running members. One of them may be broken. */
 const NODE_WAIT_MS = 10 * 60_000
+/** One announcement covers the uploads of this time. */
+const ANNOUNCEMENT_MS = 3_600_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
 export class PrivateContent implements Startable {
@@ -128,6 +132,18 @@ export class PrivateContent implements Startable {
     for (const end of this.#ends.splice(0)) end()
     this.#stopped.abort(new Error('the peer is stopping'))
     await this.#filter.worker.stop()
+  }
+
+  /** Call this before the first block of an upload without a pin. Throws the same errors as `Consensus.logPin`. */
+  async announceUpload({ signal }: AbortOptions): Promise<void> {
+    const { access, consensus, rpc } = this.#components
+    if (access === undefined || hasAnnounced(consensus, this.#self, ANNOUNCEMENT_MS)) return
+
+    const { revision } = await consensus.logChange(UPLOADERS_EXTENSION, { peerId: this.#self }, { signal })
+
+    // The client may send its pin to any member next. A member responds when it has applied this revision.
+    const request = { cids: [], minRevision: revision }
+    await Promise.allSettled(this.#listReachable().map((peerId) => rpc.call(peerId, PROVENANCE, request, { signal })))
   }
 
   /** False if a request for this CID needs no `check`. Reads only memory. */
@@ -230,9 +246,10 @@ export class PrivateContent implements Startable {
     // No node could fetch the content now, so waiting costs nothing.
     if (peerIds.length === 0 && this.#components.access !== undefined) return Infinity
 
-    const { membership, index } = this.#components.consensus.peers()
+    const { consensus } = this.#components
+    const { membership, index } = consensus.peers()
     const silent = membership.members.filter(({ peerId }) => !peerIds.includes(peerId))
-    if (silent.some(({ peerId }) => this.#copies.hasRecentUpload(peerId))) return Infinity
+    if (silent.some(({ peerId }) => hasAnnounced(consensus, peerId, REMOVED_MS))) return Infinity
     if (silent.length > 0) {
       // A silent member may be the only one that knows the blocks of a removed pin.
       const knowAll = (await this.#copies.areAllOn(peerIds)) && this.#copies.wereRemovedOn(peerIds)

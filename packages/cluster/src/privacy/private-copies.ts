@@ -1,5 +1,4 @@
 /** Finds out whether some members together have all private pins. Then their nodes know all blocks of these pins. */
-import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { Consensus, PeerId, Pin, PinRecord, PrivatePinCount, PrivateRemoval, Rpc } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -7,10 +6,9 @@ import type { CID } from 'multiformats/cid'
 import { LACKING_PRIVATE, MAX_UNFINISHED } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { QuickPoll } from './quick-poll.ts'
-import { listUploaders } from './uploaders.ts'
 
 export interface PrivateCopiesComponents {
-  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'privatePins' | 'privateRemovals' | 'status'>
+  readonly consensus: Pick<Consensus, 'find' | 'privatePins' | 'privateRemovals' | 'status'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly tracker: Pick<PinTracker, 'isBehind' | 'unfinished'>
 }
@@ -18,7 +16,7 @@ export interface PrivateCopiesComponents {
 /** A search reads all unfinished pins of this peer. So its result is used for a multiple of its duration. */
 const REUSE = { factor: 10, maxMs: 30_000 }
 /** By default, a node keeps removed content for this time. */
-const REMOVED_MS = 7 * 86_400_000
+export const REMOVED_MS = 7 * 86_400_000
 
 interface Search {
   readonly lacking: Promise<readonly CID[] | null>
@@ -87,12 +85,6 @@ export class PrivateCopies {
   wereRemovedOn(peerIds: readonly PeerId[]): boolean {
     const removals = this.listRecentRemovals()
     return removals.length === 0 || areAllocated(removals, peerIds)
-  }
-
-  /** Whether this member has lately stored an upload without a pin. */
-  hasRecentUpload(member: PeerId): boolean {
-    const last = listUploaders(this.#components.consensus).find(({ peerId }) => peerId === member)
-    return last !== undefined && Date.now() - last.timeMs < REMOVED_MS
   }
 
   /** Responds to `LACKING_PRIVATE`. */

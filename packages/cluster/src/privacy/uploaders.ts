@@ -3,7 +3,7 @@
  * it has such content. Other members then ask this peer before they take a CID for foreign.
  */
 import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
-import type { AbortOptions, PeerId } from '@pinset/interface'
+import type { PeerId } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
 import type { Table } from '@pinset/replica'
 import * as z from 'zod'
@@ -11,14 +11,12 @@ import * as z from 'zod'
 import { pinset as pb } from '../../generated/messages.js'
 
 const MAX_UPLOADERS = 512
-/** One announcement covers the uploads of this time. */
-const RENEW_MS = 3_600_000
 
 const announcement = z.object({ peerId: field.text({ max: 128 }) })
 const uploader = announcement.extend({ timeMs: field.int() })
 const row = createCodec('uploaders', pb.Uploaders, z.object({ peers: field.list(uploader, MAX_UPLOADERS) }))
 
-export type Uploader = ValueOf<typeof uploader>
+type Uploader = ValueOf<typeof uploader>
 
 const NOBODY: readonly Uploader[] = []
 /** Has one row, with an empty key. */
@@ -41,10 +39,7 @@ export function listUploaders(consensus: Pick<ExtensionHost, 'all'>): readonly U
   return consensus.all(UPLOADERS).get('')?.peers ?? NOBODY
 }
 
-/** Call this before the first block of an upload without a pin. Throws the same errors as `Consensus.logPin`. */
-export async function announceUpload(consensus: ExtensionHost, self: PeerId, { signal }: AbortOptions): Promise<void> {
-  const last = listUploaders(consensus).find(({ peerId }) => peerId === self)
-  if (last !== undefined && Date.now() - last.timeMs < RENEW_MS) return
-
-  await consensus.logChange(UPLOADERS_EXTENSION, { peerId: self }, { signal })
+/** Whether this peer has announced an upload within the last `maxAgeMs`. */
+export function hasAnnounced(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId, maxAgeMs: number): boolean {
+  return listUploaders(consensus).some((each) => each.peerId === peerId && Date.now() - each.timeMs < maxAgeMs)
 }

@@ -52,7 +52,7 @@ export const ADD_OPTIONS = {
     word(['unixfs', 'car']),
   ),
   'stream-channels': about('`false`: respond with one JSON array at the end', FLAG),
-  'no-pin': about('Add the files without a pin. They stay private, which may need a quorum', FLAG),
+  'no-pin': about('Add the files without a pin. The upload may still need a quorum', FLAG),
   local: about(
     'For clients of IPFS Cluster. This peer always stores the blocks first, and the allocated peers fetch them',
     FLAG,
