@@ -29,6 +29,8 @@ export interface Run {
 export interface Measured extends Figures {
   /** CPU time of the measured processes per request, in µs. */
   readonly cpuMicroseconds: number
+  /** The end of the run, as in `performance.now()`. */
+  readonly endMs: number
 }
 
 /** The unit of CPU time in the Linux kernel. */
@@ -70,7 +72,11 @@ export class LoadProcess {
     const done = this.next<Figures>()
     this.#child.send('go')
     const figures = await done
-    return { ...figures, cpuMicroseconds: ((cpuSeconds(pids) - before) * 1e6) / figures.responded }
+    return {
+      ...figures,
+      endMs: performance.now(),
+      cpuMicroseconds: ((cpuSeconds(pids) - before) * 1e6) / figures.responded,
+    }
   }
 
   stop(): Promise<void> {

@@ -12,6 +12,8 @@ export interface Machine {
   listed(): Promise<ReadonlySet<string>>
   /** Whether its IPFS node has pinned these CIDs, which are all that it can pin. etcd has no node. */
   hasPinned(cids: readonly string[]): Promise<boolean>
+  /** Gives the blocks of a CAR file to its IPFS node, without a pin. */
+  readonly store?: (car: Uint8Array<ArrayBuffer>) => Promise<unknown>
 }
 
 export interface PinSystem {
@@ -30,6 +32,7 @@ export function pinsetSystem(cluster: TestCluster): PinSystem {
         listed: () => peer.pins(),
         // The counts cost the peer almost nothing, so polling does not disturb it.
         hasPinned: async (cids) => (await countPinned(peer)) >= cids.length,
+        store: (car) => peer.client.addCar([car], { noPin: true }),
       })),
   }
 }
@@ -71,6 +74,11 @@ export function ipfsClusterSystem(peers: readonly IpfsClusterPeer[]): PinSystem 
           await kubo.call(`pin/ls?type=recursive&arg=${cids.at(-1)}`)
           const { Keys } = JSON.parse(await kubo.call('pin/ls?type=recursive')) as { readonly Keys: object }
           return cids.every((cid) => cid in Keys)
+        },
+        store(car) {
+          const form = new FormData()
+          form.set('file', new Blob([car]))
+          return kubo.call('dag/import?pin-roots=false', form)
         },
       })),
   }

@@ -86,6 +86,13 @@ export function machineMebibytes(pids: readonly number[], field: 'VmRSS' | 'VmHW
   return mebibytesOf(pids, field) - mebibytesOf(pids, 'RssFile') + mapped
 }
 
+/** The bytes that these processes have caused to be written to disks. See proc_pid_io(5). */
+export function writtenBytesOf(pids: readonly number[]): number {
+  const read = (pid: number): number =>
+    Number(/^write_bytes: (\d+)/mu.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+  return pids.reduce((sum, pid) => sum + read(pid), 0)
+}
+
 export interface Cost {
   readonly seconds: number
   /** Of the commands and the given processes together. */
