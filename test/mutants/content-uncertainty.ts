@@ -81,14 +81,6 @@ export const uncertaintyMutants: readonly Mutant[] = [
     test: { file: 'packages/cluster/test/reconciliation.test.ts' },
   },
   {
-    id: 'content-gc-overtakes-a-burst',
-    file: `${cluster}/tracker/pin-tracker.ts`,
-    find: 'using _ = this.pace.keepHurrying()',
-    replace: '',
-    harm: 'A running garbage collection deletes stored content that an import has pinned again.',
-    test: { file: 'packages/cluster/test/collections.test.ts', name: 'lets no burst' },
-  },
-  {
     id: 'content-upload-trusts-a-copy-on-its-way-out',
     file: `${cluster}/tracker/uploads.ts`,
     find: 'hasPin && (row.mode',

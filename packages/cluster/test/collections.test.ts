@@ -1,16 +1,14 @@
-/**
- * The pin tracker and the garbage collections of a real built-in node, while a burst of writes puts the tracker's work
- * off.
- */
+/** The pin tracker and the garbage collections of a real built-in node, while the tracker's work still waits. */
 import type { Block } from '@pinset/dag'
 import { type Lease, type Pin, silentLogger } from '@pinset/interface'
 import { setTimeout } from 'node:timers/promises'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { leaf, parent, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { carOf, collect as readAll, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import { CopyTable } from '../src/tracker/copy-table.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
@@ -50,9 +48,13 @@ afterEach(async () => {
   await nodes.close()
 })
 
-/** The burst lasts for half a minute. */
+function stallQueues(): void {
+  const waitMs = vi.spyOn(CopyTable.prototype, 'waitMs').mockReturnValue(Infinity)
+  onTestFinished(() => waitMs.mockRestore())
+}
+
 async function pinInBurst({ cid }: Block, options: Partial<Pin> = {}, owner = ''): Promise<void> {
-  tracker.pace.count(1e40)
+  tracker.pace.count(1000)
   await consensus.put({ ...pinOf('file', options), cid, owner })
 }
 
@@ -77,7 +79,7 @@ describe.each<[string, () => Promise<unknown>]>([
     const [garbage, waiting, moved] = [leaf(), leaf(), leaf()]
     await store(node.ipfs, garbage, waiting, moved)
     // Only the preparation can pin now.
-    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    stallQueues()
     for (const block of [waiting, moved]) await pinInBurst(block)
     await pinInBurst(moved, { allocations: [memberOf('other').peerId] })
     await collect()
@@ -88,7 +90,7 @@ describe.each<[string, () => Promise<unknown>]>([
     const [small, large] = [leaf(100), leaf(2000)]
     await store(node.ipfs, small, large)
     await consensus.logQuota('alice', { maxBytes: 1000 })
-    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    stallQueues()
     for (const block of [small, large]) await pinInBurst(block, {}, 'alice')
     await collect()
     expect(await readable(node.ipfs, small, large)).toEqual([true, false])
@@ -99,7 +101,7 @@ describe.each<[string, () => Promise<unknown>]>([
     const [fitting, tooLarge] = [parent(small, leaf()), parent(large, leaf())]
     await store(node.ipfs, fitting, tooLarge, small, large)
     await consensus.logQuota('alice', { maxBytes: 1000 })
-    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    stallQueues()
     await pinInBurst(fitting, {}, 'alice')
     await pinInBurst(tooLarge, {}, 'alice')
     await collect()
@@ -112,7 +114,7 @@ describe.each<[string, () => Promise<unknown>]>([
     const partBytes = 1000 + must(roots[0]).bytes.length
     await store(node.ipfs, ...roots, ...files)
     await consensus.logQuota('alice', { maxBytes: 10_000 })
-    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    stallQueues()
     await Promise.all(roots.map((root) => pinInBurst(root, {}, 'alice')))
     await collect()
     expect((await readable(node.ipfs, ...files)).filter(Boolean)).toHaveLength(Math.floor(10_000 / partBytes))
@@ -121,7 +123,7 @@ describe.each<[string, () => Promise<unknown>]>([
   it('keeps content that is pinned while the peer looks it up', async () => {
     const block = leaf()
     await store(node.ipfs, block)
-    vi.spyOn(tracker.pace, 'putOffMs').mockReturnValue(60_000)
+    stallQueues()
     const find = consensus.find.bind(consensus)
     vi.spyOn(consensus, 'find').mockImplementation(async (cids, options) => {
       const found = await find(cids, options)
@@ -165,14 +167,12 @@ describe.each<[string, () => Promise<unknown>]>([
     expect(await readable(node.ipfs, block)).toEqual([false])
   })
 
-  it('lets no burst put off a pin until its end', async () => {
+  it('lets the tracker pin stored content while it runs', async () => {
     const [lastStep, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     vi.spyOn(must(node.running).store, 'createBallast').mockImplementationOnce(async () => {
       lastStep.resolve()
       await end.promise
     })
-    // Only a hurry that lasts may help.
-    vi.spyOn(tracker.pace, 'hurry').mockReturnValue()
     const collecting = collect()
     try {
       await lastStep.promise
@@ -184,7 +184,6 @@ describe.each<[string, () => Promise<unknown>]>([
       end.resolve()
       await collecting
     }
-    await expect.poll(() => tracker.pace.putOffMs(), WAIT).toBeGreaterThan(0)
   })
 })
 

@@ -84,10 +84,11 @@ describe('PublicRoots', () => {
   it('takes the public pins from the node before `untilHidden` resolves after a snapshot', async () => {
     await using started = await start()
     const { consensus, following, pace, roots } = started
+    await following.flush()
+    vi.spyOn(pace, 'gatherMs').mockReturnValue(60_000)
     await consensus.put(pinOf('a'))
     await expect.poll(() => roots.size, WAIT).toBe(1)
 
-    pace.count(1e40)
     consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
     await following.untilHidden(AbortSignal.timeout(WAIT.timeout))
 
@@ -114,7 +115,7 @@ describe('PublicRoots', () => {
     const findParent = (): Promise<string> => vi.waitFor(() => content.parentOf(inner.cid, {}).then(String), WAIT)
     expect(await findParent()).toBe('undefined')
 
-    pace.count(1e40)
+    pace.count(1000)
     await consensus.put({ ...pinOf('folder'), cid })
     expect(await findParent()).toBe(cid.toString())
     await running?.close()
@@ -176,16 +177,16 @@ describe('PublicRoots', () => {
     await vi.waitFor(() => expect([...node.roots.keys()]).toEqual([cidOf('film').toString()]), WAIT)
   })
 
-  it('sends no new public pin during a burst, but a change to private', async () => {
+  it('sends a change to private at once, while new public pins gather', async () => {
     await using node = await start()
+    await node.following.flush()
+    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
     await node.consensus.put(pinOf('diary'))
     await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
-    node.pace.count(1e40)
+
     await node.consensus.put(pinOf('film'))
     await node.consensus.put(pinOf('diary', { visibility: 'private' }))
     await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
-    node.pace.hurry()
-    await vi.waitFor(() => expect([...node.roots.keys()]).toEqual([cidOf('film').toString()]), WAIT)
   })
 
   it.each([{ visibility: 'private' }, { mode: 'direct' }] as const)(

@@ -29,8 +29,6 @@ export type PinsetChange = {
       readonly isNew: boolean
       /** The content was just uploaded to a peer. Missing: it was not. */
       readonly isUpload?: boolean
-      /** The change is part of a list, such as an import. Missing in the HTTP API. */
-      readonly isListed?: boolean
     }
   | { readonly kind: 'unpin'; readonly cid: CID; readonly name: string }
 )

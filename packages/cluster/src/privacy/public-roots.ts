@@ -4,8 +4,7 @@
  * The node gets the whole pinset after each start, but only when this peer has caught up: a pin may have become
  * private while the peer was away.
  *
- * A public pin that the node learns late is only private for longer. So new public pins follow the `WritePace`, and do
- * not slow down writes.
+ * A public pin that the node learns late is only private for longer. So new public pins may gather into batches.
  */
 import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
@@ -66,7 +65,7 @@ export class PublicRoots implements Startable {
   #flushed = Promise.withResolvers<void>()
 
   constructor(components: PublicRootsComponents, maxChanges = MAX_CHANGES) {
-    const { consensus, logger, pace, watch } = components
+    const { consensus, logger, watch } = components
     this.#maxChanges = maxChanges
     this.#components = components
     this.#decider = decideReads(components, (root) => this.#isWaiting(root.cid) || this.#change(root))
@@ -79,7 +78,6 @@ export class PublicRoots implements Startable {
       watchDenylist(consensus, () => this.#sender.wake()),
       consensus.events.on('status:change', () => this.#sender.wake()),
       consensus.events.on('entries:apply', () => this.#isOnHold && this.#sender.wake()),
-      pace.onHurry(() => this.#sender.wake()),
       watch.onCheck(() => this.#sender.wake()),
     ]
     let ready: Promise<void> | undefined
@@ -124,19 +122,16 @@ export class PublicRoots implements Startable {
    * @returns false if the node still lacks some after three seconds.
    */
   async flush(): Promise<boolean> {
-    const { pace, watch } = this.#components
-    if ((await watch.check()).error !== '') return false
-    pace.hurry()
+    if ((await this.#components.watch.check()).error !== '') return false
     this.#sender.wake()
     return await waitBriefly(this.#flushed.promise, FLUSH_MS)
   }
 
   /**
-   * Waits briefly for the changes that are on their way to the node. Unlike `flush`, it hurries nothing, so strangers
-   * may cause it.
+   * Waits briefly for the changes that are on their way to the node. Unlike `flush`, it makes no health check, so
+   * strangers may cause it.
    */
   async settle(): Promise<void> {
-    if (this.#components.pace.putOffMs() > 0) return
     this.#sender.wake()
     await waitBriefly(this.#flushed.promise, SETTLE_MS)
   }
@@ -240,7 +235,7 @@ export class PublicRoots implements Startable {
       this.#isOnHold = false
     }
     const isIdle = this.#published.size === 0 && this.#pages === 'none'
-    const waitMs = isIdle ? 0 : Math.max(pace.putOffMs(), this.#nextBatchMs - performance.now())
+    const waitMs = isIdle ? 0 : this.#nextBatchMs - performance.now()
     if (waitMs > 0) return waitMs
     // In a stream, new pins arrive during each batch. Only later callers of `flush` wait for them.
     const flushed = this.#pages === 'none' && this.#published.size <= BATCH_ROOTS ? this.#flushed : undefined

@@ -16,11 +16,8 @@ interface CursorContext extends JobContext {
   readonly isUploaded: (cid: CID) => boolean
 }
 
-/**
- * A burst ends the wait for the table at this number of changed pins. At twice the number, the cursor drops them, and
- * searches the pinset later.
- */
-const MAX_PUT_OFF_PINS = 50_000
+/** With more changed pins that wait for the table, the cursor drops them, and searches the pinset later. */
+const MAX_WAITING_PINS = 100_000
 
 export class Cursor {
   readonly #context: CursorContext
@@ -46,10 +43,9 @@ export class Cursor {
   constructor(context: CursorContext) {
     this.#context = context
     const { logger, pace } = context
-    const init = { task: 'follow the pinset', logger, share: pace.share, minRestMs: pace.gatherMs }
-    this.#writer = new Worker({ ...init, subscribe: () => [pace.onHurry(() => this.#writer.wake())] }, async () => {
-      const putOffMs = this.#works.size < MAX_PUT_OFF_PINS ? pace.putOffMs() : 0
-      return putOffMs > 0 ? putOffMs : await this.flush().then(() => Infinity)
+    this.#writer = new Worker({ task: 'follow the pinset', logger, minRestMs: pace.gatherMs }, async () => {
+      await this.flush()
+      return Infinity
     })
     this.#searcher = new Worker({ task: 'search the pinset for changes', logger }, (signal) => this.#findMissed(signal))
   }
@@ -99,29 +95,25 @@ export class Cursor {
     await table.begin(works, known)
   }
 
-  /** Like `flush`, for a caller that needs only the counts of the table. Members ask for them also during a burst. */
+  /** Like `flush`, for a caller that needs only the counts of the table. Members ask for them also during a stream. */
   flushForCounts(): void {
     if (this.#changesCounts) void this.flush()
   }
 
   /** Runs on Raft's thread for each batch. */
   #receive({ changes, revision }: ConsensusEvents['pin:apply']): void {
-    const isList = changes.every((change) => change.kind === 'pin' && change.isNew && change.isListed === true)
-    // A repair must not wait for the end of an import.
-    const hasDamage = this.#context.table.lastCounts.some(({ damage }) => damage !== 'none')
-    this.#context.pace.count(changes.length, isList && !hasDamage)
+    this.#context.pace.count(changes.length)
     for (const change of changes) this.#collect(change)
     this.#receivedRevision = revision
-    if (this.#works.size > 2 * MAX_PUT_OFF_PINS) this.#miss(revision)
+    if (this.#works.size > MAX_WAITING_PINS) this.#miss(revision)
     this.#writer.wake()
   }
 
   #collect(change: PinsetChange): void {
-    const { isUploaded, jobs, pace } = this.#context
+    const { isUploaded, jobs } = this.#context
     const key = rowKey(change.kind === 'pin' ? change.pin.cid : change.cid)
     if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin' })
     const { pin, before, isNew, isUpload = false } = change
-    if (isUpload) pace.hurry()
     if (!this.#context.settings.isAllocatedHere(pin)) {
       const wasMoved = before !== undefined && before.pin.allocations.join() !== pin.allocations.join()
       const mayBeStored = wasMoved || isUploaded(pin.cid) || (!jobs.hasCaughtUp && this.#unapplied.has(key))

@@ -92,8 +92,6 @@ export class PinTracker implements Startable {
     this.uploads = new Uploads(this.#parts)
     const { ipfs, logger } = components
     const { ownCollections } = ipfs
-    // A Kubo may collect garbage at any time.
-    if (ownCollections === undefined) pace.keepHurrying()
     this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
       if (ownCollections === undefined) return Infinity
       await ownCollections.next({ signal: round })
@@ -110,7 +108,6 @@ export class PinTracker implements Startable {
       sources.handleRequests(),
       consensus.events.on('snapshot:install', () => reconciler.compareSoon()),
       watch.onCheck(() => this.#steps.wake()),
-      this.pace.onHurry(() => this.#steps.wake()),
       watch.onChange(() => {
         this.#changed.addAll()
         if (watch.error !== null) void attempts.abort(new Error(watch.error))
@@ -296,7 +293,6 @@ export class PinTracker implements Startable {
       { signal },
     )
     const waiting = records.filter((record) => record !== undefined)
-    this.pace.hurry()
     await table.begin(
       waiting.map((record) => ({ cid: record.pin.cid, queue: jobs.firstQueue(record), search: 'unknown' })),
     )
@@ -309,8 +305,7 @@ export class PinTracker implements Startable {
   }
 
   /**
-   * Runs a garbage collection once it is safe, and gives it the wanted roots. Until its end, no burst puts off the pins
-   * that protect stored content.
+   * Runs a garbage collection once it is safe, and gives it the wanted roots.
    *
    * @throws {OnHoldError} when the cluster is on hold. The garbage may be the only copy of a pin that was lost.
    */
@@ -320,7 +315,6 @@ export class PinTracker implements Startable {
   ): Promise<Result> {
     checkNotOnHold(this.#parts.consensus)
 
-    using _ = this.pace.keepHurrying()
     await this.uploads.flush(signal)
     const wanted = await this.reconciled(signal)
 
@@ -368,7 +362,6 @@ export class PinTracker implements Startable {
   async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
     const { watch, ipfsConnections, attempts, cursor, jobs } = this.#parts
     if (subjects.length === 0) return []
-    this.pace.hurry()
     const table = this.#table
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
     const rows = await table.find(subjects.map(({ cid }) => cid))

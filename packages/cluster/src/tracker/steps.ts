@@ -31,19 +31,21 @@ const ASK_AGAIN_SHARE = 0.1
 const SCRUB_RETRY_MS = 5_000
 
 export function createSteps(parts: TrackerParts): Steps {
-  const { attempts, jobs, logger, pace, quotas, reconciler, scrubber, settings, sources, table, watch } = parts
-  /** A worker that runs `round` while the IPFS node works, and no burst of writes puts it off. */
-  const whenFree = (task: string, round: (signal: AbortSignal) => Promise<number>, share = (): number => 1): Worker =>
-    new Worker({ task, logger, share }, async (signal) =>
-      watch.store === null ? Infinity : pace.putOffMs() || (await round(signal)),
-    )
+  const { attempts, jobs, logger, quotas, reconciler, scrubber, settings, sources, table, watch } = parts
+  /** A worker that runs `round` while the IPFS node works. */
+  const whileNodeWorks = (
+    task: string,
+    round: (signal: AbortSignal) => Promise<number>,
+    share = (): number => 1,
+  ): Worker =>
+    new Worker({ task, logger, share }, async (signal) => (watch.store === null ? Infinity : await round(signal)))
   /** Such a worker that runs `step` while `waitMs` returns 0. */
   const whenDue = (
     task: string,
     waitMs: () => number,
     step: (signal: AbortSignal) => Promise<void>,
-    share = pace.share,
-  ): Worker => whenFree(task, async (signal) => waitMs() || (await step(signal).then(waitMs)), share)
+    share?: () => number,
+  ): Worker => whileNodeWorks(task, async (signal) => waitMs() || (await step(signal).then(waitMs)), share)
   /** Infinity before this peer has caught up. */
   const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
@@ -83,7 +85,7 @@ export function createSteps(parts: TrackerParts): Steps {
         (signal) => jobs.runDue(queue, signal, (batch, revision) => reportSizes(parts, batch, { revision, signal })),
       ),
     ),
-    whenFree('fetch pins', (signal) => attempts.fillSlots(signal)),
+    whileNodeWorks('fetch pins', (signal) => attempts.fillSlots(signal)),
     new Worker({ task: 'read the quotas', logger, minRestMs: quotaRestMs }, async () => {
       await table.begin((await quotas.takeFitting()).map((cid) => ({ cid, queue: 'new' })))
       return quotas.hasStopped ? 0 : Infinity

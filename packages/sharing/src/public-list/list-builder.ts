@@ -105,7 +105,7 @@ export class ListBuilder implements Startable {
   async #update(signal: AbortSignal): Promise<void> {
     const { pace } = this.#peer.tracker
     const beginMs = performance.now()
-    const isStream = pace.gatherMs() > 0 || pace.putOffMs() > 0
+    const isStream = pace.gatherMs() > 0
     if (this.#changed?.size === 0) this.#dueMs = Math.max(this.#dueMs, beginMs)
     if (this.#changed?.size === 0 || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
 
