@@ -137,7 +137,9 @@ describe('PrivateContent', () => {
     await consensus.put({ ...DIARY, visibility: 'public' })
     await consensus.put(DIARY)
     const hiddenAt = consensus.status().appliedIndex
-    rpc.respond(HOLDER.peerId, PROVENANCE, ({ minRevision }) => [minRevision < hiddenAt ? 'foreign' : 'in-private-pin'])
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ minRevision }): Provenance[] => [
+      minRevision < hiddenAt ? 'foreign' : 'in-private-pin',
+    ])
 
     expect(await content.check([INNER])).toEqual(['private'])
   })

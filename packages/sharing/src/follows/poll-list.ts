@@ -21,7 +21,8 @@ import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
 import { copyPins, type LackingPin } from './copy-pins.ts'
-import { findChange, findPresent, OVER_BYTES, OVER_PINS, type Poll, versionDate } from './poll.ts'
+import { findChange, findPresent, type Poll, versionDate } from './poll.ts'
+import { OVER_BYTES, OVER_PINS } from './quota-meter.ts'
 import { removeUnlisted } from './removals.ts'
 
 /** Each pin of the list needs about 150 bytes of memory. */

@@ -24,14 +24,12 @@ import {
   type Seen,
   type StoredFollow,
 } from './follow-table.ts'
-import type { QuotaMeter } from './quota-meter.ts'
+import { OVER_BYTES, OVER_PINS, type QuotaMeter } from './quota-meter.ts'
 
 const PAGE_ROWS = 1000
 /** The text of a problem has a limit, so a long path must leave room for the reason. */
 const MAX_SHOWN_PATH_CHARACTERS = 150
 
-export const OVER_PINS = 'it does not fit into the quota of the follow; raise its --max-pins'
-export const OVER_BYTES = 'it does not fit into the quota of the follow; raise its --max-bytes'
 const REASONS = new Map<string, string>([
   [QUOTA_REFUSALS.pins, OVER_PINS],
   [QUOTA_REFUSALS.bytes, OVER_BYTES],

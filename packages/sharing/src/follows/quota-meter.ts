@@ -5,16 +5,25 @@
  * A copy skips stored blocks. So the count goes on in the next poll, until the pin has a size or is removed.
  */
 import { CidSet, isBlockOf } from '@pinset/dag'
-import { MAX_CIDS_ASKED, type Pin, QuotaExceededError } from '@pinset/interface'
+import { MAX_CIDS_ASKED, type OwnerUsage, type Pin, QuotaExceededError } from '@pinset/interface'
 import { attempt, cidKey, inBatches } from '@pinset/model'
 import type { Source } from '@pinset/sources'
 import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
-import { OVER_BYTES, type Poll } from './poll.ts'
+import type { PeerParts } from '../feature.ts'
+
+export const OVER_PINS = 'it does not fit into the quota of the follow; raise its --max-pins'
+export const OVER_BYTES = 'it does not fit into the quota of the follow; raise its --max-bytes'
 
 /** Up to this number of unfinished pins do not count against the quota, as in `QuotaGuard`. */
 const MAX_EXEMPT = 3
+
+interface MeteredPoll {
+  readonly peer: Pick<PeerParts, 'consensus'>
+  readonly signal: AbortSignal
+  usage(): Promise<OwnerUsage>
+}
 
 interface Account {
   readonly cid: CID
@@ -36,7 +45,7 @@ export class QuotaMeter {
   #freeBytes = 0
 
   /** Call this once in each poll, before `read`. */
-  async begin(poll: Poll, pins: readonly Pick<Pin, 'cid' | 'mode' | 'bytes'>[]): Promise<void> {
+  async begin(poll: MeteredPoll, pins: readonly Pick<Pin, 'cid' | 'mode' | 'bytes'>[]): Promise<void> {
     this.#modes.clear()
     for (const { cid, mode, bytes } of pins) {
       if (bytes === undefined) this.#modes.set(cidKey(cid), mode)
@@ -91,7 +100,7 @@ export class QuotaMeter {
   }
 
   /** Forgets the pins that are removed or have a size. */
-  async #prune({ peer, signal }: Poll): Promise<void> {
+  async #prune({ peer, signal }: MeteredPoll): Promise<void> {
     const all = [...this.#accounts.values()].map(({ cid }) => cid)
     for await (const cids of inBatches(all, MAX_CIDS_ASKED)) {
       const { records } = await peer.consensus.find(cids, { signal })
