@@ -192,7 +192,7 @@ describe('Pinning Service API: lists', () => {
       before = page.results.at(-1)?.created
     }
     expect(seen).toEqual(Array.from({ length: 25 }, (_, at) => `${24 - at}`))
-    expect(read.length, 'only the first page counts all requests').toBe(25 + 11 + 5)
+    expect(read.length, 'no page counts all requests').toBe(11 + 11 + 5)
     const [, second] = (await list()).results
     expect(names(await list({ after: second?.created ?? '' }))).toEqual(['24'])
     expect(await list({ limit: '1' })).toMatchObject({ count: 25, results: [{ pin: { name: '24' } }] })

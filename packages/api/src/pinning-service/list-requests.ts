@@ -1,12 +1,13 @@
 /**
- * Lists and counts requests. It reads an index, and only the pins of the response.
+ * Lists and counts requests. The count comes from the counter of the owner, less the requests that do not fit. So a
+ * list without a search reads only its page, and the unfinished pins if their status matters.
  *
  * A client asks for the next page with the time of the last request, in milliseconds. So a page never ends inside one
  * millisecond.
  */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
 import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
-import { findRequests, inBatches, requestIdOf } from '@pinset/model'
+import { cidText, findRequests, inBatches, parseCid, requestIdOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 
@@ -26,6 +27,15 @@ interface RequestList {
   readonly page: readonly IndexedRequest[]
 }
 
+/** What the indexes do not know about the requests of the owner. */
+interface Exceptions {
+  /** The ids of the requests that wait for a successor, by their time. So most requests need no hash of their id. */
+  readonly replaced: ReadonlyMap<number, ReadonlySet<string>>
+  /** See `Unfinished`. Null: the status depends on more. */
+  readonly statuses: Unfinished['statuses'] | null
+}
+
+const ALL_STATUSES: readonly RequestStatus[] = ['queued', 'pinning', 'pinned', 'failed']
 const DEFAULT_LIMIT = 10
 const DEFAULT_STATUS: readonly RequestStatus[] = ['pinned']
 /** A page is longer than its limit if all its requests have the same time, but not longer than this. */
@@ -52,35 +62,130 @@ export class RequestLister {
   }
 
   async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
-    const { owner, query, signal } = asked
+    const { owner, query } = asked
     const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = DEFAULT_STATUS } = query
-    const unfinished = await unfinishedPins(this.#whole, signal)
-    // With a silent peer, the status also depends on the allocations, which no index has.
-    const statuses = unfinished?.silent.size === 0 ? unfinished.statuses : null
-    if (statuses?.size === 0 && !status.includes('pinned')) return { count: 0, page: [] }
     const basis = JSON.stringify([view.revision, owner, after, name, match, meta, status, cid?.map(String)])
     const keyOf = (beforeMs: number | undefined): string => hash('sha256', `${basis}${beforeMs}`)
     const known = this.#counts.get(keyOf(before))
-    const indexed = byIndex(view, asked, statuses)
+
+    const { pins: total } = await view.usage(owner)
+    const isSearch = (cid ?? name ?? meta) !== undefined
+    const countsAll = !isSearch && after === undefined && known === undefined
+    const unfinished = await this.#findUnfinished(asked, countsAll ? total : 0)
+    // With a silent peer, the status also depends on the allocations, which no index has.
+    const statuses = unfinished?.silent.size === 0 ? unfinished.statuses : null
+    const exceptions = { statuses, replaced: await findReplaced(view, asked) }
+
+    const indexed = byIndex(view, asked, exceptions)
     const isEnough = statuses !== null && meta === undefined
     const requests = isEnough ? indexed : byPin(cluster, view, indexed, asked, unfinished)
+    const hasCounter = isEnough && !isSearch && status.includes('pinned')
+    const countdown = hasCounter ? countDown(view, asked, exceptions, total) : undefined
+
     const page: IndexedRequest[] = []
     let next: IndexedRequest | undefined
     let count = 0
-    for await (const request of requests) {
-      count += 1
-      if (page.length < (request.createdMs === page[0]?.createdMs ? MAX_PAGE_SIZE : limit)) page.push(request)
-      else next ??= request
-      if (next !== undefined && known !== undefined) {
-        count = Math.max(count, known)
-        break
+    try {
+      for await (const request of requests) {
+        count += 1
+        if (page.length < (request.createdMs === page[0]?.createdMs ? MAX_PAGE_SIZE : limit)) page.push(request)
+        else next ??= request
+        if (next === undefined) continue
+
+        // Count up and down in turns, because either way may be the short one.
+        const result = known ?? (await countdown?.next())?.value
+        if (result !== undefined) {
+          count = Math.max(count, result)
+          break
+        }
       }
+    } finally {
+      await countdown?.return(0)
     }
+
     const split = page.findIndex(({ createdMs }) => createdMs === next?.createdMs)
     if (split > 0) page.length = split
     if (next !== undefined && split !== 0) this.#counts.set(keyOf(page.at(-1)?.createdMs), count - page.length)
     return { count, page }
   }
+
+  /** If the query accepts every status, all pins may count as finished. */
+  async #findUnfinished({ query, signal }: Asked, otherwisePins: number): Promise<Unfinished | null> {
+    if (ALL_STATUSES.every((status) => query.status?.includes(status))) {
+      return { statuses: new Map(), silent: new Set() }
+    }
+    return await unfinishedPins(this.#whole, { otherwisePins, signal })
+  }
+}
+
+/**
+ * Subtracts the requests that are replaced, or have another status or time. Pauses after each request of another time.
+ *
+ * @param total - the number of all requests of the owner.
+ */
+async function* countDown(
+  view: PinsetView,
+  asked: Asked,
+  exceptions: Exceptions,
+  total: number,
+): AsyncGenerator<undefined, number> {
+  const { owner, query, signal } = asked
+  const { before, after, status = DEFAULT_STATUS } = query
+  let count = total
+
+  const otherTimes = [
+    ...(before === undefined ? [] : [{ afterMs: Math.ceil(before) - 1 }]),
+    ...(after === undefined ? [] : [{ beforeMs: Math.floor(after) + 1 }]),
+  ]
+  for (const range of otherTimes) {
+    for await (const request of view.requests({ by: 'owner', owner, ...range }, { signal })) {
+      if (isListed(request, query, exceptions)) count -= 1
+      yield
+    }
+  }
+
+  for (const ids of exceptions.replaced.values()) count -= ids.size
+  const unwanted = ALL_STATUSES.filter((each) => !status.includes(each))
+  for await (const _ of unfinishedRequests(view, asked, exceptions, unwanted)) count -= 1
+  return count
+}
+
+async function findReplaced(view: PinsetView, { owner, signal }: Asked): Promise<Exceptions['replaced']> {
+  const replaced = new Map<number, Set<string>>()
+  for await (const request of view.requests({ by: 'successor' }, { signal })) {
+    if (request.owner !== owner) continue
+    replaced.set(request.createdMs, (replaced.get(request.createdMs) ?? new Set<string>()).add(requestIdOf(request)))
+  }
+  return replaced
+}
+
+/** The requests of the owner for the unfinished pins with these statuses, without the replaced requests. */
+async function* unfinishedRequests(
+  view: PinsetView,
+  { owner, signal }: Asked,
+  { statuses }: Exceptions,
+  wanted: readonly RequestStatus[],
+): AsyncGenerator<IndexedRequest> {
+  const cids = [...(statuses ?? [])].flatMap(([cid, status]) => (wanted.includes(status) ? cid : []))
+  for await (const some of inBatches(cids, READ_TOGETHER)) {
+    signal.throwIfAborted()
+    const records = await view.find(some.map((cid) => parseCid(cid)))
+    for (const request of records.flatMap((record) => record?.requests ?? [])) {
+      const { cid, name, createdMs, successor } = request
+      if (request.owner === owner && successor === undefined) yield { cid, name, owner, createdMs }
+    }
+  }
+}
+
+/** False if the request is replaced, or is known to have another status. */
+function isListed(
+  request: IndexedRequest,
+  { status = DEFAULT_STATUS }: Query,
+  { replaced, statuses }: Exceptions,
+): boolean {
+  if (replaced.get(request.createdMs)?.has(requestIdOf(request))) return false
+  const present = statuses?.size ? statuses.get(cidText(request.cid)) : undefined
+  return statuses === null || status.includes(present ?? 'pinned')
 }
 
 function nameFilter({ name, match = 'exact' }: Query): (name: string) => boolean {
@@ -93,42 +198,39 @@ function nameFilter({ name, match = 'exact' }: Query): (name: string) => boolean
 /**
  * The requests with the wanted time, name and CID, and also with the wanted status if the unfinished pins are known.
  */
-async function* byIndex(
-  view: PinsetView,
-  asked: Asked,
-  unfinished: ReadonlyMap<string, RequestStatus> | null,
-): AsyncGenerator<IndexedRequest> {
-  const { owner, query, signal } = asked
-  const { before = Infinity, after = -Infinity, status = DEFAULT_STATUS } = query
+async function* byIndex(view: PinsetView, asked: Asked, exceptions: Exceptions): AsyncGenerator<IndexedRequest> {
+  const { query } = asked
+  const { before = Infinity, after = -Infinity } = query
   const hasName = nameFilter(query)
-  /** The ids of the requests that wait for a successor. Their times spare most requests the hash of their id. */
-  const replaced = new Set<string | number>()
-  for await (const request of view.requests({ by: 'successor' }, { signal })) {
-    if (request.owner === owner) replaced.add(request.createdMs).add(requestIdOf(request))
-  }
-  for await (const request of await candidates(view, asked)) {
+  for await (const request of await candidates(view, asked, exceptions)) {
     const { createdMs } = request
     if (createdMs >= before || createdMs <= after || !hasName(request.name)) continue
-    if (replaced.has(createdMs) && replaced.has(requestIdOf(request))) continue
-    const present = unfinished?.size ? unfinished.get(request.cid.toString()) : undefined
-    if (unfinished === null || status.includes(present ?? 'pinned')) yield request
+    if (isListed(request, query, exceptions)) yield request
   }
 }
 
 /** Reads the smallest index that has all wanted requests, the newest first. */
 async function candidates(
   view: PinsetView,
-  { owner, query: { cid, name, match = 'exact', before, after }, signal }: Asked,
+  asked: Asked,
+  exceptions: Exceptions,
 ): Promise<AsyncIterable<IndexedRequest> | readonly IndexedRequest[]> {
+  const { owner, query, signal } = asked
+  const { cid, name, match = 'exact', before, after, status = DEFAULT_STATUS } = query
   if (cid !== undefined) {
     const records = await view.find([...new Map(cid.map((each) => [each.toString(), each])).values()])
     const requests = records.flatMap((record) => record?.requests ?? [])
     return requests.filter((request) => request.owner === owner).toSorted((a, b) => b.createdMs - a.createdMs)
   }
-  if (name !== undefined && match === 'exact' && before === undefined) {
-    return view.requests({ by: 'name', owner, name }, { signal })
+  if (exceptions.statuses !== null && !status.includes('pinned')) {
+    const requests = await Array.fromAsync(unfinishedRequests(view, asked, exceptions, status))
+    return requests.sort((a, b) => b.createdMs - a.createdMs || Buffer.from(a.name).compare(Buffer.from(b.name)))
   }
+
   const beforeMs = before === undefined ? undefined : Math.ceil(before)
+  if (name !== undefined && match === 'exact') {
+    return view.requests({ by: 'name', owner, name, beforeMs }, { signal })
+  }
   const afterMs = after === undefined ? undefined : Math.floor(after)
   return view.requests({ by: 'owner', owner, beforeMs, afterMs }, { signal })
 }

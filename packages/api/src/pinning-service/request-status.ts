@@ -6,11 +6,14 @@
  */
 import type { RequestStatus } from '@pinset/endpoints'
 import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
-import { countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress } from '@pinset/model'
+import { cidText, countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress } from '@pinset/model'
 
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
-const MAX_UNFINISHED = 1000
+/** So many unfinished copies are always worth a list. */
+const FEW_COPIES = 1000
+/** Each needs about 150 bytes of memory. */
+const MAX_COPIES = 100_000
 
 /** The peers that have to hold the pin. */
 function allocatedPeersOf({ peers }: GlobalPinInfo): readonly PinInfo[] {
@@ -68,28 +71,52 @@ export interface Unfinished {
   readonly silent: ReadonlySet<PeerId>
 }
 
-/** @returns null if there are too many unfinished pins, or no peer responds. Then ask for the pins of the requests. */
-export async function unfinishedPins(cluster: Cluster, signal: AbortSignal): Promise<Unfinished | null> {
-  const responding = new Set<PeerId>()
-  let count = 0
-  for await (const { id, pins } of cluster.peers({ signal })) {
-    if (pins !== null) responding.add(id)
-    if (pins !== null) count += countStatuses(pins, FETCHING_STATUSES)
-  }
-  if (responding.size === 0 || count > MAX_UNFINISHED) return null
+/**
+ * @param options.otherwisePins - how many pins the caller would ask about without this list.
+ * @returns null if that is less work, or if the peers cannot list their unfinished pins.
+ */
+export async function unfinishedPins(
+  cluster: Cluster,
+  { otherwisePins, signal }: { readonly otherwisePins: number; readonly signal: AbortSignal },
+): Promise<Unfinished | null> {
+  const { responding, count } = await countUnfinished(cluster, signal)
+  const maxCopies = Math.min(Math.max(FEW_COPIES, otherwisePins * responding.size), MAX_COPIES)
+  if (responding.size === 0 || count > maxCopies) return null
+
   const { members } = cluster.clusterStatus()
   const silent = members.filter(({ peerId, allocatedPins }) => !responding.has(peerId) && allocatedPins !== 0)
   const statuses = new Map<string, RequestStatus>()
+  let listed = 0
   if (count > 0) {
     for await (const info of cluster.statusAll({ statuses: FETCHING_STATUSES, signal })) {
-      statuses.set(info.cid.toString(), statusOf(info))
+      statuses.set(cidText(info.cid), statusOf(info))
+      listed += info.peers.filter(({ status }) => FETCHING_STATUSES.includes(status)).length
     }
   }
+
+  // A peer that has just started also counts pins as queued that it cannot list yet. The second count tells them
+  // from the copies that were finished meanwhile.
+  if (count > FEW_COPIES && listed < count && listed < (await countUnfinished(cluster, signal)).count) return null
   return { statuses, silent: new Set(silent.map(({ peerId }) => peerId)) }
+}
+
+/** Counts the unfinished copies on the peers that respond. */
+async function countUnfinished(
+  cluster: Cluster,
+  signal: AbortSignal,
+): Promise<{ readonly responding: ReadonlySet<PeerId>; readonly count: number }> {
+  const responding = new Set<PeerId>()
+  let count = 0
+  for await (const { id, pins } of cluster.peers({ signal })) {
+    if (pins === null) continue
+    responding.add(id)
+    count += countStatuses(pins, FETCHING_STATUSES)
+  }
+  return { responding, count }
 }
 
 /** The status of a pin, without a question to any peer. */
 export function knownStatus({ statuses, silent }: Unfinished, { cid, allocations }: Pin): RequestStatus {
   const isOutOfReach = allocations.length > 0 && allocations.every((peerId) => silent.has(peerId))
-  return (statuses.size > 0 ? statuses.get(cid.toString()) : undefined) ?? (isOutOfReach ? 'queued' : 'pinned')
+  return (statuses.size > 0 ? statuses.get(cidText(cid)) : undefined) ?? (isOutOfReach ? 'queued' : 'pinned')
 }

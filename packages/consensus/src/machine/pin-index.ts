@@ -42,12 +42,24 @@ function keyOf(...parts: readonly (string | number | Uint8Array)[]): Uint8Array 
   return key
 }
 
+function ageOf(timeMs: number): number {
+  return LATEST_MS - Math.min(Math.max(timeMs, 0), LATEST_MS)
+}
+
 export function requestRangeOf(select: RequestSelection): IndexRange {
   if (select.by === 'successor') {
     return { index: 'successor', prefix: select.successor === undefined ? keyOf() : keyOf(select.successor) }
   }
   if (select.by === 'name') {
-    const { name, owner, fromName } = select
+    const { name, owner, fromName, beforeMs } = select
+    if (name !== undefined && owner !== undefined && beforeMs !== undefined) {
+      // No CID begins with the byte 255.
+      return {
+        index: 'name',
+        prefix: keyOf(name, owner),
+        after: keyOf(name, owner, ageOf(beforeMs), Uint8Array.of(255)),
+      }
+    }
     return {
       index: 'name',
       prefix: name === undefined ? keyOf() : owner === undefined ? keyOf(name) : keyOf(name, owner),
@@ -55,7 +67,6 @@ export function requestRangeOf(select: RequestSelection): IndexRange {
     }
   }
   const { owner, beforeMs, afterMs } = select
-  const ageOf = (timeMs: number): number => LATEST_MS - Math.min(Math.max(timeMs, 0), LATEST_MS)
   return {
     index: 'owner',
     prefix: keyOf(owner),

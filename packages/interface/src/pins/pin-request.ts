@@ -159,6 +159,8 @@ export type RequestSelection =
   | {
       readonly by: 'name'
       readonly name?: string | undefined
+      /** With `name` and `owner`: only older requests. */
+      readonly beforeMs?: number | undefined
       readonly owner?: string | undefined
       /** Without `name`: leave out the names before this one. */
       readonly fromName?: string | undefined
