@@ -1,7 +1,7 @@
 /** Sums the sizes of pins. The sums by owner and by peer come from counters in the pinset. */
 import type { USAGE } from '@pinset/endpoints'
-import type { Cluster, Pin, PinsetView, Usage } from '@pinset/interface'
-import { cidText, inBatches, isAllocatedTo } from '@pinset/model'
+import type { Cluster, IndexedRequest, Pin, PinRecord, PinsetView, Usage } from '@pinset/interface'
+import { cidText, inBatches, isAllocatedTo, ownedBy } from '@pinset/model'
 
 import type { Call, Handlers } from '../endpoint.ts'
 import { readOptions } from './views.ts'
@@ -36,13 +36,23 @@ export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
   },
 }
 
-/** The index of names has the versions of a name together. Only the requests without a name need the whole pinset. */
+/**
+ * The index of names has the versions of a name together. The requests without a name are the rest of their owner's
+ * counters.
+ */
 async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usage> {
+  const unnamed = new Map<string, Sum>()
+  for await (const { owner, pins, bytes, unknownSizes } of view.usages({ signal })) {
+    unnamed.set(owner, { pins, bytes, unknownSizes })
+  }
+
   let line: (Sum & { readonly name: string; readonly owner: string }) | undefined
   const counted = new Set<string>()
   for await (const page of inBatches(view.requests({ by: 'name' }, { signal }), PAGE_REQUESTS)) {
     const records = await view.find(page.map(({ cid }) => cid))
-    for (const [at, { name, owner, cid }] of page.entries()) {
+    for (const [at, request] of page.entries()) {
+      const { name, owner, cid } = request
+      subtractNamed(unnamed.get(owner) ?? emptySum(), request, records[at])
       if (line?.name !== name || line.owner !== owner) {
         if (line !== undefined) yield line
         line = { name, owner, ...emptySum() }
@@ -54,17 +64,22 @@ async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usa
     }
   }
   if (line !== undefined) yield line
-  const unnamed = new Map<string, Sum>()
-  for await (const { pin, requests } of view.pins({ signal })) {
-    const nameless = requests.filter(({ name }) => name === '')
-    for (const [owner, { length }] of Map.groupBy(nameless, (request) => request.owner)) {
-      const sum = unnamed.get(owner) ?? emptySum()
-      unnamed.set(owner, sum)
-      sum.pins += length
-      addSize(sum, pin)
-    }
+
+  for (const [owner, sum] of unnamed) {
+    if (sum.pins > 0) yield { name: '', owner, ...sum }
   }
-  for (const [owner, sum] of unnamed) yield { name: '', owner, ...sum }
+}
+
+/** The counters have the size of each CID once. This size stays if the owner also has a request without a name. */
+function subtractNamed(sum: Sum, { owner, name, createdMs }: IndexedRequest, record: PinRecord | undefined): void {
+  sum.pins -= 1
+
+  const first = record?.requests.find((request) => request.owner === owner)
+  const own = first?.name === name && first.createdMs === createdMs ? ownedBy(record, owner) : undefined
+  if (own === undefined || own.requests.some((request) => request.name === '')) return
+
+  if (own.pin.bytes === undefined) sum.unknownSizes -= 1
+  else sum.bytes = Math.max(0, sum.bytes - own.pin.bytes)
 }
 
 async function* byOwner(view: PinsetView): AsyncGenerator<Usage> {
