@@ -94,8 +94,8 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-trusts-a-damaged-index',
     file: `${node}/blockstore/collect-garbage.ts`,
-    find: '  await checkReferences(store, options.signal)\n',
-    replace: '',
+    find: 'await checkReferences(store, options.signal)',
+    replace: 'void checkReferences',
     harm: 'One flipped bit in the index turns a pinned DAG into garbage.',
     test: faults,
   },

@@ -207,6 +207,13 @@ describe('garbage collection', () => {
     expect([disk.store.disk.lostBlocks, disk.store.isComplete(root.cid)]).toEqual([0, true])
   })
 
+  it('compares no pins and links with their indexes if there is no garbage', async () => {
+    const disk = await Disk.create(...Array.from({ length: 10 }, (_, at) => dagOf(`${at}`, root)))
+    const read = vi.spyOn(disk.store.db, 'all')
+    await disk.collect()
+    expect(read.mock.results.flatMap(({ value }) => value as unknown[]).length).toBeLessThan(10)
+  })
+
   it.each(['linksByChild', 'pinsByBlock'])('deletes nothing after a bit has flipped in %s', async (name) => {
     const disk = await Disk.create(dagOf('first'), root)
     const { rootpage } = must(

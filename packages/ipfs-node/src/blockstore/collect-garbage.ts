@@ -116,8 +116,9 @@ export async function* collectGarbage(
   store: BlockStore,
   options: CollectOptions,
 ): AsyncGenerator<MultihashDigest, Collected> {
-  await checkReferences(store, options.signal)
   await findLeases(store, options.signal)
+  // An empty queue stays empty, so no block can be deleted by mistake.
+  if (store.db.get('SELECT 1 FROM garbage') !== undefined) await checkReferences(store, options.signal)
   return yield* new Collection(store, options).run()
 }
 
