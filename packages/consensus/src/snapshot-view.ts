@@ -14,7 +14,7 @@ import {
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
-import { bytesKey, cidFromBytes } from '@pinset/model'
+import { bytesKey, cidFromBytes, cidPrefixToBytes, cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { SETTINGS, settingsKey } from './machine/name-table.ts'
@@ -166,9 +166,31 @@ export class SnapshotView implements PinsetView {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<readonly Uint8Array[]> {
     if (select?.by === 'due') return this.#dueRows(select.beforeMs, limit, signal)
+    if (select?.by === 'cid') return this.#prefixRows(select.prefix, after, signal)
     if (select?.by === 'undecided') return this.#undecidedRows(after, signal)
     if (select?.by === 'name' || select?.by === 'owner') return this.#indexedRows(select, after, signal)
     return this.#rows(after, select === undefined ? limit : Infinity, signal)
+  }
+
+  async *#prefixRows(
+    text: string,
+    after: CID | undefined,
+    signal?: AbortSignal,
+  ): AsyncGenerator<readonly Uint8Array[]> {
+    const prefix = cidPrefixToBytes(text)
+    if (prefix === undefined) return
+    if (prefix.length === 0) return yield* this.#rows(after, Infinity, signal)
+
+    const isFirstPage = after === undefined || Buffer.compare(after.bytes, prefix) < 0
+    const start = { table: PINS.name, key: isFirstPage ? prefix : after.bytes }
+    // The prefix may be a whole CID, and a range leaves out its start.
+    if (isFirstPage) yield (await this.#snapshot.getMany([start])).filter((value) => value !== undefined)
+
+    for await (const rows of this.#snapshot.rows({ table: PINS.name, after: start, signal })) {
+      const inRange = rows.filter(({ key }) => prefix.every((byte, at) => key[at] === byte))
+      yield inRange.map(({ value }) => value)
+      if (inRange.length < rows.length) return
+    }
   }
 
   async *#undecidedRows(after: CID | undefined, signal?: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
@@ -239,6 +261,7 @@ function pinRowKey({ bytes }: CID): RowKey {
 
 function isSelected({ pin, requests }: PinRecord, select: PinSelection | undefined): boolean {
   if (select?.by === 'allocation') return pin.allocations.includes(select.peerId)
+  if (select?.by === 'cid') return cidText(pin.cid).startsWith(select.prefix)
   if (select?.by === 'name') return requests.some(({ name }) => name === select.name)
   return select?.by !== 'owner' || requests.some(({ owner }) => owner === select.owner)
 }

@@ -10,13 +10,11 @@ import type {
   PinsOptions,
   ReadOptions,
 } from '@pinset/interface'
-import { inBatches, ownedBy, visibilityOf } from '@pinset/model'
+import { cidPrefixToBytes, cidText, inBatches, namedRequestsOf, ownedBy, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ForbiddenError } from '../failure.ts'
 
-/** Each needs about 600 bytes. */
-const MAX_SORTED_REQUESTS = 20_000
 const PINS_IN_PAGE = 256
 
 /** The whole cluster, and the owner whose pins the caller may see. */
@@ -68,7 +66,9 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
     requests(select, reading) {
       if (select.by === 'successor') return ownRequests(view.requests(select, reading), owner)
       checkOwner(owned, select.owner)
-      if (select.by === 'name' && select.name === undefined) return ownNames(view, owner, select.fromName, reading)
+      if (select.by === 'name' && select.name === undefined) {
+        return namedRequestsOf(view, owner, { ...reading, fromName: select.fromName })
+      }
       return view.requests({ ...select, owner }, reading)
     },
     find: async (cids) => (await view.find(cids)).map((record) => ownedBy(record, owner)),
@@ -89,11 +89,15 @@ async function* ownPins(
   { select, limit = Infinity, ...range }: PinsOptions = {},
 ): AsyncGenerator<PinRecord> {
   if (select?.by === 'due' || select?.by === 'undecided') throw needsAllPins()
+  if (select?.by === 'cid' && cidPrefixToBytes(select.prefix) === undefined) return
+
+  // A range of CIDs is not used here: its duration would tell how the CIDs of other owners begin.
   let count = 0
   for await (const record of view.pins({ ...range, select: select?.by === 'name' ? select : { by: 'owner', owner } })) {
     const own = ownedBy(record, owner)
     if (own === undefined) continue
     if (select?.by === 'name' && !own.requests.some(({ name }) => name === select.name)) continue
+    if (select?.by === 'cid' && !cidText(own.pin.cid).startsWith(select.prefix)) continue
     if (select?.by === 'allocation' && !own.pin.allocations.includes(select.peerId)) continue
     if (count >= limit) return
     count += 1
@@ -104,26 +108,6 @@ async function* ownPins(
 async function* ownRequests(requests: AsyncIterable<IndexedRequest>, owner: string): AsyncGenerator<IndexedRequest> {
   for await (const request of requests) {
     if (request.owner === owner) yield request
-  }
-}
-
-/** The index of names has all owners. So the few requests of one owner are sorted in memory. */
-async function* ownNames(
-  view: PinsetView,
-  owner: string,
-  fromName: string | undefined,
-  options?: AbortOptions,
-): AsyncGenerator<IndexedRequest> {
-  if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS) {
-    return yield* view.requests({ by: 'name', owner, fromName }, options)
-  }
-  const named: { readonly request: IndexedRequest; readonly key: Buffer }[] = []
-  for await (const request of view.requests({ by: 'owner', owner }, options)) {
-    if (request.name !== '') named.push({ request, key: Buffer.from(request.name) })
-  }
-  const from = Buffer.from(fromName ?? '')
-  for (const { request, key } of named.sort((a, b) => a.key.compare(b.key))) {
-    if (key.compare(from) >= 0) yield request
   }
 }
 

@@ -9,8 +9,8 @@ const CID_BEGINNING = /^(?:b$|ba$|ba[e-h]|Q$|Qm)/u
 type PinFilters = QueryOf<typeof PIN_FILTERS>
 
 /** True if the options select all pins. */
-export function selectsAll({ name, search, allocation, after, metadata }: PinFilters): boolean {
-  return [name, search, allocation, after, metadata].every((option) => option === undefined)
+export function selectsAll({ name, search, cidPrefix, allocation, after, metadata }: PinFilters): boolean {
+  return [name, search, cidPrefix, allocation, after, metadata].every((option) => option === undefined)
 }
 
 /** The selected pins of a view, in pages, in the order of their CIDs. The caller closes the view. */
@@ -20,12 +20,13 @@ export async function* selectedPins(
   { signal }: AbortOptions,
   limit = Infinity,
 ): AsyncGenerator<readonly Pin[]> {
-  const { name, after, search = '' } = filters
+  const { name, cidPrefix, after, search = '' } = filters
   const isSelected = matcher(filters)
   const isAsciiName = /^[ -~]+$/u.test(search) && !CID_BEGINNING.test(search)
   const range = {
     signal,
     ...(isAsciiName ? { select: { by: 'text' as const, text: search } } : {}),
+    ...(cidPrefix === undefined ? {} : { select: { by: 'cid' as const, prefix: cidPrefix } }),
     ...(name === undefined ? {} : { select: { by: 'name' as const, name } }),
     ...(after === undefined ? {} : { after }),
   }
@@ -38,12 +39,13 @@ export async function* selectedPins(
   }
 }
 
-function matcher({ search = '', allocation, metadata = {} }: PinFilters): (pin: Pin) => boolean {
+function matcher({ search = '', cidPrefix, allocation, metadata = {} }: PinFilters): (pin: Pin) => boolean {
   const words = search.toLowerCase()
   const mayBeCid = CID_BEGINNING.test(search)
   const wanted = Object.entries(metadata)
   return (pin) =>
     (search === '' || pin.name.toLowerCase().includes(words) || (mayBeCid && cidText(pin.cid).startsWith(search))) &&
+    (cidPrefix === undefined || cidText(pin.cid).startsWith(cidPrefix)) &&
     (allocation === undefined || isAllocatedTo(pin, allocation)) &&
     wanted.every(([key, value]) => pin.metadata[key] === value)
 }

@@ -36,7 +36,7 @@ export function runningSource(client: PinsetClient, waitMs: number): ContentSour
       'Check `pinset status`, and start the peers that have a copy. On a slow network, raise --block-timeout. Then run the command again',
     // Each loss costs a wait.
     maxLosses: 32,
-    pins: () => client.pins(),
+    pins: (filters) => client.pins(filters),
     requests: (filters) => client.requests(filters),
     me: () => client.me(),
     reader: (pin) =>

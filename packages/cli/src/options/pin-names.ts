@@ -18,7 +18,8 @@ const LIST_HINT = '`pinset ls` lists the names'
 
 /** Lists pins and requests. It is a client, or the disk of a stopped peer. */
 export interface PinFinder extends NameSource {
-  pins(): AsyncIterable<{ readonly cid: CID }>
+  /** May list other pins too. */
+  pins(filters: { readonly cidPrefix: string }): AsyncIterable<{ readonly cid: CID }>
 }
 
 /** The part of the context of a command that the search needs. */
@@ -146,7 +147,7 @@ export class PinNames {
     const start = text.replace(/…$/u, '')
     if (start.length < LEAST_CID_CHARACTERS || !/^\w+$/u.test(start)) return undefined
     const found = new Map<string, CID>()
-    for await (const { cid } of this.#finder.pins()) {
+    for await (const { cid } of this.#finder.pins({ cidPrefix: start })) {
       if (cid.toString().startsWith(start)) found.set(cid.toString(), cid)
     }
     if (found.size <= 1) return [...found.values()][0]

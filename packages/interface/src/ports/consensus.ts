@@ -95,6 +95,8 @@ export type PinSelection =
    * pinset.
    */
   | { readonly by: 'text'; readonly text: string }
+  /** Pins whose CID begins with this text. Reads only a range of the pinset. */
+  | { readonly by: 'cid'; readonly prefix: string }
   /** Pins that have a request with this name, or of this owner. Uses an index. */
   | { readonly by: 'name'; readonly name: string }
   | { readonly by: 'owner'; readonly owner: string }

@@ -7,6 +7,7 @@ import { checkCidLength, decodeMultibase } from './multibase.ts'
 const DAG_PB = 0x70
 const SHA2_256 = 0x12
 const VERSION_0_BYTES = 34
+const VERSION_0_CHARACTERS = 46
 /** Small, because one CID that is kept also keeps the whole buffer in memory. */
 const SHARED_BYTES = 1024
 /** The arguments of a call must fit on the stack. */
@@ -106,6 +107,26 @@ export function cidText(cid: CID): string {
     textCodes[digit] = BASE32_DIGITS[(twoBytes >> (11 - (bit & 7))) & 31] ?? 0
   }
   return String.fromCharCode(...textCodes)
+}
+
+/**
+ * The bytes with which a CID begins if its `cidText` begins with this text. A few other CIDs begin with them too.
+ *
+ * @returns undefined if no CID can begin with the text.
+ */
+export function cidPrefixToBytes(prefix: string): Uint8Array | undefined {
+  if (/^[bQ]?$/u.test(prefix)) return new Uint8Array(0)
+
+  if (/^ba(?:[e-h][a-z2-7]*)?$/u.test(prefix)) {
+    const digits = prefix.length - 1
+    return decodeBase32(prefix.padEnd(1 + 8 * Math.ceil(digits / 8), 'a')).subarray(0, (digits * 5) >> 3)
+  }
+
+  if (!/^Qm[1-9A-HJ-NP-Za-km-z]{0,44}$/u.test(prefix)) return undefined
+  const fillWith = (digit: string): Uint8Array => decodeMultibase(`z${prefix.padEnd(VERSION_0_CHARACTERS, digit)}`)
+  const [lowest, highest] = [fillWith('1'), fillWith('z')]
+  const end = lowest.findIndex((byte, at) => byte !== highest[at])
+  return end === -1 ? lowest : lowest.subarray(0, end)
 }
 
 /** A key for maps and sets. It is made much faster than `cid.toString()`, and sorts like the pinset. */

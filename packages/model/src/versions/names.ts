@@ -5,7 +5,6 @@
 import type { AbortOptions, IndexedRequest, ListedName, PinRecord, PinsetView } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { cidText } from '../parsers/cid.ts'
 import { requestIdOf } from '../pin-request.ts'
 import { visibilityOf } from '../pin.ts'
 import { type FoundRequest, newestRequest } from './versions.ts'
@@ -28,14 +27,15 @@ export interface NameFilter extends AbortOptions {
 export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGenerator<ListedName> {
   const { search = '', after, signal } = filter
   if (after === undefined || 'name' in after) yield* named(view, filter, after)
-  // The rest reads all pins, so skip it if no CID can match.
+  // A single letter is more likely a part of a name than the beginning of a CID.
   if (!/^(?:|ba[a-z2-7]+|Qm\w*)$/u.test(search)) return
   for await (const record of view.pins({
     signal,
+    ...(search !== '' && { select: { by: 'cid', prefix: search } }),
     ...(after !== undefined && 'cid' in after && { after: after.cid }),
   })) {
     const request = newestRequest(record, ({ name }) => name === '')
-    if (request !== undefined && (search === '' || cidText(request.cid).startsWith(search))) {
+    if (request !== undefined) {
       yield toListedName({ request, record }, record.requests.filter(({ name }) => name === '').length)
     }
   }

@@ -12,6 +12,7 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import { bytesKey } from '../parsers/cid.ts'
 import { requestIdOf } from '../pin-request.ts'
 import { withFactors } from '../pin.ts'
 import { inBatches } from '../streams.ts'
@@ -21,6 +22,8 @@ import { findSettings, nameKey } from './name-settings.ts'
 const PAGE_SIZE = 256
 /** A name with more versions is read twice, instead of being kept in memory. */
 const MAX_BUFFERED_VERSIONS = 1000
+/** Each needs about 600 bytes. */
+const MAX_SORTED_REQUESTS = 20_000
 
 /** A request, and the record of its CID. */
 export interface FoundRequest {
@@ -100,10 +103,39 @@ async function* versionsWithSettings(
   view: PinsetView,
   { owner, name, signal }: RequestFilter,
 ): AsyncGenerator<Version> {
-  for await (const page of inBatches(view.requests({ by: 'name', owner, name }, { signal }), PAGE_SIZE)) {
+  const requests =
+    owner !== undefined && name === undefined
+      ? namedRequestsOf(view, owner, { signal })
+      : view.requests({ by: 'name', owner, name }, { signal })
+  for await (const page of inBatches(requests, PAGE_SIZE)) {
     const [versions, settings] = await Promise.all([findRequests(view, page), findSettings(view, page)])
     yield* versions.map((found) => ({ ...found, settings: settings.get(nameKey(found.request)) }))
   }
+}
+
+/**
+ * The requests of one owner that have a name, in the order of the index of names. That index has all owners, so a few
+ * requests are sorted in memory instead.
+ */
+export async function* namedRequestsOf(
+  view: PinsetView,
+  owner: string,
+  { fromName, signal }: AbortOptions & { readonly fromName?: string | undefined },
+): AsyncGenerator<IndexedRequest> {
+  if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS) {
+    return yield* view.requests({ by: 'name', owner, fromName }, { signal })
+  }
+
+  const encoder = new TextEncoder()
+  const from = bytesKey(encoder.encode(fromName))
+  const named: { readonly request: IndexedRequest; readonly key: string }[] = []
+  for await (const request of view.requests({ by: 'owner', owner }, { signal })) {
+    const key = bytesKey(encoder.encode(request.name))
+    if (key !== '' && key >= from) named.push({ request, key })
+  }
+
+  named.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key))
+  for (const { request } of named) yield request
 }
 
 /** The versions of one name, or of all names, the newest first. */
