@@ -1,0 +1,191 @@
+/** A small question reads few rows of a large pinset. */
+import { DEFAULT_PIN_OPTIONS, type PinRequest, type StateSnapshot } from '@pinset/interface'
+import { FETCHING_STATUSES } from '@pinset/model'
+import { CID } from 'multiformats/cid'
+import { identity } from 'multiformats/hashes/identity'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { Readable } from 'node:stream'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { cidOf, json, startPeer, until } from '../../../test/peers/index.ts'
+import { hang, override, recordCalls } from '../../../test/peers/overrides.ts'
+import { SnapshotView } from '../../consensus/src/snapshot-view.ts'
+
+const COMPLETE = 1500
+const BEGIN_MS = Date.UTC(2026)
+/** The database reads 256 rows at a time. */
+const FEW_ROWS = 600
+
+const peer = await startPeer()
+afterAll(() => peer[Symbol.asyncDispose]())
+const { admin, cluster } = peer
+
+/** Has its content inside, so the pin is complete at once. */
+const completeCid = (at: number): CID => CID.createV1(0x55, identity.digest(Buffer.from(String(100_000 + at))))
+const absent = CID.createV1(0x70, (await cidOf('absent')).multihash).toV0()
+
+async function pinAll(requests: readonly Partial<PinRequest>[]): Promise<void> {
+  const whole = requests.map((request) => ({ ...DEFAULT_PIN_OPTIONS, owner: 'alice', ...request }))
+  await Array.fromAsync(cluster.pinMany(Readable.from(whole)))
+}
+
+/** Counts the rows and index keys of the views that the APIs open. Work in the background does not count. */
+function countRows(): { rows: number } {
+  const read = { rows: 0 }
+  const inApi = new AsyncLocalStorage<true>()
+  async function* counted<Chunk extends readonly unknown[]>(chunks: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
+    for await (const chunk of chunks) {
+      read.rows += chunk.length
+      yield chunk
+    }
+  }
+  const watched = (snapshot: StateSnapshot): StateSnapshot => ({
+    ...snapshot,
+    rows: (range) => counted(snapshot.rows(range)),
+    indexKeys: (range) => counted(snapshot.indexKeys(range)),
+    getMany(keys) {
+      read.rows += keys.length
+      return snapshot.getMany(keys)
+    },
+  })
+
+  override(cluster, 'state', (state) => (options) => inApi.run(true, state, options))
+  override(SnapshotView, 'open', (open) => (snapshot) => open(inApi.getStore() ? watched(snapshot) : snapshot))
+  return read
+}
+
+const list = async (query: string): Promise<Record<string, unknown>> =>
+  json(await peer.ask('alice', `GET /pins?${query}`, { api: 'pinningService' }))
+const time = (ms: number): string => new Date(BEGIN_MS + ms).toISOString()
+
+beforeAll(async () => {
+  await pinAll(
+    Array.from({ length: COMPLETE }, (_, at) => ({ cid: completeCid(at), bytes: 6, createdMs: BEGIN_MS + 1 + at })),
+  )
+  await pinAll([
+    { cid: absent, name: 'absent', createdMs: BEGIN_MS + 2000 },
+    { cid: completeCid(0), bytes: 6, name: 'site', createdMs: BEGIN_MS + 2001 },
+    { cid: completeCid(COMPLETE), bytes: 6, name: 'site', createdMs: BEGIN_MS + 2002 },
+    { cid: completeCid(COMPLETE), bytes: 6, name: 'copy', createdMs: BEGIN_MS + 2003 },
+    { cid: completeCid(1), bytes: 6, name: 'site', owner: 'bob' },
+    { cid: absent, owner: 'bob' },
+  ])
+  await until(async () => (await cluster.id()).pins?.byStatus.pinned === COMPLETE + 1)
+})
+
+describe('with many complete pins', () => {
+  it.each([
+    ['limit=10', COMPLETE + 3],
+    ['status=queued,pinning,pinned,failed', COMPLETE + 4],
+    ['status=queued,pinning,failed', 1],
+    [`before=${time(1480)}`, 1479],
+    [`before=${time(30)}`, 29],
+    [`after=${time(20)}`, COMPLETE + 3 - 20],
+    [`after=${time(20)}&before=${time(2002)}`, COMPLETE + 1 - 20],
+    [`name=site&before=${time(2002)}`, 1],
+  ])('the Pinning Service counts %s from few rows', async (query, count) => {
+    const read = countRows()
+    expect(await list(query)).toMatchObject({ count })
+    expect(read.rows).toBeLessThan(FEW_ROWS)
+  })
+
+  it.each([
+    ['root', 'holiday_photos'],
+    ['alice', 'holiday_photos'],
+    ['root', 'bafkreiaaaaaaaaa'],
+  ] as const)('%s learns from few rows that %s is unknown', async (user, text) => {
+    const read = countRows()
+    expect((await peer.run(['status', text], { user })).stderr).toContain('no pin has the name or CID')
+    expect(read.rows).toBeLessThan(FEW_ROWS)
+  })
+
+  it.each([absent, completeCid(700)].map(String))('each beginning of %s selects its pins', async (text) => {
+    const select = (filters: Parameters<typeof admin.pins>[0]): Promise<string[]> =>
+      Array.fromAsync(admin.pins(filters), ({ cid }) => cid.toString())
+    const all = await select({})
+
+    for (let length = 1; length <= text.length; length += 1) {
+      const cidPrefix = text.slice(0, length)
+      const wanted = all.filter((cid) => cid.startsWith(cidPrefix))
+      expect(await select({ cidPrefix, limit: 3 })).toEqual(wanted.slice(0, 3))
+      expect(await admin.countPins({ cidPrefix, after: text })).toBe(wanted.length - wanted.indexOf(text) - 1)
+    }
+  })
+
+  it('the beginning of a CID selects no pin of another owner', async () => {
+    expect(await peer.client('bob').countPins({ cidPrefix: 'bafk' })).toBe(1)
+  })
+
+  it.each([
+    ['backup', 0],
+    [String(completeCid(700)), 1],
+  ])('a search for %s reads few pins without a name', async (search, found) => {
+    const read = countRows()
+    expect(await Array.fromAsync(admin.names({ search }))).toHaveLength(found)
+    expect(read.rows).toBeLessThan(FEW_ROWS)
+  })
+
+  it('the usage by name reads only the pins with a name', async () => {
+    const read = countRows()
+    expect(await Array.fromAsync(admin.usage('name'))).toEqual([
+      { name: 'absent', owner: 'alice', pins: 1, bytes: 0, unknownSizes: 1 },
+      { name: 'copy', owner: 'alice', pins: 1, bytes: 6, unknownSizes: 0 },
+      { name: 'site', owner: 'alice', pins: 2, bytes: 12, unknownSizes: 0 },
+      { name: 'site', owner: 'bob', pins: 1, bytes: 6, unknownSizes: 0 },
+      { name: '', owner: 'alice', pins: COMPLETE, bytes: 6 * COMPLETE, unknownSizes: 0 },
+      { name: '', owner: 'bob', pins: 1, bytes: 0, unknownSizes: 1 },
+    ])
+    expect(read.rows).toBeLessThan(20)
+  })
+
+  it('the count of the Pinning Service leaves out a replaced request', async () => {
+    const [old] = await Array.fromAsync(admin.requests({ name: 'copy' }))
+    const request = { body: JSON.stringify({ cid: String(absent) }), headers: { 'content-type': 'application/json' } }
+    expect((await peer.ask('alice', `POST /pins/${old?.id}`, { ...request, api: 'pinningService' })).status).toBe(202)
+    await peer.untilPinned(completeCid(COMPLETE)) // The peer queues a changed pin again.
+
+    expect(await list('limit=1')).toMatchObject({ count: COMPLETE + 2 })
+    expect(await list(`before=${time(1480)}`)).toMatchObject({ count: 1479 })
+  })
+})
+
+describe('with many absent pins too', () => {
+  const ABSENT = 1010
+
+  beforeAll(async () => {
+    const cids = await Promise.all(Array.from({ length: ABSENT }, (_, at) => cidOf(`${at}`)))
+    await pinAll(cids.map((cid, at) => ({ cid, name: `photo ${at}`, owner: 'carol' })))
+    await until(async () => (await Array.fromAsync(cluster.statusAll({ statuses: FETCHING_STATUSES }))).length > ABSENT)
+  })
+
+  it('the Pinning Service asks for the status of no complete pin beyond its page', async () => {
+    const asked = recordCalls(cluster, 'statusAll')
+    expect(await list(`before=${time(2000)}`)).toMatchObject({ count: COMPLETE })
+    expect(asked.flatMap(([filter]) => filter?.cids ?? [])).toHaveLength(10)
+  })
+
+  it('the Pinning Service reads no unfinished pins if any status fits', async () => {
+    hang(cluster, 'peers')
+    const read = countRows()
+    expect(await list('status=queued,pinning,pinned,failed')).toMatchObject({ count: COMPLETE + 4 })
+    expect(read.rows).toBeLessThan(FEW_ROWS)
+  })
+
+  it('the Pinning Service asks about each pin if a peer counts more unfinished pins than it lists', async () => {
+    override(cluster, 'peers', (peers) => {
+      return async function* (options) {
+        const pins = { byStatus: { pin_queued: ABSENT + 100 }, arrivingBytes: 0 }
+        for await (const info of peers(options)) yield { ...info, pins }
+      }
+    })
+    const asked = recordCalls(cluster, 'statusAll')
+    expect(await list(`before=${time(31)}`)).toMatchObject({ count: 30 })
+    expect(asked.flatMap(([filter]) => filter?.cids ?? [])).toHaveLength(30 + 10)
+  })
+
+  it('the list of one owner reads no names of other owners', async () => {
+    const read = countRows()
+    expect(await Array.fromAsync(admin.requests({ owner: 'bob' }), ({ name }) => name)).toEqual(['site', ''])
+    expect(read.rows).toBeLessThan(20)
+  })
+})
