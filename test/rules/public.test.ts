@@ -91,11 +91,14 @@ describe('an upload without a pin, in a cluster without private pins', () => {
     const [other, , holder = other] = cluster.peers
     const cid = String(json(await holder.ask('root', 'POST /add?no-pin=true', file('only here')))['cid'])
 
+    let pinned: unknown
     await holder.restart({
       async whileStopped() {
-        expect(json(await other.ask('root', `POST /pins/${cid}`))['visibility']).toBe('undecided')
+        pinned = json(await other.ask('root', `POST /pins/${cid}`))
       },
     })
+
+    expect(pinned).toMatchObject({ visibility: 'undecided' })
     await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
   })
 })
