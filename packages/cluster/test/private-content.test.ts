@@ -57,31 +57,43 @@ describe('PrivateContent', () => {
     expect(await content.check([INNER])).toEqual(['undecided'])
   })
 
-  it.each(['has just started', 'was cut off'])('catches up first on a peer that %s', async (past) => {
-    const { consensus, rpc, content } = await start()
-    rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
-    if (past === 'was cut off') {
-      await content.check([cidOf('film')])
-      consensus.emit('leader:change', { leader: null, term: 1 })
-    }
-
-    // The peer gets the pin that it has missed only with a linearizable read.
-    let linearizableReads = 0
-    const find = consensus.find.bind(consensus)
-    consensus.find = async (cids, options) => {
-      if (options?.consistency === 'linearizable') {
-        linearizableReads += 1
-        await consensus.put(DIARY)
+  it.each(['has just started', 'was cut off', 'has fallen behind'])(
+    'catches up first on a peer that %s',
+    async (past) => {
+      const { consensus, rpc, content } = await start()
+      rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) =>
+        cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')),
+      )
+      if (past === 'was cut off') {
+        await content.check([cidOf('film')])
+        consensus.emit('leader:change', { leader: null, term: 1 })
       }
-      return await find(cids, options)
-    }
 
-    expect(await content.check([INNER])).toEqual(['private'])
+      if (past === 'has fallen behind') {
+        const status = consensus.status()
+        using _ = vi.spyOn(consensus, 'status').mockReturnValue({ ...status, role: 'follower' })
+        using _earlier = vi.spyOn(performance, 'now').mockReturnValue(-60_000)
+        await content.check([cidOf('film')])
+      }
 
-    const reads = linearizableReads
-    expect(await content.check([cidOf('film')])).toEqual(['foreign'])
-    expect(linearizableReads, 'later pins need no round trip to the leader').toBe(reads)
-  })
+      // The peer gets the pin that it has missed only with a linearizable read.
+      let linearizableReads = 0
+      const find = consensus.find.bind(consensus)
+      consensus.find = async (cids, options) => {
+        if (options?.consistency === 'linearizable') {
+          linearizableReads += 1
+          await consensus.put(DIARY)
+        }
+        return await find(cids, options)
+      }
+
+      expect(await content.check([INNER])).toEqual(['private'])
+
+      const reads = linearizableReads
+      expect(await content.check([cidOf('film')])).toEqual(['foreign'])
+      expect(linearizableReads, 'later pins need no round trip to the leader').toBe(reads)
+    },
+  )
 
   it('is undecided while the only holder of a private pin is down, and never reads the whole pinset', async () => {
     const { consensus, rpc, content } = await start()

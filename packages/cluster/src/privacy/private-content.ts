@@ -66,6 +66,8 @@ const NOW = Number.MAX_SAFE_INTEGER
 const NODE_WAIT_MS = 10 * 60_000
 /** One announcement covers the uploads of this time. */
 const ANNOUNCEMENT_MS = 3_600_000
+/** A follower may fall behind, so it catches up again after this time. `announceUpload` waits longer for it. */
+const CURRENT_MS = 3_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
 export class PrivateContent implements Startable {
@@ -79,11 +81,13 @@ export class PrivateContent implements Startable {
   readonly #poll = new QuickPoll()
   readonly #copies: PrivateCopies
   /** Replaced when the leader changes, because this peer may have missed private pins meanwhile. */
-  #leadership = { hasCaughtUp: false }
+  #leadership = { currentUntilMs: -Infinity }
   /** No private pin was removed after this revision. */
   #lastRemoval = 0
   /** The revision at which a pin has last stopped being public. A member must have applied it before it responds. */
   #lastHiding = 0
+  /** The end of the last `announceUpload`, in Unix milliseconds. */
+  #announcedMs = 0
 
   constructor(components: PrivateContentComponents, self: PeerId) {
     this.#components = components
@@ -116,7 +120,7 @@ export class PrivateContent implements Startable {
       // This includes a new leader, and a member that has become reachable.
       consensus.events.on('status:change', () => this.#filter.invalidate()),
       consensus.events.on('leader:change', () => {
-        this.#leadership = { hasCaughtUp: false }
+        this.#leadership = { currentUntilMs: -Infinity }
       }),
       consensus.events.on('snapshot:install', ({ revision }) => {
         this.#lastRemoval = revision
@@ -137,13 +141,15 @@ export class PrivateContent implements Startable {
   /** Call this before the first block of an upload without a pin. Throws the same errors as `Consensus.logPin`. */
   async announceUpload({ signal }: AbortOptions): Promise<void> {
     const { access, consensus, rpc } = this.#components
-    if (access === undefined || hasAnnounced(consensus, this.#self, ANNOUNCEMENT_MS)) return
+    if (access === undefined || Math.abs(Date.now() - this.#announcedMs) < ANNOUNCEMENT_MS) return
 
     const { revision } = await consensus.logChange(UPLOADERS_EXTENSION, { peerId: this.#self }, { signal })
 
     // The client may send its pin to any member next. A member responds when it has applied this revision.
     const request = { cids: [], minRevision: revision }
     await Promise.allSettled(this.#listReachable().map((peerId) => rpc.call(peerId, PROVENANCE, request, { signal })))
+    signal?.throwIfAborted()
+    this.#announcedMs = Date.now()
   }
 
   /** False if a request for this CID needs no `check`. Reads only memory. */
@@ -210,11 +216,12 @@ export class PrivateContent implements Startable {
     if (consensus.isDiverged()) return false
 
     const leadership = this.#leadership
-    if (leadership.hasCaughtUp) return true
+    const nowMs = performance.now()
+    if (nowMs < leadership.currentUntilMs) return true
     if (absenceText(consensus.status(), undefined) !== null) return false
     await consensus.find([], { consistency: 'linearizable', signal })
-    leadership.hasCaughtUp = true
-    return leadership.hasCaughtUp
+    leadership.currentUntilMs = consensus.status().role === 'leader' ? Infinity : nowMs + CURRENT_MS
+    return true
   }
 
   get #hasPrivatePins(): boolean {
