@@ -41,6 +41,12 @@ export async function startIpfsCluster(stack: AsyncDisposableStack): Promise<rea
   const secret = randomBytes(32).toString('hex')
   const kubos: TestKubo[] = []
   while (kubos.length < PEERS) kubos.push(stack.use(await TestKubo.start()))
+
+  // IPFS Cluster would connect them only after 30 seconds.
+  for (const [at, kubo] of kubos.entries()) {
+    for (const other of kubos.slice(0, at)) await kubo.call(`swarm/connect?arg=${await other.address()}`)
+  }
+
   const ports = await freePorts(2 * PEERS)
   const members = kubos.map((kubo, n) => {
     const path = join(directory, `peer-${n}`)

@@ -79,7 +79,7 @@ const PIN_LIMIT = about('The largest number of pins', number(1, 1_000_000))
 export const PIN_FILTERS = {
   name: about('Only pins with exactly this name. Quick in any pinset', TEXT),
   search: about('Only pins whose name contains this text, or whose CID begins with it', TEXT),
-  'cid-prefix': about('Only pins whose CID begins with this text. Quick in any pinset', TEXT),
+  'cid-prefix': about('Only pins whose CID begins with this text. Quick for users who see all pins', TEXT),
   allocation: about('Only pins that this peer has to keep', PEER_ID),
   'meta-*': named('metadata', about('Only pins with this metadata', TEXT)),
   after: about('Only pins after this CID', CID_TEXT),
