@@ -65,6 +65,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     parent = await mkdtemp(join(tmpdir(), 'pinset-restore-'))
     file = join(parent, 'pinset.backup')
     await old.add('root', 'name=site', { 'index.html': 'home' })
+    await old.add('root', 'no-pin=true', { draft: 'without a pin' })
     await must('publish', 'site', '--domain', 'site.test')
     await must('publish', 'site', '--ipns')
     await must('users', 'set', 'alice', '--max-pins', '7')

@@ -93,7 +93,7 @@ export interface PinFilters {
   readonly name?: string
   /** Only pins whose name contains this text, or whose CID begins with it. Reads all pins up to the limit. */
   readonly search?: string
-  /** Only pins whose CID begins with this text. Quick, even in a large pinset. */
+  /** Only pins whose CID begins with this text. Quick for users who see all pins. */
   readonly cidPrefix?: string
   /** Only pins that this peer has to keep. */
   readonly allocation?: PeerId
