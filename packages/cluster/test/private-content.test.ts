@@ -71,9 +71,11 @@ describe('PrivateContent', () => {
 
       if (past === 'has fallen behind') {
         const status = consensus.status()
-        using _ = vi.spyOn(consensus, 'status').mockReturnValue({ ...status, role: 'follower' })
-        using _earlier = vi.spyOn(performance, 'now').mockReturnValue(-60_000)
+        const role = vi.spyOn(consensus, 'status').mockReturnValue({ ...status, role: 'follower' })
+        const clock = vi.spyOn(performance, 'now').mockReturnValue(-60_000)
         await content.check([cidOf('film')])
+        role.mockRestore()
+        clock.mockRestore()
       }
 
       // The peer gets the pin that it has missed only with a linearizable read.
