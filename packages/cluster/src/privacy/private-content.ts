@@ -8,6 +8,7 @@
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
+  BLOCK_LIST_LIMITS,
   type Consensus,
   type IpfsAccess,
   type Logger,
@@ -22,6 +23,7 @@ import {
 import { absenceText, bothVersionsOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { LACKING_PRIVATE, LIST_BLOCKS, MAX_PROVENANCES, PROVENANCE, splitList } from '../rpc/methods.ts'
@@ -66,7 +68,7 @@ const NOW = Number.MAX_SAFE_INTEGER
 const NODE_WAIT_MS = 10 * 60_000
 /** One announcement covers the uploads of this time. */
 const ANNOUNCEMENT_MS = 3_600_000
-/** A follower may fall behind, so it catches up again after this time. `announceUpload` waits longer for it. */
+/** A follower may fall behind, so it catches up again after this time. */
 const CURRENT_MS = 3_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
@@ -147,8 +149,11 @@ export class PrivateContent implements Startable {
 
     // The client may send its pin to any member next. A member responds when it has applied this revision.
     const request = { cids: [], minRevision: revision }
-    await Promise.allSettled(this.#listReachable().map((peerId) => rpc.call(peerId, PROVENANCE, request, { signal })))
-    signal?.throwIfAborted()
+    const calls = consensus
+      .peers()
+      .membership.members.map(({ peerId }) => rpc.call(peerId, PROVENANCE, request, { signal }))
+    // A member that does not respond relies on its old state, and then on its filter, for at most this time.
+    await Promise.all(calls).catch(() => delay(CURRENT_MS + BLOCK_LIST_LIMITS.validMs, undefined, { signal }))
     this.#announcedMs = Date.now()
   }
 
