@@ -168,6 +168,33 @@ describe('PrivateContent', () => {
   })
 })
 
+describe('PrivateContent.announceUpload', () => {
+  it('waits until each member has applied the announcement', async () => {
+    const { consensus, rpc, content } = await start()
+    const applied = new Map<PeerId, number>()
+    for (const { peerId } of consensus.members) {
+      rpc.respond(peerId, PROVENANCE, async ({ minRevision }) => {
+        await new Promise(setImmediate)
+        applied.set(peerId, minRevision)
+        return []
+      })
+    }
+
+    await content.announceUpload({})
+    expect([...applied.values()]).toEqual([consensus.revision, consensus.revision])
+  })
+
+  it('waits until the state and the filter of a silent member have expired @long', async () => {
+    const { consensus, rpc, content } = await start()
+    consensus.isReachable = false
+    rpc.respond(SELF.peerId, PROVENANCE, () => [])
+
+    const startMs = performance.now()
+    await content.announceUpload({})
+    expect(performance.now() - startMs).toBeGreaterThan(3_400)
+  })
+})
+
 describe('PrivateContent with a private pin that no member has', () => {
   const pinnedAt = (modifiedIndex: number) => ({ pin: pinOf('waiting'), requests: [], modifiedIndex })
 
