@@ -12,6 +12,7 @@ import {
   type PinOutcome,
   type PinRequest,
   type PinsetChange,
+  type PinsetPosition,
   type PinsetView,
   type PinUpdate,
   type PinWriteOptions,
@@ -25,10 +26,11 @@ import {
   type Visibility,
   type Written,
 } from '@pinset/interface'
+import { bytesKey } from '@pinset/model'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
-import { type PinsetCommand, toCommand } from './codec/command-codec.ts'
+import { listCids, type PinsetCommand, toCommand } from './codec/command-codec.ts'
 import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-codec.ts'
 import { expiry } from './expiry.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
@@ -42,6 +44,8 @@ import { PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 import { SnapshotView } from './snapshot-view.ts'
 import { findUnapplied } from './unapplied.ts'
+
+const MAX_CHANGED_PINS = 100_000
 
 /** Everything that the pinset uses to reach the outside. */
 export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'machine'> {
@@ -187,6 +191,24 @@ export class PinsetConsensus
       this.#unapplied = undefined // This peer has not started yet.
       throw err
     })
+  }
+
+  position(): PinsetPosition {
+    const { clusterId, epoch, appliedIndex } = super.status()
+    return { history: `${clusterId}/${epoch}`, revision: appliedIndex }
+  }
+
+  async changedPins(after: PinsetPosition, { signal }: AbortOptions = {}): Promise<readonly CID[] | null> {
+    const { history, revision } = this.position()
+    if (after.history !== history || after.revision > revision) return null
+
+    const changed = new Map<string, CID>()
+    const isComplete = await this.visitApplied(after.revision, ({ request }) => {
+      signal?.throwIfAborted()
+      for (const cid of listCids(request)) changed.set(bytesKey(cid.bytes), cid)
+      return changed.size <= MAX_CHANGED_PINS
+    })
+    return isComplete ? [...changed.values()] : null
   }
 
   async find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins> {

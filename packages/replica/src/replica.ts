@@ -54,7 +54,7 @@ import type { AppliedEntry } from './state/apply-entry.ts'
 import { type RangeOptions, type RangePage } from './state/ranges.ts'
 import { StatusWatch } from './status.ts'
 import { type UnappliedCommands, visitUnapplied } from './unapplied.ts'
-import { type AppliedCommands, watch, type WatchOptions } from './watch.ts'
+import { type AppliedCommands, visitApplied, watch, type WatchOptions } from './watch.ts'
 import { Forwarder } from './writes/forwarder.ts'
 import { Proposer } from './writes/proposer.ts'
 import { Requests } from './writes/requests.ts'
@@ -386,6 +386,16 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   protected async visitUnapplied(visit: (command: Command) => void): Promise<UnappliedCommands> {
     this.#checkRunning()
     return await visitUnapplied(this.#runtime, visit)
+  }
+
+  /**
+   * Calls `visit` for each command that is applied by now, after this revision, until `visit` returns false.
+   *
+   * @returns true if these were all changes of the state.
+   */
+  protected async visitApplied(after: number, visit: (command: Command) => boolean): Promise<boolean> {
+    this.#checkRunning()
+    return await visitApplied(this.#runtime, after, visit)
   }
 
   async #stop(): Promise<void> {

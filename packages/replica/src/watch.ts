@@ -62,6 +62,25 @@ export function watch<Command>(
   return readAfter(runtime, { epoch, revision }, AbortSignal.any(signal ? [signal, stopping] : [stopping]))
 }
 
+/** See `Replica.visitApplied`. Unlike a watch, it also visits commands that had no effect. */
+export async function visitApplied<Command>(
+  runtime: RaftRuntime<Command>,
+  after: number,
+  visit: (command: Command) => boolean,
+): Promise<boolean> {
+  const last = runtime.appliedIndex
+
+  for (let next = after + 1; next <= last;) {
+    const entries = await readEntries(runtime, next).catch(() => null)
+    if (entries === null || entries.some(isRollback)) return false
+
+    const groups = entries.flatMap(({ content }) => (content.kind === 'operations' ? content.groups : []))
+    if (!groups.every(({ commands }) => commands.every(visit))) return false
+    next += entries.length
+  }
+  return true
+}
+
 async function* readAfter<Command>(
   runtime: RaftRuntime<Command>,
   after: HistoryPosition,

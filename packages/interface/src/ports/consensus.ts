@@ -84,6 +84,13 @@ export interface FoundPins {
   readonly records: readonly (PinRecord | undefined)[]
 }
 
+/** A point in the history of a pinset. Store both fields, because a recovery or a restore uses revisions again. */
+export interface PinsetPosition {
+  /** Names the cluster and its epoch. */
+  readonly history: string
+  readonly revision: number
+}
+
 /** Narrows a list of pins. */
 export type PinSelection =
   /**
@@ -257,6 +264,14 @@ export interface Consensus extends Replication {
    * log.
    */
   unapplied(): Promise<UnappliedEntries>
+  /** The position of the applied state. Reads only memory. */
+  position(): PinsetPosition
+  /**
+   * The CIDs that may have changed after a position, up to the present one. Reads only the log after that position.
+   *
+   * @returns each CID once. Null: the log cannot tell them, or there are more than 100,000. Then read the whole pinset.
+   */
+  changedPins(after: PinsetPosition, options?: AbortOptions): Promise<readonly CID[] | null>
   /**
    * Reads the pins of these CIDs at one revision, as new as the options require.
    *
