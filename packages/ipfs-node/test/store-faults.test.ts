@@ -12,7 +12,7 @@ import { isWindows } from '../../../test/tools.ts'
 import { must } from '../../ipfs-connector/test/samples.ts'
 import type { Bitswap } from '../src/bitswap/bitswap.ts'
 import { BlockStore } from '../src/blockstore/block-store.ts'
-import { collectGarbage } from '../src/blockstore/collect-garbage.ts'
+import { collectGarbage, type CollectOptions } from '../src/blockstore/collect-garbage.ts'
 import { PackFiles } from '../src/blockstore/pack-files.ts'
 import { Pins } from '../src/pins/pins.ts'
 import { addPin } from './open-nodes.ts'
@@ -90,6 +90,11 @@ class Disk {
 
   async collect(): Promise<void> {
     for await (const _ of collectGarbage(this.store, { signal: new AbortController().signal, neededBytes: Infinity }));
+  }
+
+  /** Needs no space. Returns the deleted blocks. */
+  async collectOnRequest(options: Partial<CollectOptions> = {}): Promise<unknown[]> {
+    return await Array.fromAsync(collectGarbage(this.store, { signal: new AbortController().signal, ...options }))
   }
 
   /** The multihashes of the undamaged blocks in the files. */
@@ -212,6 +217,40 @@ describe('garbage collection', () => {
     const read = vi.spyOn(disk.store.db, 'all')
     await disk.collect()
     expect(read.mock.results.flatMap(({ value }) => value as unknown[]).length).toBeLessThan(10)
+  })
+
+  it('searches only the new blocks if the last collection has found no garbage', async () => {
+    const disk = await Disk.create(root)
+    await disk.collectOnRequest()
+    const run = vi.spyOn(disk.store.db, 'run')
+    const searchedFrom = (): unknown[] =>
+      run.mock.calls.flatMap(([sql, firstId]) => (sql.includes('INTO garbage') ? [firstId] : []))
+
+    await disk.collectOnRequest()
+    expect(searchedFrom()).toEqual([])
+
+    await disk.addGarbage()
+    expect(await disk.collectOnRequest()).toHaveLength(1)
+    expect(searchedFrom()).toEqual([blocksOf(root).length + 1])
+  })
+
+  it('finds old blocks that have lost their pin, also after an aborted search and an early one', async () => {
+    const disk = await Disk.create(root, dagOf('newer'))
+    await disk.collectOnRequest()
+    disk.pins.table.delete(root.cid)
+
+    await expect(disk.collectOnRequest({ signal: AbortSignal.abort() })).rejects.toThrow(/abort/u)
+    expect(await disk.collectOnRequest({ expiredMs: -Infinity })).toHaveLength(0)
+    expect(await disk.collectOnRequest()).toHaveLength(blocksOf(root).length)
+  })
+
+  it('searches all blocks if space is needed', async () => {
+    const disk = await Disk.create(root)
+    await disk.collectOnRequest()
+    disk.store.db.run('DELETE FROM pins') // as after a failed commit
+
+    await disk.collect()
+    expect(disk.sound()).toEqual([])
   })
 
   it.each(['linksByChild', 'pinsByBlock'])('deletes nothing after a bit has flipped in %s', async (name) => {

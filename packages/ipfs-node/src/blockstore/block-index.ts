@@ -62,6 +62,8 @@ const SUMMARIZE = `
 
 export class BlockIndex {
   readonly #db: Database
+  /** Each block with a smaller id has a parent or a pin. New rows get larger ids. */
+  #firstLeaseId = 1
 
   constructor(db: Database) {
     this.#db = db
@@ -171,6 +173,22 @@ export class BlockIndex {
     const sql = `UPDATE blocks SET leasedMs = ?, hadPin = max(hadPin, ?) WHERE id = ?
       AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
     this.#db.run(sql, this.#db.nowMs(), Number(hadPin), id)
+    this.suspectLease(id)
+  }
+
+  /** This block may have only its lease, so the next collection looks at it. */
+  suspectLease(id: number): void {
+    this.#firstLeaseId = Math.min(this.#firstLeaseId, id)
+  }
+
+  /**
+   * The smallest id of a block that may have only its lease. The caller searches from there up to `lastId`, and calls
+   * `suspectLease` if it finds a lease or fails.
+   */
+  takeFirstLeaseId(lastId: number): number {
+    const id = this.#firstLeaseId
+    this.#firstLeaseId = lastId + 1
+    return id
   }
 
   /**
@@ -183,6 +201,7 @@ export class BlockIndex {
     const children = row.codec === RAW ? [] : this.#db.all<Pick<BlockRow, 'id' | 'pending'>>(sql, row.id)
     if (children.length === 0) return []
     this.#db.run('DELETE FROM links WHERE parent = ?', row.id)
+    for (const { id } of children) this.suspectLease(id)
     this.#change(row, { isLinked: 0 }, -children.filter(({ pending }) => pending > 0).length)
     return children.map(({ id }) => id)
   }
@@ -334,6 +353,8 @@ export class BlockIndex {
 
   /** @returns the number of incomplete children. */
   #link(parent: number, links: readonly CID[]): number {
+    this.suspectLease(parent) // A direct pin does not keep the links of its block.
+
     let incomplete = 0
     for (const link of links) {
       const { id, pending } = this.reserve(link)

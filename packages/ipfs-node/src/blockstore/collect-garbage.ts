@@ -116,7 +116,7 @@ export async function* collectGarbage(
   store: BlockStore,
   options: CollectOptions,
 ): AsyncGenerator<MultihashDigest, Collected> {
-  await findLeases(store, options.signal)
+  await findLeases(store, options)
   // An empty queue stays empty, so no block can be deleted by mistake.
   if (store.db.get('SELECT 1 FROM garbage') !== undefined) await checkReferences(store, options.signal)
   return yield* new Collection(store, options).run()
@@ -265,13 +265,26 @@ function countLiveBytes({ bytes, deadBytes }: PackRow): number {
   return bytes - deadBytes
 }
 
-/** Fills the queue with the blocks that have only their lease. */
-async function findLeases({ db, recentParts }: BlockStore, signal: AbortSignal): Promise<void> {
+/**
+ * Fills the queue with the blocks that have only their lease. Skips the old blocks that were needed at the last search,
+ * and have lost no pin or parent since. This can only keep a block, and never delete one.
+ */
+async function findLeases(store: BlockStore, { neededBytes = 0, signal }: CollectOptions): Promise<void> {
+  const { db, index, recentParts } = store
   db.run('DELETE FROM garbage')
   const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
-  for (let first = 1; first <= lastId; first += SEARCH_ROWS) {
-    await setImmediate(undefined, { signal })
-    db.run(ENQUEUE, first, first + SEARCH_ROWS - 1)
+  // On a full disk, a failed commit may have undone pins and links.
+  if (neededBytes > 0) index.suspectLease(1)
+
+  const firstId = index.takeFirstLeaseId(lastId)
+  try {
+    for (let first = firstId; first <= lastId; first += SEARCH_ROWS) {
+      await setImmediate(undefined, { signal })
+      if (db.run(ENQUEUE, first, first + SEARCH_ROWS - 1).changes > 0) index.suspectLease(first)
+    }
+  } catch (err) {
+    index.suspectLease(firstId)
+    throw err
   }
 
   // Otherwise, each part of an upload would push out the parts before it.
