@@ -171,6 +171,35 @@ describe('Allocator', () => {
     expect((await consensus.allPins()).map(({ allocations }) => allocations)).toEqual([[member.peerId]])
   })
 
+  it('reads the pins of a lost peer again only when a member could take them', async ({ onTestFinished }) => {
+    const [clock, consensus, rpc] = [new VirtualClock(), await startConsensus(), new FakeRpc()]
+    const [gone, added] = [memberOf('gone'), memberOf('added')]
+    consensus.members.push(member, gone)
+    for (const { peerId } of [member, added]) rpc.respond(peerId, INFO, () => toResponse())
+    const allocations = [member.peerId, gone.peerId]
+    await consensus.put(pinOf('x', { replicationFactorMin: 2, replicationFactorMax: 2, allocations }))
+    // Each failed attempt has one warning.
+    const warn = vi.fn<() => void>()
+    const components = withReports({ consensus, rpc, clock, logger: { ...silentLogger, warn } })
+    const allocator = new Allocator(components, { repinAfterMs: 5_000 })
+    lead(allocator, onTestFinished)
+    const pass = async (seconds: number): Promise<void> => {
+      for (let second = 0; second < seconds; second++) {
+        await turn()
+        clock.advance(1000)
+        await turn()
+      }
+    }
+
+    await pass(300)
+    expect(warn).toHaveBeenCalledTimes(1)
+    expect(allocator.unplacedCopies).toBe(1)
+
+    consensus.members.push(added)
+    await pass(5)
+    expect((await consensus.allPins())[0]?.allocations).toContain(added.peerId)
+  })
+
   it('moves the pins of a leaving peer when there are enough others, also soon after a refusal', async ({
     onTestFinished,
   }) => {

@@ -50,6 +50,8 @@ const CHECK_MS = 1_000
 const MAX_IDLE_MS = 10_000
 /** The pause before this peer tries again to reallocate pins for which it found no peers. */
 const RETRY_MS = 60_000
+/** The same if the pins had all healthy members already, and nothing has changed. Each attempt reads the pinset. */
+const STALEMATE_MS = 3_600_000
 /** The longest pause between two searches for stuck pins. */
 const SURVEY_MS = 30_000
 /** A request to leave is valid for this time. The peer that removes the other repeats it. */
@@ -72,6 +74,8 @@ interface LostPeer {
    * copies left.
    */
   readonly leaves: boolean
+  /** The number of pins that are allocated to it. */
+  readonly pins: number
 }
 
 interface MoveResult {
@@ -86,6 +90,8 @@ interface Attempt extends MoveResult {
   readonly againMs: number
   /** The number of members that could take pins. One more is a reason to try again at once. */
   readonly healthy: number
+  /** Set if no member could take any of the pins. While `situation` stays the same, another attempt is useless. */
+  readonly stalemate: { readonly situation: string; readonly untilMs: number } | undefined
 }
 
 export class Allocator {
@@ -256,17 +262,33 @@ export class Allocator {
     for (const known of this.#attempts.keys()) {
       if (!lost.some(({ peerId }) => peerId === known)) this.#attempts.delete(known)
     }
-    for (const { peerId, leaves } of lost) {
-      const last = this.#attempts.get(peerId)
-      const healthy = this.#candidates().filter(({ problem }) => problem === null).length
-      if (last && clock.nowMs() < last.againMs && (last.failures === 0 || healthy <= last.healthy)) continue
-      const result = await this.#movePins(peerId, (pin) => (leaves || this.#lacksCopies(pin) ? {} : null), signal)
-      const againMs = result.failures === 0 && !leaves ? Infinity : clock.nowMs() + RETRY_MS
-      this.#attempts.set(peerId, { ...result, againMs, healthy })
-    }
+    for (const peer of lost) await this.#replaceLostPeer(peer, signal)
     if (clock.nowMs() < this.#surveyMs) return
     await this.#replaceStuckPeers(signal)
     this.#surveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
+  }
+
+  /** Makes an attempt, if one is due. */
+  async #replaceLostPeer({ peerId, leaves, pins }: LostPeer, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#components
+    const last = this.#attempts.get(peerId)
+    const healthy = this.#candidates().flatMap((each) => (each.problem === null ? each.peerId : []))
+    const situation = JSON.stringify([healthy, pins, leaves])
+    if (last && clock.nowMs() < last.againMs && (last.failures === 0 || healthy.length <= last.healthy)) return
+    if (last?.stalemate?.situation === situation && clock.nowMs() < last.stalemate.untilMs) return
+
+    let hasSpare = false
+    const moveOf = (pin: Pin): Move | null => {
+      if (!leaves && !this.#lacksCopies(pin)) return null
+      hasSpare ||= healthy.some((member) => !pin.allocations.includes(member))
+      return {}
+    }
+    const result = await this.#movePins(peerId, moveOf, signal)
+
+    const againMs = result.failures === 0 && !leaves ? Infinity : clock.nowMs() + RETRY_MS
+    const stalemate =
+      result.failures === 0 || hasSpare ? undefined : { situation, untilMs: clock.nowMs() + STALEMATE_MS }
+    this.#attempts.set(peerId, { ...result, againMs, healthy: healthy.length, stalemate })
   }
 
   /** The writes use the signal of the leadership. With any other signal, they would be forwarded to the next leader. */
@@ -320,7 +342,11 @@ export class Allocator {
     const members = new Set(consensus.peers().membership.members.map(({ peerId }) => peerId))
     await using view = await consensus.state()
     return view.allocatedPeers
-      .map((peerId) => ({ peerId, leaves: !members.has(peerId) || this.#isLeaving(peerId) }))
+      .map((peerId) => ({
+        peerId,
+        leaves: !members.has(peerId) || this.#isLeaving(peerId),
+        pins: view.held(peerId).allocated,
+      }))
       .filter(({ peerId, leaves }) => (leaves || this.#isGone(peerId)) && !this.#isExpected(peerId))
   }
 
