@@ -138,6 +138,39 @@ describe('with many complete pins', () => {
     expect(read.rows).toBeLessThan(20)
   })
 
+  it('the counts of an owner read only the absent pin while nothing changes', async () => {
+    const alice = peer.client('alice')
+    const counts = { total: COMPLETE + 2, incomplete: 1, withoutCopy: 1 }
+    expect(await alice.copies()).toMatchObject(counts)
+
+    const asked = recordCalls(cluster, 'statusAll')
+    expect(await alice.copies()).toMatchObject(counts)
+    expect((await Array.fromAsync(alice.peers()))[0]?.pins?.byStatus.pinned).toBe(COMPLETE + 1)
+    expect(asked.map(([filter]) => filter?.cids?.map(String))).toEqual([[String(absent)], [String(absent)]])
+  })
+
+  it('the counts of an owner read all pins again after a peer has lost a copy, and after a write', async () => {
+    const alice = peer.client('alice')
+    const asked = recordCalls(cluster, 'statusAll')
+    const countAsked = async (): Promise<number> => {
+      await alice.copies()
+      return asked.splice(0).reduce((sum, [filter]) => sum + (filter?.cids?.length ?? Infinity), 0)
+    }
+    await countAsked()
+
+    override(cluster, 'peers', (peers) => {
+      return async function* (options) {
+        const pins = { byStatus: { pinned: COMPLETE, pin_queued: 2 }, arrivingBytes: 0 }
+        for await (const info of peers(options)) yield { ...info, pins }
+      }
+    })
+    expect(await countAsked()).toBeGreaterThan(COMPLETE)
+    expect(await countAsked()).toBe(1)
+
+    await cluster.users.setQuota('bob', { maxPins: 1000 })
+    expect(await countAsked()).toBeGreaterThan(COMPLETE)
+  })
+
   it('the count of the Pinning Service leaves out a replaced request', async () => {
     const [old] = await Array.fromAsync(admin.requests({ name: 'copy' }))
     const request = { body: JSON.stringify({ cid: String(absent) }), headers: { 'content-type': 'application/json' } }
