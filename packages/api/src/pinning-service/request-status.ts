@@ -13,7 +13,7 @@ const DELEGATES_PER_PEER = 5
 /** So many unfinished copies are always worth a list. */
 const FEW_COPIES = 1000
 /** Each needs about 150 bytes of memory. */
-const MAX_COPIES = 100_000
+const MAX_UNFINISHED_PINS = 200_000
 
 /** The peers that have to hold the pin. */
 function allocatedPeersOf({ peers }: GlobalPinInfo): readonly PinInfo[] {
@@ -80,7 +80,7 @@ export async function unfinishedPins(
   { otherwisePins, signal }: { readonly otherwisePins: number; readonly signal: AbortSignal },
 ): Promise<Unfinished | null> {
   const { responding, count } = await countUnfinished(cluster, signal)
-  const maxCopies = Math.min(Math.max(FEW_COPIES, otherwisePins * responding.size), MAX_COPIES)
+  const maxCopies = Math.max(FEW_COPIES, Math.min(otherwisePins, MAX_UNFINISHED_PINS) * responding.size)
   if (responding.size === 0 || count > maxCopies) return null
 
   const { members } = cluster.clusterStatus()
@@ -89,6 +89,7 @@ export async function unfinishedPins(
   let listed = 0
   if (count > 0) {
     for await (const info of cluster.statusAll({ statuses: FETCHING_STATUSES, signal })) {
+      if (statuses.size === MAX_UNFINISHED_PINS) return null
       statuses.set(cidText(info.cid), statusOf(info))
       listed += info.peers.filter(({ status }) => FETCHING_STATUSES.includes(status)).length
     }
