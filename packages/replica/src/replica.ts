@@ -94,6 +94,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #online = Promise.withResolvers<void>()
   /** Each function stops a background loop. */
   readonly #loops: (() => Promise<void>)[] = []
+  readonly #tickListeners = new Set<() => void>()
   #replacing: Promise<void> | null = null
   #isStarted = false
   #stopped: Promise<void> | null = null
@@ -377,6 +378,17 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#runtime.status().lastId.index
   }
 
+  /**
+   * Calls `listener` at each tick of Raft, twice for each heartbeat. So a frequent check needs no timer of its own. It
+   * must be quick, and must not throw.
+   *
+   * @returns a function that ends the calls.
+   */
+  onTick(listener: () => void): () => void {
+    this.#tickListeners.add(listener)
+    return () => this.#tickListeners.delete(listener)
+  }
+
   /** The state of the Raft core as text, for debugging. */
   describe(): string {
     return this.#runtime.describe()
@@ -443,6 +455,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const { clock, timing } = this.#runtime
     this.#requests.tick()
     this.#reader.tick()
+    for (const listener of this.#tickListeners) listener()
 
     const nowMs = clock.nowMs()
     if (nowMs >= this.#nextCheckMs) {

@@ -5,8 +5,7 @@
  * A file keeps this for silent members across restarts. Without the file, a member counts as seen at the start of this
  * peer.
  */
-import type { AbortOptions, Consensus, Dialer, PeerId, Rpc, Startable } from '@pinset/interface'
-import { Worker } from '@pinset/resources'
+import type { AbortOptions, Consensus, Dialer, Member, PeerId, Rpc, Startable } from '@pinset/interface'
 import { StateFile, type StateFileComponents } from '@pinset/storage'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
@@ -14,22 +13,24 @@ import * as z from 'zod'
 import { askMembers } from '../rpc/ask-members.ts'
 import { LAST_SEEN } from '../rpc/methods.ts'
 
-const SAMPLE_PAUSE_MS = 50
+/** A tick of Raft takes a sample only if a position has changed, or after this time, to find the silent members. */
+const IDLE_PAUSE_MS = 500
 /** After this time without a message, the file gets an entry for a member. */
 const SILENT_MS = 2_000
 
 export interface LastSeenComponents extends StateFileComponents {
-  readonly consensus: Pick<Consensus, 'peers'> & { lastIndex(): number }
+  readonly consensus: Pick<Consensus, 'peers'> & { lastIndex(): number; onTick(listener: () => void): () => void }
   readonly dialer: Pick<Dialer, 'sinceHeardMs'>
   readonly rpc: Pick<Rpc, 'handle'>
 }
 
 export async function watchLastSeen(components: LastSeenComponents): Promise<Startable> {
-  const { consensus, dialer, rpc, logger } = components
+  const { consensus, dialer, rpc } = components
   const file = new StateFile(components, 'last-seen.json')
   let saved = (await file.read((json) => z.record(z.string(), z.int().min(0)).parse(json))) ?? {}
   let positions = saved
   let sampledMs = performance.now()
+  let fullSampleDueMs = 0
   let saving = Promise.resolve()
 
   const save = (next: typeof saved): Promise<void> => {
@@ -50,19 +51,33 @@ export async function watchLastSeen(components: LastSeenComponents): Promise<Sta
       if (sinceMs > SILENT_MS) silent[peerId] = position
     }
     sampledMs = nowMs
+    fullSampleDueMs = nowMs + IDLE_PAUSE_MS
     void save(silent)
   }
-  const subscribe = (): (() => void)[] => [
-    rpc.handle(LAST_SEEN, async ({ peerId }) => {
-      sample()
-      return positions[peerId] ?? consensus.lastIndex()
-    }),
-  ]
-  const sampler = new Worker({ task: 'note the last contacts', logger, subscribe }, async () => {
+  const look = (): void => {
+    const [nowMs, present] = [performance.now(), consensus.lastIndex()]
+    const mayAdvance = ({ peerId }: Member): boolean =>
+      positions[peerId] !== present && (dialer.sinceHeardMs(peerId) ?? Infinity) <= nowMs - sampledMs
+
+    if (nowMs >= fullSampleDueMs || consensus.peers().membership.members.some(mayAdvance)) sample()
+    else sampledMs = nowMs
+  }
+  const respond = async ({ peerId }: { readonly peerId: PeerId }): Promise<number> => {
     sample()
-    return SAMPLE_PAUSE_MS
-  })
-  return { start: () => sampler.start(), stop: () => sampler.stop().then(() => save(positions)) }
+    return positions[peerId] ?? consensus.lastIndex()
+  }
+
+  const ends: (() => void)[] = []
+  return {
+    async start() {
+      sample()
+      ends.push(rpc.handle(LAST_SEEN, respond), consensus.onTick(look))
+    },
+    async stop() {
+      for (const end of ends.splice(0)) end()
+      await save(positions)
+    },
+  }
 }
 
 /**
