@@ -61,6 +61,7 @@ export class LeaderJobs implements Startable {
     const subscribe = (): (() => void)[] => [
       rpc.handle(results, async () => [...this.#results.values()]),
       consensus.events.on('leader:change', () => this.#worker.wake()),
+      consensus.events.on('snapshot:install', () => this.#worker.wake()),
       consensus.events.on('entries:apply', () => known === consensus.all(table) || this.#worker.wake()),
     ]
     this.#worker = new Worker(
@@ -77,7 +78,7 @@ export class LeaderJobs implements Startable {
         if (known.size > 0 && leader !== null && leader !== self) {
           for (const each of await rpc.call(leader, results, null, { signal })) this.report(each)
         }
-        return ROUND_MS
+        return known.size === 0 ? Infinity : ROUND_MS
       },
     )
   }

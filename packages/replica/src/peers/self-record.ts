@@ -1,5 +1,5 @@
 /** Each peer updates its own record in the membership. */
-import { toError } from '@pinset/interface'
+import { type Member, toError } from '@pinset/interface'
 import { isDeepStrictEqual } from 'node:util'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
@@ -32,6 +32,8 @@ export class SelfRecord {
   readonly #requests: Requests
   #updating: Promise<void> | null = null
   #notBeforeMs = 0
+  /** The record that was right at the last check. The addresses take a system call, so they are not read each time. */
+  #confirmed: { readonly record: Member; readonly untilMs: number } | undefined
 
   /** @param self - what this peer is now. */
   constructor(runtime: RaftRuntime, self: () => Newcomer, requests: Requests) {
@@ -46,16 +48,21 @@ export class SelfRecord {
    * @param nowMs - of `clock.nowMs()`.
    */
   check(nowMs: number, stopping: AbortSignal): void {
-    const { peerset, leader } = this.#runtime
+    const { peerset, leader, timing } = this.#runtime
     if (this.#updating !== null || nowMs < this.#notBeforeMs || stopping.aborted) return
 
     const recorded = peerset.relation === 'member' ? peerset.self : undefined
     if (recorded === undefined || leader === null) return
+    if (this.#confirmed?.record === recorded && nowMs < this.#confirmed.untilMs) return
 
     const self = this.#self()
     // Keep the known addresses if this peer does not know its own.
     const now = self.addresses.length > 0 ? self : { ...self, addresses: recorded.addresses }
-    if (!isDeepStrictEqual(recorded, { ...recorded, ...now })) this.#updating = this.#update(now, stopping)
+    if (isDeepStrictEqual(recorded, { ...recorded, ...now })) {
+      this.#confirmed = { record: recorded, untilMs: nowMs + timing.electionTimeoutMs }
+    } else {
+      this.#updating = this.#update(now, stopping)
+    }
   }
 
   /** Resolves once the last update has ended. */

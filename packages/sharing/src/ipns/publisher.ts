@@ -22,6 +22,7 @@ import * as z from 'zod'
 import { jobResults, LeaderJobs, type LeaderJobsComponents, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
 import type { ListBuilder } from '../public-list/list-builder.ts'
 import { versionToPath } from '../public-list/list-paths.ts'
+import { untilUsed } from '../until-used.ts'
 import { nameCommand } from '../versions/name-command.ts'
 import type { NameProblems } from '../versions/name-problems.ts'
 import type { ServedVersions } from '../versions/served-versions.ts'
@@ -76,6 +77,7 @@ export class Publisher implements Startable {
         due.set(name, [signed?.sequence, components.list.problem].join())
         if (due.get(name) !== before.get(name)) this.#jobs.wake(name)
       }
+      if (due.size === 0) await untilUsed(consensus, () => consensus.all(PUBLICATIONS).size > 0, signal)
       return ROUND_MS
     })
   }

@@ -12,6 +12,7 @@ import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { PeerParts } from '../feature.ts'
+import { untilUsed } from '../until-used.ts'
 import { checkSize, type ListChanges } from './list-dag.ts'
 import { type ListVersion, ListVersions } from './list-versions.ts'
 
@@ -60,6 +61,7 @@ export class ListBuilder implements Startable {
     this.#worker = new Worker({ task, logger, logLevel: 'warn', subscribe }, async (signal) => {
       if (isPublished() && consensus.leader() === peerId) await this.#update(signal)
       else this.#noteAll()
+      if (this.#changed === undefined) await untilUsed(consensus, isPublished, signal)
       return ROUND_MS
     })
   }

@@ -1,9 +1,10 @@
 /** Notices published names that serve nothing, or not their newest complete version. Needs no visitor for that. */
-import type { Cluster, Logger, OwnedName, Startable } from '@pinset/interface'
+import type { Cluster, Consensus, Logger, OwnedName, Startable } from '@pinset/interface'
 import { nameKey } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { raceSignal } from 'race-signal'
 
+import { untilUsed } from '../until-used.ts'
 import type { Choice, ServedVersions } from './served-versions.ts'
 
 export const DENIED = 'a deny rule blocks it; see `pinset deny ls`'
@@ -17,6 +18,7 @@ const PATIENCE_MS = { servesNothing: 10_000, servesOlder: 60_000 }
 
 interface NameProblemsComponents {
   readonly cluster: Pick<Cluster, 'denylist'>
+  readonly consensus: Pick<Consensus, 'events'>
   readonly served: ServedVersions
   readonly logger: Logger
 }
@@ -37,11 +39,12 @@ export class NameProblems {
   #problems = new Map<string, string>()
 
   constructor(components: NameProblemsComponents, listPublished: () => readonly OwnedName[]) {
-    const { logger, served } = components
+    const { consensus, logger, served } = components
     this.#components = components
     this.worker = new Worker({ task: 'check the published names', logger, share: () => TIME_SHARE }, async (signal) => {
       await raceSignal(served.started, signal)
       await this.#checkAll(listPublished(), signal)
+      if (this.#checks.size === 0) await untilUsed(consensus, () => listPublished().length > 0, signal)
       return ROUND_MS
     })
   }

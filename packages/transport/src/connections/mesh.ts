@@ -49,25 +49,28 @@ export class Mesh {
   /** When this peer last had a direct connection to every member. */
   #lastCompleteMs = performance.now()
   #endDiscovery: (() => void) | null = null
+  #isStarted = false
+  /** Runs only while a member may lack a direct connection. */
+  #timer: NodeJS.Timeout | undefined
 
   constructor(context: TransportContext, connections: ConnectionManager) {
     this.#context = context
     this.#connections = connections
     connections.onChange((peer, connection) => {
-      this.#own = null
+      this.peersChanged()
       if (connection === null) this.#reports.delete(peer)
     })
   }
 
   start(): void {
-    const { limits, stopping } = this.#context
-    this.#lastCompleteMs = performance.now()
-    const timer = setInterval(() => this.#tick(performance.now()), limits.relayAfterMs / 4).unref()
-    stopping.addEventListener('abort', () => clearInterval(timer))
+    this.#isStarted = true
+    this.#context.stopping.addEventListener('abort', () => this.#stopTicking())
+    this.#startTicking()
   }
 
   peersChanged(): void {
     this.#own = null
+    this.#startTicking()
   }
 
   /** It is the same object until something has changed. */
@@ -115,6 +118,20 @@ export class Mesh {
     })
   }
 
+  #startTicking(): void {
+    const { limits, stopping } = this.#context
+    if (!this.#isStarted || stopping.aborted || this.#timer !== undefined) return
+
+    this.#lastCompleteMs = performance.now()
+    this.#timer = setInterval(() => this.#tick(performance.now()), limits.relayAfterMs / 4).unref()
+    this.#tick(this.#lastCompleteMs)
+  }
+
+  #stopTicking(): void {
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+
   #tick(nowMs: number): void {
     const report = this.#ownReport()
     this.#dialThroughRelays(report, nowMs)
@@ -122,6 +139,8 @@ export class Mesh {
     if (report.length === 0) this.#lastCompleteMs = nowMs
     const needsSearch = nowMs - this.#lastCompleteMs >= this.#context.limits.discoverAfterMs
     this.#discover(needsSearch, this.#connections.dialer.wanted().length + 1)
+
+    if (report.length === 0) this.#stopTicking()
   }
 
   #dialThroughRelays(report: ConnectionReport, nowMs: number): void {

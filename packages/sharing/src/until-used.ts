@@ -1,0 +1,28 @@
+/** Lets the worker of a feature sleep while the cluster does not use this feature. */
+import type { Consensus } from '@pinset/interface'
+import { raceSignal } from 'race-signal'
+
+/**
+ * Resolves when `isUsed` is true.
+ *
+ * @param isUsed - must be quick. Only a change of the replicated state may make it true.
+ * @throws when the signal is aborted.
+ */
+export async function untilUsed(
+  { events }: Pick<Consensus, 'events'>,
+  isUsed: () => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  if (isUsed()) return
+
+  const used = Promise.withResolvers<void>()
+  const check = (): void => {
+    if (isUsed()) used.resolve()
+  }
+  const ends = [events.on('entries:apply', check), events.on('snapshot:install', check)]
+  try {
+    await raceSignal(used.promise, signal)
+  } finally {
+    for (const end of ends) end()
+  }
+}
