@@ -23,6 +23,7 @@ import {
   type Pin,
   type PinRecord,
   type PinRequest,
+  type PinsetPosition,
   type PinWriteOptions,
   type ReadOptions,
   silentLogger,
@@ -91,6 +92,7 @@ export class SoloConsensus extends PinsetConsensus {
   readonly #listeners = new Set<() => void>()
   readonly #views = new Set<StateSnapshot>()
   #isSilent = false
+  #snapshots = 0
 
   constructor(components: PinsetConsensusComponents) {
     const allocations = new Map<string, readonly PeerId[]>()
@@ -161,7 +163,14 @@ export class SoloConsensus extends PinsetConsensus {
   }
 
   emit<Name extends keyof ConsensusEvents>(name: Name, event: ConsensusEvents[Name]): void {
+    if (name === 'snapshot:install') this.#snapshots += 1
     this.emitter.emit(name, event)
+  }
+
+  /** A real snapshot changes the history too. */
+  override position(): PinsetPosition {
+    const { history, revision } = super.position()
+    return { history: `${history}/${this.#snapshots}`, revision }
   }
 
   override get events(): Emitter<ConsensusEvents> {

@@ -194,8 +194,10 @@ export class PinsetConsensus
   }
 
   position(): PinsetPosition {
-    const { clusterId, epoch, appliedIndex } = super.status()
-    return { history: `${clusterId}/${epoch}`, revision: appliedIndex }
+    const { clusterId, epoch, storageId } = this.#storage.identity
+    // A snapshot that repairs a state may have the same revision as this state.
+    const history = `${clusterId}/${epoch}/${storageId}/${this.#storage.state.stateNumber}`
+    return { history, revision: super.status().appliedIndex }
   }
 
   async changedPins(after: PinsetPosition, { signal }: AbortOptions = {}): Promise<readonly CID[] | null> {

@@ -26,6 +26,13 @@ describe('the pins that have changed after a position', () => {
     expect((await peer.consensus.changedPins(position))?.map(String)).toEqual([removed.cid, added.cid].map(String))
   })
 
+  it('have another history after the state was replaced', async () => {
+    const { consensus } = await startPeer()
+    const { history } = consensus.position()
+    await consensus.rollback(Buffer.concat(await Array.fromAsync(consensus.backup())))
+    expect(consensus.position().history).not.toBe(history)
+  })
+
   it('are not known for another history, for the future, or after a compaction', async () => {
     const { consensus } = await startPeer()
     const position = consensus.position()

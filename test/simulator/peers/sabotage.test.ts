@@ -51,6 +51,7 @@ function changedState(storage: ReplicaStorage, change: (write: StateWrite) => St
     get state(): StateStore {
       const { state } = storage
       return {
+        stateNumber: state.stateNumber,
         get meta() {
           return state.meta
         },

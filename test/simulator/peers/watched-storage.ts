@@ -108,6 +108,7 @@ export class WatchedStorage implements ReplicaStorage {
     const { states, control } = this.#peer
     const process = this.#process
     return {
+      stateNumber: inner.stateNumber,
       get meta() {
         return inner.meta
       },

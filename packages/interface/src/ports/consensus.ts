@@ -86,7 +86,7 @@ export interface FoundPins {
 
 /** A point in the history of a pinset. Store both fields, because a recovery or a restore uses revisions again. */
 export interface PinsetPosition {
-  /** Names the cluster and its epoch. */
+  /** Names the cluster, its epoch, and the state database of this peer. So a position counts only on this peer. */
   readonly history: string
   readonly revision: number
 }

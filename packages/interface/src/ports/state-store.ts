@@ -121,6 +121,8 @@ export interface StateSnapshot extends AsyncDisposable {
 
 /** The current state. It has one writer, and applies writes in the order of the calls. */
 export interface StateStore {
+  /** The number of this state database. A snapshot or a rollback creates a database with a higher number. */
+  readonly stateNumber: number
   /** The meta data of the last write that has begun. Reads may not see the running writes yet. */
   readonly meta: StateMeta
   /** The value of a row. Undefined: no such row. Blocks the thread while the disk reads. */

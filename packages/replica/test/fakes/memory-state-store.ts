@@ -15,6 +15,7 @@ import {
 import { compareRowKeys } from '../../src/snapshot/chunks.ts'
 
 export class MemoryStateStore implements StateStore {
+  readonly stateNumber = 1
   meta: StateMeta = EMPTY_STATE_META
   readonly rows = new Map<string, Row>()
   readonly index = new Map<string, IndexKey>()
