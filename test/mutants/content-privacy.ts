@@ -6,6 +6,7 @@ const node = 'packages/ipfs-node/src'
 const privateContent = { file: 'packages/cluster/test/private-content.test.ts' }
 const blockLists = { file: 'packages/ipfs-node/test/block-lists.test.ts' }
 const access = { file: 'packages/ipfs-node/test/access.test.ts' }
+const restart = { file: 'packages/cluster/test/public-roots-restart.test.ts' }
 const undecidedPins = 'test/end-to-end/undecided-pins.test.ts'
 const gateway = { file: 'packages/cluster/test/public-content.test.ts' }
 
@@ -45,10 +46,82 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-public-after-a-restart',
     file: `${node}/access.ts`,
-    find: '#isCurrent = false\n  readonly',
-    replace: '#isCurrent = true\n  readonly',
+    find: "#state: RootsState = 'outdated'",
+    replace: "#state: RootsState = 'current'",
     harm: 'A node serves a pin that has become private while the node was off.',
     test: access,
+  },
+  {
+    id: 'content-privacy-serves-before-the-missed-changes',
+    file: `${node}/access.ts`,
+    find: "this.#state = 'catching-up'",
+    replace: "this.#state = 'current'",
+    harm: 'A node serves a pin that has become private, until it gets this change.',
+    test: restart,
+  },
+  {
+    id: 'content-privacy-restarted-node-opens',
+    file: `${node}/access.ts`,
+    find: "part === 'last' && this.#state === 'catching-up'",
+    replace: "part === 'last'",
+    harm: 'A node that has restarted again serves its pins without the deny rules.',
+    test: access,
+  },
+  {
+    id: 'content-privacy-outdated-node-takes-a-position',
+    file: `${node}/access.ts`,
+    find: " && next !== 'outdated'",
+    replace: '',
+    harm: 'A node never gets the changes that it has lost.',
+    test: access,
+  },
+  {
+    id: 'content-privacy-position-survives-a-listing',
+    file: `${node}/access.ts`,
+    find: "db.run('DELETE FROM rootsPosition')",
+    replace: '',
+    harm: 'After a crash in a listing, a node never gets the other public pins.',
+    test: restart,
+  },
+  {
+    id: 'content-privacy-missed-removal-erases-memory',
+    file: `${node}/access.ts`,
+    find: "WHERE cid = ? AND kind = 'public'`, cid.bytes",
+    replace: 'WHERE cid = ?`, cid.bytes',
+    harm: 'After a restart, a pin without a visibility publishes a removed private pin.',
+    test: restart,
+  },
+  {
+    id: 'content-privacy-missed-removal-is-foreign',
+    file: `${cluster}/privacy/public-roots.ts`,
+    find: "state: 'not-public'",
+    replace: "state: 'foreign'",
+    harm: 'Outsiders learn the CID of a private pin that was removed while the node was off.',
+    test: restart,
+  },
+  {
+    id: 'content-privacy-position-before-the-pages',
+    file: `${cluster}/privacy/public-roots.ts`,
+    find: ' && this.#isQueueEmpty',
+    replace: '',
+    harm: 'After a crash, a node never gets the changes that were waiting.',
+    test: restart,
+  },
+  {
+    id: 'content-privacy-stored-pins-ignore-the-hold',
+    file: `${cluster}/privacy/public-roots.ts`,
+    find: "'last', { isOnHold: this.#isOnHold, signal }",
+    replace: "'last', { signal }",
+    harm: 'A node that restarts during a hold serves outsiders.',
+    test: restart,
+  },
+  {
+    id: 'content-privacy-old-verdict-replaces-a-pin',
+    file: `${cluster}/privacy/decide-reads.ts`,
+    find: ' && unpinned.has(cidKey(cid))',
+    replace: '',
+    harm: 'Outsiders learn the CID of a pin that was made during a read.',
+    test: { file: 'packages/cluster/test/public-roots.test.ts', name: 'during its check' },
   },
   {
     id: 'content-privacy-direct-pin-publishes-its-links',

@@ -61,7 +61,7 @@ describe('a folder that has just become private', () => {
     await until(() => peer.node.access.isPublic(cid))
 
     // The peer joins both changes into this one.
-    peer.node.access.changeRoots([{ cid, state: 'unpinned', mode: 'recursive' }], false)
+    peer.node.access.changeRoots([{ cid, state: 'unpinned', mode: 'recursive' }], 'changes')
 
     expect(peer.node.access.provenance(cid)).toMatch(/private/u)
   })

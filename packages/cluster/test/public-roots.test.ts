@@ -1,4 +1,4 @@
-import { type IpfsAccess, type IpfsRoot, type Pin, silentLogger } from '@pinset/interface'
+import { type IpfsAccess, type IpfsRoot, type Pin, type PinsetPosition, silentLogger } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 import * as fc from 'fast-check'
 import { once } from 'node:events'
@@ -9,6 +9,7 @@ import { leaf, parent, storeAndPin } from '../../ipfs-connector/test/conformance
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { WritePace } from '../src/monitor/write-pace.ts'
+import { decideReads } from '../src/privacy/decide-reads.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
 import { PublicRoots } from '../src/privacy/public-roots.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -24,17 +25,20 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
   const consensus = given ?? (await startConsensus())
   const roots = new Map<string, string>()
   const calls: (readonly IpfsRoot[])[] = []
+  let stored: PinsetPosition | undefined
   const access: IpfsAccess = {
+    beginRoots: async () => stored,
     provenance: async () => [],
     listBlocks: async () => ({ checksums: [], position: '', isComplete: false }),
     publicPins: async () => [],
     setDenyRows: async () => {},
     resume: async () => {},
     undecided: waitForAbort,
-    async setRoots(changes, part) {
+    async setRoots(changes, part, options) {
       await turn()
       calls.push(changes)
       if (part === 'first') roots.clear()
+      stored = options?.position ?? (part === 'first' ? undefined : stored)
       for (const { cid, state, mode } of changes) {
         if (state === 'public') roots.set(cid.toString(), mode)
         else roots.delete(cid.toString())
@@ -213,4 +217,27 @@ describe('PublicRoots', () => {
       expect(changed).toBeLessThan(firstLong === -1 ? Infinity : firstLong)
     },
   )
+})
+
+describe('decideReads', () => {
+  it('does not call a CID foreign that was pinned during its check', async () => {
+    const consensus = await startConsensus()
+    const undecided = vi
+      .fn<IpfsAccess['undecided']>(waitForAbort)
+      .mockResolvedValueOnce([cidOf('pinned'), cidOf('foreign')])
+    const check = async (): Promise<readonly 'foreign'[]> => {
+      await consensus.put(pinOf('pinned'))
+      return ['foreign', 'foreign']
+    }
+    const watch = { check: async () => ({ identity: null, error: 'unused' }) }
+    const foreign: string[] = []
+    const worker = decideReads(
+      { consensus, access: { undecided }, watch, privateContent: { check }, logger: silentLogger },
+      ({ cid }) => foreign.push(cid.toString()),
+    )
+    onTestFinished(() => worker.stop())
+    await worker.start()
+
+    await expect.poll(() => foreign, WAIT).toEqual([cidOf('foreign').toString()])
+  })
 })

@@ -1,12 +1,15 @@
 /**
  * Decides which nodes get a block, and which nodes may learn that this node wants it.
  *
- * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
- * pins after each start of the node. Until then, there are none. Nothing is public through a denied block.
+ * Members get everything. Outsiders get only the blocks of public pins. After each start of the node, the peer names
+ * the members, and updates the stored public pins. Until then, there are none. Nothing is public through a denied
+ * block.
+ *
+ * Invariant: the table `roots` has every change of the pinset up to the stored position.
  */
 import { DenyRows, findEmptyBlock } from '@pinset/dag'
-import type { IpfsRoot, Provenance } from '@pinset/interface'
-import { cidFromBytes } from '@pinset/model'
+import type { IpfsRoot, PinsetPosition, Provenance, RootsPart } from '@pinset/interface'
+import { attempt, cidFromBytes } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
@@ -17,7 +20,15 @@ import { raceSignal } from 'race-signal'
 import type { BlockStore } from './blockstore/block-store.ts'
 
 /** A row of the table `roots`. `unpinned`: a private pin was removed. A removed public pin becomes `foreign`. */
-type Kind = Exclude<IpfsRoot['state'], 'private'>
+type Kind = Exclude<IpfsRoot['state'], 'private' | 'not-public'>
+
+/**
+ * The state of the table `roots`. It counts only while it is `current`.
+ *
+ * - `outdated`: the node has started, or has failed to store a change. The peer may not know that yet.
+ * - `catching-up`: the peer has read the stored position, and sends the later changes.
+ */
+type RootsState = 'outdated' | 'catching-up' | 'current'
 
 /** The node remembers this many CIDs that are not pinned. */
 const MAX_REMEMBERED = 10_000
@@ -50,8 +61,8 @@ export class Access {
   readonly #init: AccessInit
   #members: ReadonlySet<string> = new Set()
   #isOnHold = false
-  /** False until the rows of the last process are deleted. A pin may have become private since then. */
-  #isCurrent = false
+  /** A pin may have become private since the last process. */
+  #state: RootsState = 'outdated'
   readonly #undecided = new Set<string>()
   readonly #denyRows = new Map<string, string>()
   #denylist = new DenyRows(this.#denyRows)
@@ -149,22 +160,34 @@ export class Access {
     db.transaction(() => db.run(`DELETE FROM roots WHERE multihash = ? AND kind = 'foreign'`, bytes))
   }
 
-  /** @param isFirst - forget all public pins. The caller names them again. */
-  changeRoots(changes: readonly IpfsRoot[], isFirst: boolean): void {
+  /** See `IpfsAccess.beginRoots`. */
+  beginRoots(): PinsetPosition | undefined {
+    this.#state = 'catching-up'
+    this.#denyRows.clear()
+    return this.#store.db.get<PinsetPosition>('SELECT history, revision FROM rootsPosition')
+  }
+
+  /** See `IpfsAccess.setRoots`. */
+  changeRoots(changes: readonly IpfsRoot[], part: RootsPart, position?: PinsetPosition): void {
     const { db } = this.#store
-    // If the disk refuses the change, nothing is public.
-    const isCurrent = this.#isCurrent || isFirst
-    this.#isCurrent = false
+    const isFirst = part === 'first'
+    const isOpening = isFirst || (part === 'last' && this.#state === 'catching-up')
+    const next = isOpening ? 'current' : this.#state
     if (isFirst) this.#denyRows.clear()
-    db.transaction(() => {
+
+    const write = (): void => {
       if (isFirst) this.#forgetPublic()
-      for (const change of changes) this.#change(change)
-      if (changes.every(({ state }) => state === 'public' || state === 'private')) return
-      db.run(`DELETE FROM roots WHERE kind <> 'public' AND id <= (
-        SELECT id FROM roots WHERE kind <> 'public' ORDER BY id DESC LIMIT 1 OFFSET ${MAX_REMEMBERED})`)
-    })
-    this.#isCurrent = isCurrent
-    if (changes.some(({ state }) => state === 'public' || state === 'foreign')) this.#init.onChange()
+      this.#changeAll(changes)
+      // An outdated table may lack changes that the peer has sent before.
+      if (position !== undefined && next !== 'outdated') this.#storePosition(position)
+    }
+    // If the disk refuses a change, nothing is public. A position alone may fail, because the old position stays true.
+    this.#state = 'outdated'
+    if (isFirst || changes.length > 0) db.transaction(write)
+    else if (position !== undefined) attempt(() => db.transaction(write))
+    this.#state = next
+
+    if (isOpening || changes.some(({ state }) => state === 'public' || state === 'foreign')) this.#init.onChange()
   }
 
   changeDenyRows(rows: readonly (readonly [string, string])[]): void {
@@ -194,8 +217,29 @@ export class Access {
     return cids
   }
 
+  get #isCurrent(): boolean {
+    return this.#state === 'current'
+  }
+
+  #storePosition({ history, revision }: PinsetPosition): void {
+    this.#store.db.run('REPLACE INTO rootsPosition VALUES (1, ?, ?)', history, revision)
+  }
+
+  #changeAll(changes: readonly IpfsRoot[]): void {
+    for (const change of changes) this.#change(change)
+    if (!changes.some(({ state }) => state === 'unpinned' || state === 'foreign')) return
+
+    this.#store.db.run(`DELETE FROM roots WHERE kind <> 'public' AND id <= (
+      SELECT id FROM roots WHERE kind <> 'public' ORDER BY id DESC LIMIT 1 OFFSET ${MAX_REMEMBERED})`)
+  }
+
   #change({ cid, state, mode }: IpfsRoot): void {
     const { db } = this.#store
+    if (state === 'not-public') {
+      db.run(`DELETE FROM roots WHERE cid = ? AND kind = 'public'`, cid.bytes)
+      return
+    }
+
     db.run(`DELETE FROM roots WHERE cid = ? OR (multihash = ? AND kind <> 'public')`, cid.bytes, cid.multihash.bytes)
     if (state === 'private') return
     db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, state, Number(mode === 'recursive'))
@@ -207,6 +251,7 @@ export class Access {
     const sql = `SELECT cid, multihash, codec, kind, isRecursive FROM roots WHERE kind <> 'public' ORDER BY id`
     const remembered = db.all<Record<string, SQLInputValue>>(sql)
     db.run('DELETE FROM roots')
+    db.run('DELETE FROM rootsPosition')
     for (const row of remembered) db.run(INSERT_ROOT, db.nextId(), ...Object.values(row))
   }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { leaf } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { must } from '../../ipfs-connector/test/samples.ts'
 import { KuboNode, type TestNode, TestNodes, until } from './test-nodes.ts'
 
@@ -104,7 +105,7 @@ describe('a private node', () => {
     await expect(reader.getBlock(CID.parse(secret))).rejects.toThrow('timeout')
   })
 
-  it('forgets its public pins when it restarts', async () => {
+  it('has no public pins after a restart, and forgets them before a listing', async () => {
     const before = await nodes.start({ isPrivate: true })
     const cid = await before.add('public for a while')
     await setRoots(before, 'public', cid, 'first')
@@ -115,6 +116,38 @@ describe('a private node', () => {
     await node.ipfs.access.setRoots([], 'first')
     expect(await node.ipfs.access.provenance([CID.parse(cid)])).toEqual(['private'])
     expect(await served(node, [cid])).toEqual([false])
+  })
+
+  it('takes no position and stays closed if it has restarted since the peer began', async () => {
+    const before = await nodes.start({ isPrivate: true })
+    const [cid, position] = [CID.parse(await before.add('public')), { history: 'one', revision: 5 }]
+    await before.ipfs.access.setRoots([{ cid, state: 'public', mode: 'recursive' }], 'first', { position })
+    await before.running?.close()
+    const { ipfs, running } = await nodes.start({ directory: before.directory, isPrivate: true })
+
+    await ipfs.access.setRoots([], 'last', { position: { ...position, revision: 9 } })
+    expect(running?.access.isPublic(cid)).toBe(false)
+    expect(await ipfs.access.beginRoots()).toEqual(position)
+    expect(running?.access.isPublic(cid)).toBe(false)
+
+    await ipfs.access.setRoots([], 'last')
+    expect(running?.access.isPublic(cid)).toBe(true)
+  })
+
+  it('keeps its position and closes if a change fails, but not if only a position fails', async () => {
+    const { access, store } = must((await nodes.start({ isPrivate: true })).running)
+    const [root, position] = [{ cid: leaf().cid, mode: 'recursive' } as const, { history: 'one', revision: 5 }]
+    access.changeRoots([{ ...root, state: 'public' }], 'first', position)
+    store.db.run(`CREATE TEMP TRIGGER fail BEFORE INSERT ON rootsPosition BEGIN SELECT RAISE(FAIL, 'full'); END`)
+    const later = { ...position, revision: 9 }
+
+    access.changeRoots([], 'changes', later)
+    expect(access.isPublic(root.cid)).toBe(true)
+
+    expect(() => access.changeRoots([{ ...root, state: 'private' }], 'changes', later)).toThrow('full')
+    access.changeRoots([], 'last')
+    expect(access.isPublic(root.cid)).toBe(false)
+    expect(access.beginRoots()).toEqual(position)
   })
 
   it.each(['before', 'after'])('asks a member that has not identified itself, named %s it connects', async (order) => {

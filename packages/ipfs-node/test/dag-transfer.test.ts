@@ -152,7 +152,7 @@ describe('the transfer of a DAG', () => {
     const [node, source] = nodes
     const root = await add(source, tree(100))
     source.access.isMember = () => false
-    source.access.changeRoots([{ cid: root.cid, state: 'public', mode: 'recursive' }], true)
+    source.access.changeRoots([{ cid: root.cid, state: 'public', mode: 'recursive' }], 'first')
     await pin(node, root, [source])
     expect(cidsOf(node)).toEqual(cidsOf(source))
     expect(tunnels.channelBytes).toBe(0)

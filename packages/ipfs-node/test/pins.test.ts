@@ -94,7 +94,7 @@ describe('Pins.askOrigins', () => {
     const [large, secret] = [rawBlock(bytesOf(5_000, 1)), rawBlock('secret')]
     await putBlocks(origin, [one, large, secret])
     const open = [one, large, two].map(({ cid }) => ({ cid, state: 'public' as const, mode: 'recursive' as const }))
-    node.access.changeRoots(open, true)
+    node.access.changeRoots(open, 'first')
     const pins = [one, large, two, secret].map(({ cid }) => ({ cid, origins: ['nonsense', nodeAddress(origin)] }))
     // On a busy computer, a call may end before the origin has responded.
     let answers: boolean[] = []

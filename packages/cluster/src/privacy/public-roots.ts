@@ -1,13 +1,25 @@
 /**
  * Tells the IPFS node which pins are public, and which unpinned CIDs it may look for outside of the cluster.
  *
- * The node gets the whole pinset after each start, but only when this peer has caught up: a pin may have become
- * private while the peer was away.
+ * The node stores its public pins with a position. After each start, it gets the later changes, or the whole pinset if
+ * the log cannot tell them. This waits until the peer has caught up: a pin may have become private meanwhile.
+ *
+ * Invariant: the node gets a position only with or after all changes up to this position.
  *
  * A public pin that the node learns late is only private for longer. So new public pins may gather into batches.
  */
 import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus/internal'
-import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, PinMode, PinsetChange, Startable } from '@pinset/interface'
+import type {
+  Consensus,
+  IpfsAccess,
+  IpfsRoot,
+  Logger,
+  Pin,
+  PinMode,
+  PinsetChange,
+  PinsetPosition,
+  Startable,
+} from '@pinset/interface'
 import { cidFromBytes, cidKey, visibilityOf } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -17,6 +29,8 @@ import { raceSignal } from 'race-signal'
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
+import { splitList } from '../rpc/methods.ts'
+import { decideReads } from './decide-reads.ts'
 import { endsPublicPin, type PrivateContent } from './private-content.ts'
 
 const RETRY_MS = 1_000
@@ -26,11 +40,19 @@ const FLUSH_MS = 3_000
 const SETTLE_MS = 1_000
 const BATCH_ROOTS = 2048
 const BATCH_DENY_ROWS = 64
-/** With more waiting changes, the node gets the whole pinset again. */
+/** More waiting changes are dropped, and read again from the log or the pinset. */
 const MAX_CHANGES = 100_000
+/**
+ * The node gets a new position after this many log entries and changed pins. So a start repeats few changes, the log
+ * still has them, and an idle cluster causes no write.
+ */
+const MAX_LAG = 256
 
 export interface PublicRootsComponents {
-  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'events' | 'isDiverged' | 'isOnHold' | 'ready' | 'state'>
+  readonly consensus: Pick<
+    Consensus & ExtensionHost,
+    'all' | 'changedPins' | 'events' | 'find' | 'isDiverged' | 'isOnHold' | 'position' | 'ready' | 'state'
+  >
   readonly access: IpfsAccess
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
   readonly privateContent: Pick<PrivateContent, 'check'>
@@ -49,8 +71,14 @@ export class PublicRoots implements Startable {
   readonly #published = new Map<string, PinMode>()
   /** The pages of the pinset that the node still needs. */
   #pages: AsyncIterator<PinsetPage, void> | 'all' | 'none' = 'none'
-  /** The instance of the node that has forgotten the public pins of its past. */
+  /** The instance of the node that gets the changes. Undefined: begin again. */
   #instance: string | undefined
+  /** The node serves no outsider, and waits for the part `last`. */
+  #isCatchingUp = false
+  /** The position of the last event. The applied state may be ahead of its events when the peer stops. */
+  #position: PinsetPosition | undefined
+  /** The log entries and changed pins since the node has last got a position. */
+  #lag = 0
   /** Whether the node may be on hold. */
   #isOnHold = false
   /** The deny rules that this instance has. */
@@ -73,11 +101,14 @@ export class PublicRoots implements Startable {
       consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
       consensus.events.on('snapshot:install', ({ revision }) => {
         this.#hidden.applied = revision
-        this.#beginAgain()
+        this.#dropChanges()
+      }),
+      consensus.events.on('size:apply', ({ cids }) => {
+        this.#lag += cids.length
       }),
       watchDenylist(consensus, () => this.#sender.wake()),
       consensus.events.on('status:change', () => this.#sender.wake()),
-      consensus.events.on('entries:apply', () => this.#isOnHold && this.#sender.wake()),
+      consensus.events.on('entries:apply', ({ revision }) => this.#onEntries(revision)),
       watch.onCheck(() => this.#sender.wake()),
     ]
     let ready: Promise<void> | undefined
@@ -88,7 +119,7 @@ export class PublicRoots implements Startable {
         await ready
         return await this.#send(signal)
       } catch (err) {
-        this.#listAgain()
+        this.#beginAgain()
         // New pins must not end this pause.
         await delay(RETRY_MS, undefined, { signal })
         throw err
@@ -104,10 +135,11 @@ export class PublicRoots implements Startable {
     await Promise.all([this.#sender.stop(), this.#decider.stop()])
   }
 
-  /** Whether the node has got the whole pinset since its start. */
+  /** Whether the node has caught up with the pinset since its start. */
   get hasListed(): boolean {
     const { store } = this.#components.watch
-    return this.#instance !== undefined && this.#instance === store?.instance && this.#pages === 'none'
+    const hasBegun = this.#instance !== undefined && this.#instance === store?.instance
+    return hasBegun && !this.#isCatchingUp && this.#pages === 'none'
   }
 
   /** Resolves when the node knows all pins that have stopped being public until now. */
@@ -168,7 +200,17 @@ export class PublicRoots implements Startable {
         this.#change(rootOf(change.pin))
       }
     }
+    this.#lag += changes.length
     this.#sender.wake()
+  }
+
+  /** Consensus reports the changes and sizes of these entries first. */
+  #onEntries(revision: number): void {
+    if (this.#position === undefined) return
+
+    this.#lag += revision - this.#position.revision
+    this.#position = { history: this.#position.history, revision }
+    if (this.#isOnHold || this.#lag >= MAX_LAG) this.#sender.wake()
   }
 
   #addPublic(pin: Pin): void {
@@ -182,23 +224,22 @@ export class PublicRoots implements Startable {
 
   #change(root: IpfsRoot): void {
     this.#sender.wake()
-    if (this.#urgent.size >= this.#maxChanges) this.#beginAgain()
+    if (this.#urgent.size >= this.#maxChanges) this.#dropChanges()
     const key = cidKey(root.cid)
     this.#published.delete(key)
     this.#urgent.set(key, root)
   }
 
-  /** The node forgets all public pins, and gets the whole pinset. */
-  #listAgain(): void {
+  /** The node stops serving outsiders, and gets the changes after its stored position. */
+  #beginAgain(): void {
     this.#instance = undefined
     this.#sender.wake()
   }
 
-  /** Like `listAgain`, and drops the changes that wait. */
-  #beginAgain(): void {
+  #dropChanges(): void {
     this.#urgent.clear()
     this.#published.clear()
-    this.#listAgain()
+    this.#beginAgain()
   }
 
   /**
@@ -207,7 +248,7 @@ export class PublicRoots implements Startable {
    * @returns when to call this again, in milliseconds.
    */
   async #send(signal: AbortSignal): Promise<number> {
-    const { access, consensus, pace, watch } = this.#components
+    const { access, consensus, watch } = this.#components
     const instance = watch.store?.instance
     if (instance === undefined) return IDLE_MS
     if (consensus.isDiverged()) {
@@ -216,34 +257,69 @@ export class PublicRoots implements Startable {
       await access.setRoots([], 'first', { signal })
       return IDLE_MS
     }
-    if (instance !== this.#instance) {
-      this.#instance = instance
-      this.#pages = 'all'
-      this.#denyRows = new Map()
-      this.#isOnHold ||= consensus.isOnHold()
-      await access.setRoots([], 'first', { isOnHold: this.#isOnHold, signal })
-    }
+    if (instance !== this.#instance) await this.#begin(instance, signal)
+
     // The node must get all changes from before the end of the hold first.
     const isResumed = this.#isOnHold && !consensus.isOnHold()
-    const waiting = this.#rulesSent
-    this.#rulesSent = undefined
     await this.#sendDenyRules(signal)
-    waiting?.resolve()
     await this.#sendUrgent(signal)
-    if (isResumed && instance === this.#instance) {
+    if (instance !== this.#instance || consensus.isDiverged()) return 0
+
+    if (this.#isCatchingUp) {
+      await access.setRoots([], 'last', { isOnHold: this.#isOnHold, signal })
+      this.#isCatchingUp = false
+    }
+    if (isResumed) {
       await access.resume({ signal })
       this.#isOnHold = false
     }
+    return await this.#sendGathered(signal)
+  }
+
+  /** Sends the changes that the node has missed. If the log cannot tell them, it prepares the whole pinset. */
+  async #begin(instance: string, signal: AbortSignal): Promise<void> {
+    const { access, consensus } = this.#components
+    this.#instance = instance
+    this.#isCatchingUp = true
+    this.#denyRows = new Map()
+    this.#isOnHold ||= consensus.isOnHold()
+    this.#position = consensus.position()
+    this.#lag = Infinity
+    // An unfinished listing begins again.
+    if (this.#pages !== 'none') this.#pages = 'all'
+
+    const stored = await access.beginRoots({ signal })
+    const missed = stored === undefined ? null : await consensus.changedPins(stored, { signal })
+    if (missed === null) {
+      this.#pages = 'all'
+      this.#isCatchingUp = false
+      await access.setRoots([], 'first', { isOnHold: this.#isOnHold, signal })
+      return
+    }
+
+    for (const cids of splitList(missed, BATCH_ROOTS)) {
+      const { records } = await consensus.find(cids, { signal })
+      const roots = cids.map((cid, at) => missedRootOf(cid, records[at]?.pin))
+      await access.setRoots(roots, 'next', { signal })
+    }
+  }
+
+  /** @returns when the next batch is due, in milliseconds. */
+  async #sendGathered(signal: AbortSignal): Promise<number> {
+    const { pace, watch } = this.#components
     const isIdle = this.#published.size === 0 && this.#pages === 'none'
     const waitMs = isIdle ? 0 : this.#nextBatchMs - performance.now()
     if (waitMs > 0) return waitMs
+
     // In a stream, new pins arrive during each batch. Only later callers of `flush` wait for them.
     const flushed = this.#pages === 'none' && this.#published.size <= BATCH_ROOTS ? this.#flushed : undefined
     if (flushed !== undefined) this.#flushed = Promise.withResolvers()
-    if (!isIdle) await this.#sendPublic(signal)
-    // A node that has restarted meanwhile needs the whole pinset first.
+    await this.#sendPublished(signal)
+    if (!isIdle) await this.#sendPage(signal)
+    // A node that has restarted meanwhile must catch up first.
     flushed?.resolve(this.#instance === watch.store?.instance ? undefined : this.#flushed.promise)
     if (isIdle) return IDLE_MS
+
     // A rest of the worker would delay urgent changes too.
     this.#nextBatchMs = performance.now() + pace.gatherMs()
     return 0
@@ -252,7 +328,7 @@ export class PublicRoots implements Startable {
   async #sendUrgent(signal: AbortSignal): Promise<void> {
     const hidden = this.#hidden
     while (this.#urgent.size > 0 || hidden.sent < hidden.applied) {
-      // Changes were dropped, so the node must first forget all public pins.
+      // Changes were dropped, so the node must first catch up.
       if (this.#instance === undefined) return
 
       const roots = takeBatch(this.#urgent).map(([, root]) => root)
@@ -266,27 +342,46 @@ export class PublicRoots implements Startable {
     }
   }
 
-  /** A node that has started gets all rules before the first public pin. */
+  /** A node that has started gets all rules before it serves a public pin. */
   async #sendDenyRules(signal: AbortSignal): Promise<void> {
     const { access, consensus } = this.#components
+    const waiting = this.#rulesSent
+    this.#rulesSent = undefined
+
     const [before, { rows }] = [this.#denyRows, readDenylist(consensus)]
-    if (rows === before) return
-    const keys = [...new Set([...rows.keys(), ...before.keys()])].filter((key) => rows.get(key) !== before.get(key))
-    const changes = keys.map((key) => [key, rows.get(key) ?? ''] as const)
-    while (changes.length > 0) await access.setDenyRows(changes.splice(0, BATCH_DENY_ROWS), { signal })
-    this.#denyRows = rows
+    if (rows !== before) {
+      const keys = [...new Set([...rows.keys(), ...before.keys()])].filter((key) => rows.get(key) !== before.get(key))
+      const changes = keys.map((key) => [key, rows.get(key) ?? ''] as const)
+      for (const batch of splitList(changes, BATCH_DENY_ROWS)) await access.setDenyRows(batch, { signal })
+      this.#denyRows = rows
+    }
+    waiting?.resolve()
   }
 
-  async #sendPublic(signal: AbortSignal): Promise<void> {
-    const { access, consensus } = this.#components
-    // The listing begins while no urgent change waits. An older change would overwrite a page.
-    if (this.#pages === 'all') this.#pages = pinsetPages(consensus, { signal })
-    const pages = this.#pages
-    const published = takeBatch(this.#published).map(([key, mode]): IpfsRoot => {
+  /** Sends one batch of new public pins, and the position if it is due. */
+  async #sendPublished(signal: AbortSignal): Promise<void> {
+    const roots = takeBatch(this.#published).map(([key, mode]): IpfsRoot => {
       return { cid: cidFromBytes(Buffer.from(key, 'latin1')), state: 'public', mode }
     })
-    if (published.length > 0) await access.setRoots(published, 'changes', { signal })
-    if (pages === 'none') return
+    const position = this.#lag >= MAX_LAG && this.#isQueueEmpty ? this.#position : undefined
+    if (position !== undefined) this.#lag = 0
+
+    if (roots.length === 0 && position === undefined) return
+    await this.#components.access.setRoots(roots, 'changes', { position, signal })
+  }
+
+  /** Whether no change up to `#position` waits, or was dropped. */
+  get #isQueueEmpty(): boolean {
+    return this.#urgent.size + this.#published.size === 0 && this.#pages === 'none' && this.#instance !== undefined
+  }
+
+  async #sendPage(signal: AbortSignal): Promise<void> {
+    const { access, consensus } = this.#components
+    // The listing begins while no urgent change waits. An older change would overwrite a page.
+    if (this.#pages === 'all' && this.#urgent.size === 0) this.#pages = pinsetPages(consensus, { signal })
+    const pages = this.#pages
+    if (pages === 'none' || pages === 'all') return
+
     const roots = (await pages.next()).value?.records.flatMap(({ pin }) => (isDecided(pin) ? rootOf(pin) : []))
     if (roots !== undefined) await access.setRoots(roots, 'next', { signal })
     else if (this.#pages === pages) this.#pages = 'none'
@@ -302,32 +397,6 @@ function takeBatch<Value>(changes: Map<string, Value>): readonly (readonly [stri
   return batch
 }
 
-/** Finds the foreign CIDs among those that somebody reads and no member sends. */
-function decideReads(
-  { consensus, access, watch, privateContent, logger }: PublicRootsComponents,
-  onForeign: (root: IpfsRoot) => void,
-): Worker {
-  let ready: Promise<void> | undefined
-  let isFailing = false
-  return new Worker({ task: 'decide which reads may leave the cluster', logger }, async (signal) => {
-    ready ??= consensus.ready({ signal })
-    await ready
-    try {
-      const cids = await access.undecided({ signal })
-      isFailing = false
-      const verdicts = await privateContent.check(cids, { signal })
-      const foreign = cids.filter((_, at) => verdicts[at] === 'foreign')
-      for (const cid of foreign) onForeign({ cid, state: 'foreign', mode: 'recursive' })
-      if (foreign.length > 0) return 0
-    } catch {
-      // The node may have restarted, and then needs the members and the public pins.
-      if (!isFailing && !signal.aborted) void watch.check()
-      isFailing = true
-    }
-    return RETRY_MS
-  })
-}
-
 /**
  * The node never hears of an undecided pin. It would forget what it knows about the CID, and the decision needs that.
  */
@@ -337,4 +406,9 @@ function isDecided({ visibility }: Pin): boolean {
 
 function rootOf(pin: Pin): IpfsRoot {
   return { cid: pin.cid, state: visibilityOf(pin), mode: pin.mode }
+}
+
+/** The log does not say whether a removed pin was private. So a missed removal never makes a CID foreign. */
+function missedRootOf(cid: CID, pin: Pin | undefined): IpfsRoot {
+  return pin !== undefined && isDecided(pin) ? rootOf(pin) : { cid, state: 'not-public', mode: 'recursive' }
 }

@@ -3,12 +3,38 @@ import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from '../options.ts'
 import type { PinMode } from '../pins/pin.ts'
+import type { PinsetPosition } from './consensus.ts'
 
-/** `foreign`: the CID is not pinned, and no member has it as private content. So the node may look for it outside. */
+/**
+ * What the pinset says about a CID.
+ *
+ * - `unpinned`: a private pin was removed. The node remembers that.
+ * - `foreign`: the CID is not pinned, and no member has it as private content. So the node may look for it outside.
+ * - `not-public`: the CID has no decided pin, and its past is unknown. The node forgets only its public pin.
+ */
 export interface IpfsRoot {
   readonly cid: CID
-  readonly state: 'public' | 'private' | 'unpinned' | 'foreign'
+  readonly state: 'public' | 'private' | 'unpinned' | 'foreign' | 'not-public'
   readonly mode: PinMode
+}
+
+/**
+ * The place of a list of roots in the messages to a node.
+ *
+ * - `first`: the node forgets all public pins, its position and the deny rules. Then it serves the pins that it gets.
+ * - `next`: a page of the pinset, or of the changes that the node has missed.
+ * - `last`: the node has all missed changes and the deny rules, so it serves its stored public pins again. A node ignores
+ *   this if it has restarted or failed since `beginRoots`.
+ * - `changes`: new changes. The node announces their public pins.
+ */
+export type RootsPart = 'first' | 'next' | 'last' | 'changes'
+
+/** The options of `IpfsAccess.setRoots`. */
+export interface SetRootsOptions extends AbortOptions {
+  /** Only with `first` and `last`: the node fetches public pins, but neither serves nor announces them. */
+  readonly isOnHold?: boolean
+  /** With these roots, the node has all changes up to this position. It stores both in one transaction. */
+  readonly position?: PinsetPosition | undefined
 }
 
 /**
@@ -36,18 +62,16 @@ export interface BlockList {
   readonly isComplete: boolean
 }
 
-/** Only the built-in node has this port. It forgets the public pins when it restarts. */
+/** Only the built-in node has this port. After its start, nothing is public until the part `first` or `last`. */
 export interface IpfsAccess {
   /**
-   * @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins and
-   *   deny rules.
-   * @param options.isOnHold - only with `first`: the node fetches public pins, but neither serves nor announces them.
+   * The node forgets the deny rules, and nothing is public until the part `first` or `last`.
+   *
+   * @returns the stored position. Undefined: the node needs the whole pinset.
    */
-  setRoots(
-    roots: readonly IpfsRoot[],
-    part: 'first' | 'next' | 'changes',
-    options?: AbortOptions & { readonly isOnHold?: boolean },
-  ): Promise<void>
+  beginRoots(options?: AbortOptions): Promise<PinsetPosition | undefined>
+  /** Stores all these roots, or none. After a failure, nothing is public until the caller begins again. */
+  setRoots(roots: readonly IpfsRoot[], part: RootsPart, options?: SetRootsOptions): Promise<void>
   /** Ends the hold that `setRoots` has begun. */
   resume(options?: AbortOptions): Promise<void>
   /** Replaces these rows of `Denylist.rows`. An empty text removes a row. */

@@ -76,8 +76,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     this.#call('collectGarbage', {}, options).finally(() => this.forgetBlocks())
 
   readonly access: IpfsAccess = {
-    setRoots: (roots, part, options) =>
-      this.#call('setRoots', { roots, part, isOnHold: options?.isOnHold === true }, options),
+    beginRoots: (options) => this.#call('beginRoots', {}, options),
+    setRoots: (roots, part, { isOnHold = false, position, signal } = {}) =>
+      this.#call('setRoots', { roots, part, isOnHold, position }, { signal }),
     resume: (options) => this.#call('resume', {}, options),
     setDenyRows: (rows, options) => this.#call('setDenyRows', { rows }, options),
     provenance: (cids, options) => this.#call('provenance', { cids }, options),

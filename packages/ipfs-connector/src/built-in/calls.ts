@@ -19,7 +19,9 @@ import type {
   Pin,
   PinMode,
   PinProgress,
+  PinsetPosition,
   Provenance,
+  RootsPart,
   VerifyOptions,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -83,10 +85,12 @@ export interface NodeCalls {
   importBlocks(request: { readonly lease: string; readonly expectedBytes?: number | undefined }): ImportStats
   release(request: { readonly lease: string }): void
 
+  beginRoots(request: object): PinsetPosition | undefined
   setRoots(request: {
     readonly roots: readonly IpfsRoot[]
-    readonly part: 'first' | 'next' | 'changes'
+    readonly part: RootsPart
     readonly isOnHold?: boolean
+    readonly position?: PinsetPosition | undefined
   }): void
   resume(request: object): void
   setDenyRows(request: { readonly rows: readonly (readonly [string, string])[] }): void

@@ -15,7 +15,7 @@ import { setImmediate } from 'node:timers/promises'
 import { NodeError } from '../errors.ts'
 
 /** An index with another number is rebuilt. */
-const FORMAT = 2
+const FORMAT = 3
 const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE;
   PRAGMA auto_vacuum = INCREMENTAL;
@@ -72,6 +72,7 @@ const SCHEMA = `
   );
   CREATE INDEX IF NOT EXISTS rootsByMultihash ON roots (multihash);
   CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (id) WHERE kind <> 'public';
+  CREATE TABLE IF NOT EXISTS rootsPosition (id INTEGER PRIMARY KEY, history TEXT NOT NULL, revision INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, ms INTEGER NOT NULL);
   CREATE TEMP TABLE garbage (leasedMs INTEGER, id INTEGER, endsFirst INTEGER, PRIMARY KEY (leasedMs, id)) WITHOUT ROWID;
   CREATE INDEX temp.firstGarbage ON garbage (leasedMs, id) WHERE endsFirst;

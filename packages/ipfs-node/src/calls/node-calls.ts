@@ -17,7 +17,15 @@ import type { IpfsNode } from '../node.ts'
 import { parsePeerAddress } from '../routing/peering.ts'
 import type { Handlers } from './call-server.ts'
 
-type AccessCalls = 'setRoots' | 'resume' | 'setDenyRows' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
+type AccessCalls =
+  | 'beginRoots'
+  | 'setRoots'
+  | 'resume'
+  | 'setDenyRows'
+  | 'provenance'
+  | 'listBlocks'
+  | 'publicPins'
+  | 'undecided'
 
 const UNDECIDED_WAIT_MS = 10_000
 
@@ -102,9 +110,10 @@ export function createSwarmHandlers(
 
 export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNode): Handlers<AccessCalls> {
   return {
-    setRoots({ roots, part, isOnHold = false }) {
+    beginRoots: () => access.beginRoots(),
+    setRoots({ roots, part, isOnHold = false, position }) {
       if (isOnHold) access.hold()
-      access.changeRoots(roots, part === 'first')
+      access.changeRoots(roots, part, position)
       // The pins of a listing are not new, and are announced with all others.
       if (part === 'changes') {
         for (const { cid, state } of roots) {
