@@ -5,10 +5,10 @@
  */
 import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, NO_ROOT } from '@pinset/dag'
 import { syncDirectory, syncFile } from '@pinset/disk'
+import { RangeReader } from '@pinset/ipfs-connector'
 import { splitCid } from '@pinset/model'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
-import pLimit from 'p-limit'
 
 import { NodeError } from '../errors.ts'
 
@@ -23,10 +23,6 @@ export interface ScannedBlock extends Block {
   readonly location: Location
 }
 
-interface Read extends Location, PromiseWithResolvers<Uint8Array> {
-  readonly buffer: Uint8Array
-}
-
 interface OpenPack {
   readonly id: number
   readonly file: FileHandle
@@ -38,18 +34,12 @@ export const PACK_NAME = /^(\d{1,15})\.car$/
 const HEADER = carHeader([NO_ROOT])
 /** A read from a dying disk may never return. Node's thread pool has more threads than this. */
 const MAX_READS = 40
-const MAX_RANGE_BYTES = 2 << 20
-/** One system call fills at most 1,024 buffers, and a read needs two. */
-const MAX_RANGE_READS = 512
-/** Receives the bytes between two blocks, which nobody uses. Reading this many is cheaper than a second read. */
-const GAP = Buffer.allocUnsafeSlow(16 << 10)
 /** Limits the work of a scan: it ends when it has hashed this many bytes of damaged blocks. */
 const MAX_WASTED_BYTES = 256 << 20
 
 export class PackFiles {
   readonly #directory: string
-  readonly #limitReads = pLimit(MAX_READS)
-  #reads: Read[] = []
+  readonly #reader = new RangeReader(MAX_READS)
   #open: OpenPack | undefined
   #lastId = 0
 
@@ -72,16 +62,9 @@ export class PackFiles {
     return (await stat(this.#path(pack))).size
   }
 
-  /**
-   * Reads a block. Reads in the same turn of the event loop are joined. A truncated pack gives fewer bytes.
-   *
-   * @param into - a buffer to read into, if the block fits.
-   */
+  /** See `RangeReader.read`. */
   read({ pack, start, length }: Location, into?: Uint8Array): Promise<Uint8Array> {
-    const buffer = into !== undefined && into.length >= length ? into.subarray(0, length) : Buffer.allocUnsafe(length)
-    const read = { pack, start, length, buffer, ...Promise.withResolvers<Uint8Array>() }
-    if (this.#reads.push(read) === 1) process.nextTick(() => this.#startReads())
-    return read.promise
+    return this.#reader.read({ path: this.#path(pack), start, length }, into)
   }
 
   /**
@@ -150,43 +133,6 @@ export class PackFiles {
     return { id, file: await open(this.#path(id), 'wx'), bytes: 0, syncedBytes: 0 }
   }
 
-  #startReads(): void {
-    const reads = this.#reads.sort((a, b) => a.pack - b.pack || a.start - b.start)
-    this.#reads = []
-    let range: Read[] = []
-    for (const read of reads) {
-      if (range.length > 0 && !continuesRange(range, read)) {
-        void this.#readRange(range)
-        range = []
-      }
-      range.push(read)
-    }
-    void this.#readRange(range)
-  }
-
-  async #readRange(reads: readonly Read[]): Promise<void> {
-    const first = reads[0] as Read
-    const buffers = reads.flatMap(({ start, buffer }, at) =>
-      at === 0 ? [buffer] : [GAP.subarray(0, start - endOf(reads[at - 1] as Read)), buffer],
-    )
-    try {
-      const { bytesRead } = await this.#limitReads(async () => {
-        await using file = await open(this.#path(first.pack))
-        return await file.readv(buffers, first.start)
-      })
-      for (const { start, buffer, resolve } of reads) {
-        resolve(buffer.subarray(0, Math.max(0, first.start + bytesRead - start)))
-      }
-    } catch (err) {
-      // One bad sector must not hide the other blocks.
-      if (reads.length === 1) {
-        first.reject(err)
-      } else {
-        for (const read of reads) void this.#readRange([read])
-      }
-    }
-  }
-
   #path(pack: number): string {
     return join(this.#directory, `${pack}.car`)
   }
@@ -194,13 +140,6 @@ export class PackFiles {
 
 export function endOf({ start, length }: Location): number {
   return start + length
-}
-
-function continuesRange(range: readonly Read[], read: Read): boolean {
-  const [first, last] = [range[0] as Read, range.at(-1) as Read]
-  const gapBytes = read.start - endOf(last)
-  const isNear = read.pack === last.pack && gapBytes >= 0 && gapBytes <= GAP.length
-  return isNear && range.length < MAX_RANGE_READS && endOf(read) - first.start <= MAX_RANGE_BYTES
 }
 
 /** The size of a pack that has only these blocks. */
