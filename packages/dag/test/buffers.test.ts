@@ -77,6 +77,29 @@ describe('a block of a block stream', () => {
     expect(bytes.length).toBe(0)
   })
 
+  it('is not copied if the source gives its buffer away', async () => {
+    const given = allocate(LARGE_BYTES)
+    given.set(leaf.bytes)
+    const getBlock = createBlockReader({
+      request: (cids) => writeBlockStream(cids, async () => given, { waitMs: 10_000 }),
+      unreadable: () => new Error('unreadable'),
+      broken: () => new Error('broken'),
+    })
+    expect((await getBlock(leaf.cid)).buffer === given.buffer).toBe(true)
+  })
+
+  it('is copied if the source keeps its buffer', async () => {
+    const kept = Buffer.from(leaf.bytes)
+    const getBlock = createBlockReader({
+      request: (cids) => writeBlockStream(cids, async () => kept, { waitMs: 10_000 }),
+      unreadable: () => new Error('unreadable'),
+      broken: () => new Error('broken'),
+    })
+    const bytes = await getBlock(leaf.cid)
+    kept.fill(0)
+    expect(isEqual(bytes, leaf.bytes)).toBe(true)
+  })
+
   it('stays for a second reader', async () => {
     const getBlock = createReader([leaf])
     const [first, second] = await Promise.all([getBlock(leaf.cid), getBlock(leaf.cid)])

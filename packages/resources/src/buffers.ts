@@ -48,6 +48,11 @@ export function share({ buffer }: Uint8Array): void {
   owned.delete(buffer)
 }
 
+/** Whether these bytes come from `allocate`, and have one owner. */
+export function isOwned({ buffer }: Uint8Array): boolean {
+  return owned.has(buffer)
+}
+
 /** Joins the small pieces between the large ones, which are not copied. */
 export function joinSmall(pieces: Iterable<Uint8Array>): Uint8Array[] {
   const joined: Uint8Array[] = []

@@ -1,10 +1,10 @@
-import { allocate } from './buffers.ts'
+import { allocate, isOwned, LARGE_BYTES } from './buffers.ts'
 
 /**
- * Reads given numbers of bytes from a stream. Each byte is copied once.
+ * Reads given numbers of bytes from a stream. Each byte is copied at most once.
  *
- * It is done with a chunk when it requests the next one, so the source may reuse its buffer. Disposing of the reader
- * closes the source.
+ * It is done with a chunk when it requests the next one, so the source may reuse its buffer. But a chunk from
+ * `allocate` belongs to the reader. Disposing of the reader closes the source.
  */
 export class FrameReader implements AsyncDisposable {
   position = 0
@@ -40,6 +40,16 @@ export class FrameReader implements AsyncDisposable {
    * @param start - leave this many bytes in front of them for the caller to fill.
    */
   async bytes(count: number, start = 0): Promise<Buffer> {
+    if (start === 0 && count >= LARGE_BYTES) {
+      await this.#waitForBytes()
+      const chunk = this.#chunk
+      const isWholeChunk = this.#at === 0 && chunk.length === count
+      if (isWholeChunk && isOwned(chunk)) {
+        this.#advance(count)
+        return Buffer.from(chunk.buffer, chunk.byteOffset, count)
+      }
+    }
+
     const bytes = allocate(start + count)
     for (let filled = start; filled < bytes.length;) {
       if (this.readyBytes <= 0) await this.#waitForBytes()
