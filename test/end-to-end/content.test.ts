@@ -91,9 +91,10 @@ describe('content: add, pin, read (N=3)', () => {
     await using cluster = await TestCluster.of(3)
     const leader = await cluster.leader()
     const cids: string[] = []
-    for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) {
-      const file = join(cluster.directory, name)
-      writeFileSync(file, bytesOf(name, 20_000))
+    // The peer reads large blocks by itself.
+    for (const [at, bytes] of [20_000, 200_000].flatMap((size) => Array<number>(6).fill(size)).entries()) {
+      const file = join(cluster.directory, `file ${at}`)
+      writeFileSync(file, bytesOf(`file ${at}`, bytes))
       cids.push((await leader.must('add', file, '--quieter')).trim())
     }
     for (const path of packFiles(join(leader.directory, 'ipfs'))) {

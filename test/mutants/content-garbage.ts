@@ -8,6 +8,7 @@ const kubo = 'packages/ipfs-connector/test/conformance/kubo.test.ts'
 const leases = { file: 'packages/ipfs-node/test/leases.test.ts' }
 const wantedRoots = 'packages/cluster/src/tracker/wanted-roots.ts'
 const collections = 'packages/cluster/test/collections.test.ts'
+const packReads = 'packages/ipfs-node/test/pack-reads.test.ts'
 const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
 
 export const garbageMutants: readonly Mutant[] = [
@@ -154,6 +155,22 @@ export const garbageMutants: readonly Mutant[] = [
     replace: 'return bytes',
     harm: 'A damaged copy on the built-in node counts as verified.',
     test: { file: builtIn, name: 'verify() finds' },
+  },
+  {
+    id: 'content-store-sends-a-short-read',
+    file: `${connector}/built-in/pack-reads.ts`,
+    find: 'isComplete ? blocks : undefined',
+    replace: 'blocks',
+    harm: 'A download fails because a compaction has just moved its blocks.',
+    test: { file: packReads, name: 'compaction' },
+  },
+  {
+    id: 'content-store-hanging-disk-takes-all-threads',
+    file: `${connector}/built-in/pack-reads.ts`,
+    find: 'MAX_THREADS = 1',
+    replace: 'MAX_THREADS = 4',
+    harm: "A hanging disk under the content stops the writes of Raft's log.",
+    test: { file: packReads, name: 'one thread' },
   },
   {
     id: 'content-store-trusts-kubo',

@@ -141,9 +141,7 @@ export async function* writeBlockStream(
       for (const promise of blocks) {
         const block = (await promise) ?? new Uint8Array(0)
         signal?.throwIfAborted()
-        const length = Buffer.allocUnsafe(LENGTH_BYTES)
-        length.writeUint32BE(block.byteLength)
-        frames.push(length, block)
+        frames.push(...blockFrame(block))
         if (block.byteLength < LARGE_BYTES) continue
         count = FIRST_GROUP_BLOCKS
         yield* joinSmall(frames.splice(0))
@@ -155,4 +153,11 @@ export async function* writeBlockStream(
       if (pending > 0) abort()
     }
   }
+}
+
+/** The frame of a block in a block stream. The block is not copied. */
+export function blockFrame(block: Uint8Array): [length: Uint8Array, block: Uint8Array] {
+  const length = Buffer.allocUnsafe(LENGTH_BYTES)
+  length.writeUint32BE(block.byteLength)
+  return [length, block]
 }

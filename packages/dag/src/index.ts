@@ -1,7 +1,7 @@
 /**
  * IPLD blocks: their hashes and links, and CAR files.
  */
-export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
+export { type BlockReaderInit, blockFrame, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, NO_ROOT } from './car.ts'
 export { readCar, splitCar, type SplitCar } from './car-reader/car-reader.ts'
 export { type CheckedStore, DagCheck, type DagCheckInit } from './dag-check.ts'

@@ -15,11 +15,12 @@ import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import type { ConnectorInit } from '../connector-init.ts'
-import { type BlockSource, NodeContent } from '../content/node-content.ts'
+import { type BlockSource, NodeContent, type SourceOptions } from '../content/node-content.ts'
 import { addContent, type Imported, type Upload } from '../content/uploads.ts'
 import { limitText, noCluster, stopped } from '../errors.ts'
 import { CallClient, type CallClientInit, type CallOptions } from './call-client.ts'
-import type { CallName, CallRequest, CallResult, NodePin } from './calls.ts'
+import type { CallName, CallRequest, CallResult, NodePin, ReadMode } from './calls.ts'
+import { readPacks, settlePackReads } from './pack-reads.ts'
 
 export type BuiltInConnectorInit = ConnectorInit & CallClientInit & NameResolverInit & { readonly hasDht?: boolean }
 
@@ -45,6 +46,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   async stop(): Promise<void> {
     this.#names.stop(stopped())
     this.#client.close()
+    await settlePackReads()
   }
 
   // ---- the node ----
@@ -157,8 +159,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly add: IpfsConnector['add'] = (entries, options) =>
     addContent((upload) => this.#import(upload), entries, options)
 
-  protected readonly readChecked = this.#createSource({ checksHashes: true })
-  protected override readonly readUnchecked = this.#createSource({ checksHashes: false })
+  protected readonly readChecked: BlockSource = (cids, options) => this.#readBlocks(cids, 'checked', options)
+  protected override readonly readUnchecked: BlockSource = (cids, options) => this.#readDirectly(cids, options)
   readonly has: IpfsConnector['has'] = (cids, options) =>
     this.#call('has', { cids, blocks: options?.blocks === true }, options)
 
@@ -177,9 +179,20 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     return await this.walk(names, options)
   }
 
-  #createSource({ checksHashes }: { readonly checksHashes: boolean }): BlockSource {
-    return (cids, { waitMs, offline, onlyMembers = false, idleTimeoutMs, signal }) =>
-      this.#client.readBlocks({ cids, waitMs, offline, onlyMembers, checksHashes }, { idleTimeoutMs, signal })
+  async *#readDirectly(cids: readonly CID[], options: SourceOptions): AsyncGenerator<Uint8Array> {
+    const ranges = yield* this.#readBlocks(cids, 'direct', options)
+    if (ranges === undefined) return
+
+    const blocks = ranges.map((range, at) => ({ ...range, cid: cids[at] as CID }))
+    yield* readPacks(blocks, (group) => this.#readBlocks(group, 'unchecked', options), options)
+  }
+
+  #readBlocks(
+    cids: readonly CID[],
+    mode: ReadMode,
+    { waitMs, offline, onlyMembers = false, idleTimeoutMs, signal }: SourceOptions,
+  ): ReturnType<CallClient['readBlocks']> {
+    return this.#client.readBlocks({ cids, waitMs, offline, onlyMembers, mode }, { idleTimeoutMs, signal })
   }
 
   /**

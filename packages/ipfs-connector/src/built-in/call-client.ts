@@ -95,18 +95,25 @@ export class CallClient {
     }
   }
 
-  /** The node sends only as fast as the caller reads. A chunk is valid until the caller asks for the next one. */
-  async *readBlocks(request: CallRequest<'readBlocks'>, options: CallOptions): AsyncGenerator<Uint8Array> {
+  /**
+   * The node sends only as fast as the caller reads. A chunk is valid until the caller asks for the next one.
+   *
+   * @returns the result of the call.
+   */
+  async *readBlocks(
+    request: CallRequest<'readBlocks'>,
+    options: CallOptions,
+  ): AsyncGenerator<Uint8Array, CallResult<'readBlocks'>> {
     using call = this.#begin('readBlocks', request, options)
+    let result: unknown
     async function* chunks(): AsyncGenerator<Uint8Array> {
-      for (;;) {
-        const frame = await call.socket.next()
-        if (!Buffer.isBuffer(frame)) return void call.finish(frame)
-        yield frame
-      }
+      let frame = await call.socket.next()
+      for (; Buffer.isBuffer(frame); frame = await call.socket.next()) yield frame
+      result = call.finish(frame)
     }
     try {
       yield* call.idleTimeout.received(chunks())
+      return result as CallResult<'readBlocks'>
     } catch (err) {
       throw this.#explain(err, options)
     }

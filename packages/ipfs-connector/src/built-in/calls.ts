@@ -26,6 +26,8 @@ import type {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import type { FileRange } from './range-reader.ts'
+
 /** A pin in a call. The node keeps no names. */
 export interface NodePin {
   readonly cid: CID
@@ -42,6 +44,13 @@ export interface NodePin {
 type Owned<Request> = Request & { readonly owner: string }
 type Cids = { readonly cids: readonly CID[] }
 type Pins = { readonly pins: readonly NodePin[] }
+
+/**
+ * - `checked`: the node hashes the blocks.
+ * - `unchecked`: the node does not hash stored blocks, because the caller does.
+ * - `direct`: like `unchecked`, but the node may let the caller read the packs.
+ */
+export type ReadMode = 'checked' | 'unchecked' | 'direct'
 
 export interface NodeCalls {
   id(request: object): IpfsIdentity
@@ -72,13 +81,12 @@ export interface NodeCalls {
   collectGarbage(request: object): IpfsGarbage
 
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]
-  /**
-   * Sends a block stream as data. Without `checksHashes`, the node does not hash stored blocks, because the caller
-   * does.
-   */
+  /** Sends a block stream as data. In the mode `direct`, it may send no data, and return where each block is. */
   readBlocks(
-    request: Cids & { readonly waitMs: number } & Readonly<Record<'offline' | 'onlyMembers' | 'checksHashes', boolean>>,
-  ): void
+    request: Cids & { readonly waitMs: number; readonly mode: ReadMode } & Readonly<
+        Record<'offline' | 'onlyMembers', boolean>
+      >,
+  ): readonly FileRange[] | undefined
   /**
    * Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`.
    */

@@ -12,7 +12,8 @@ interface Read extends FileRange, PromiseWithResolvers<Uint8Array> {
   readonly buffer: Uint8Array
 }
 
-const MAX_JOINED_BYTES = 2 << 20
+/** Eight usual blocks, with their headers. */
+const MAX_JOINED_BYTES = (2 << 20) + (16 << 10)
 /** One system call fills at most 1,024 buffers, and a read needs two. */
 const MAX_JOINED_READS = 512
 /** Receives the bytes between two ranges, which nobody uses. Reading this many is cheaper than a second read. */

@@ -6,6 +6,7 @@
  */
 import { type Block, IDENTITY, isBlockOf, MAX_INLINE_BYTES, multihashKey, storedLinks } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
+import type { FileRange } from '@pinset/ipfs-connector'
 import { attempt } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { stat } from 'node:fs/promises'
@@ -57,6 +58,22 @@ export class BlockDisk {
   /** Does not check the hash. See `PackFiles.read`. */
   read(location: Location, into?: Uint8Array): Promise<Uint8Array> {
     return this.#files.read(location, into)
+  }
+
+  /**
+   * Where the peer can read these blocks. Undefined if a pack cannot be read.
+   *
+   * This reads one byte of each pack first. So the node waits for a disk that hangs or sleeps, and the peer does not.
+   */
+  async fileRanges(locations: readonly Location[]): Promise<FileRange[] | undefined> {
+    const firsts = new Map(locations.toReversed().map((location) => [location.pack, location]))
+    try {
+      await Promise.all(Array.from(firsts.values(), (location) => this.read({ ...location, length: 1 })))
+    } catch {
+      return undefined
+    }
+
+    return locations.map((location) => this.#files.fileRange(location))
   }
 
   /** Reconciles if packs have come or gone. Otherwise it does not wait for running writes. */

@@ -5,10 +5,10 @@
  */
 import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, NO_ROOT } from '@pinset/dag'
 import { syncDirectory, syncFile } from '@pinset/disk'
-import { RangeReader } from '@pinset/ipfs-connector'
+import { type FileRange, RangeReader } from '@pinset/ipfs-connector'
 import { splitCid } from '@pinset/model'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 
 import { NodeError } from '../errors.ts'
 
@@ -44,7 +44,7 @@ export class PackFiles {
   #lastId = 0
 
   constructor(directory: string) {
-    this.#directory = directory
+    this.#directory = resolve(directory)
   }
 
   /** The pack that grows. */
@@ -63,8 +63,12 @@ export class PackFiles {
   }
 
   /** See `RangeReader.read`. */
-  read({ pack, start, length }: Location, into?: Uint8Array): Promise<Uint8Array> {
-    return this.#reader.read({ path: this.#path(pack), start, length }, into)
+  read(location: Location, into?: Uint8Array): Promise<Uint8Array> {
+    return this.#reader.read(this.fileRange(location), into)
+  }
+
+  fileRange({ pack, start, length }: Location): FileRange {
+    return { path: this.#path(pack), start, length }
   }
 
   /**

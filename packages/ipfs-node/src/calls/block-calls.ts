@@ -1,16 +1,19 @@
 /** The calls that read and store blocks. */
-import { checkHash, findEmptyBlock, isBlockOf, readCar, storedLinks, writeBlockStream } from '@pinset/dag'
+import { checkHash, findEmptyBlock, IDENTITY, isBlockOf, readCar, storedLinks, writeBlockStream } from '@pinset/dag'
 import { type ImportStats, InvalidRequestError } from '@pinset/interface'
-import { type CallRequest, incompleteDag } from '@pinset/ipfs-connector'
+import { type CallRequest, type FileRange, incompleteDag } from '@pinset/ipfs-connector'
 import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
+import type { Location } from '../blockstore/pack-files.ts'
 import type { IpfsNode } from '../node.ts'
 import type { Call, Handlers } from './call-server.ts'
 
 const MAX_MISSING = 1000
+/** For a smaller block, a second read of the pack would cost about as much as it saves. */
+const MIN_DIRECT_BYTES = 128 << 10
 /** A function cannot take any number of arguments. */
 const ROOTS_PER_TRANSFER = 10_000
 
@@ -51,7 +54,11 @@ export function createBlockHandlers(
   const { store } = node
   return {
     has: ({ cids, blocks }) => cids.map((cid) => (blocks ? store.size(cid) !== undefined : store.isComplete(cid))),
-    readBlocks: (request, call) => readBlocks(node, request, call),
+    async readBlocks(request, call) {
+      const ranges = request.mode === 'direct' ? await findLargeBlocks(store, request.cids) : undefined
+      if (ranges === undefined) await sendBlocks(node, request, call)
+      return ranges
+    },
     release: ({ lease }) => leases.release(lease),
     async importBlocks({ lease, expectedBytes }, call) {
       using _ = await node.blockLists.admitBlocks()
@@ -84,10 +91,23 @@ export function createBlockHandlers(
   }
 }
 
+/** Undefined unless all blocks are in packs, and the first one is large. So small files pay for only one lookup. */
+async function findLargeBlocks(store: BlockStore, cids: readonly CID[]): Promise<FileRange[] | undefined> {
+  const locations: Location[] = []
+  for (const { multihash } of cids) {
+    const location = multihash.code === IDENTITY ? undefined : store.index.location(multihash.bytes)
+    if (location === undefined) return undefined
+    if (locations.length === 0 && location.length < MIN_DIRECT_BYTES) return undefined
+    locations.push(location)
+  }
+
+  return await store.disk.fileRanges(locations)
+}
+
 /** Fetched blocks are safe from garbage collection until the call ends. */
-async function readBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
+async function sendBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
   const { store, bitswap, blockLists } = node
-  const { cids, waitMs, offline, onlyMembers, checksHashes } = request
+  const { cids, waitMs, offline, onlyMembers, mode } = request
   using transfer = store.begin()
   const session = new Session(onlyMembers ? 'upload' : undefined)
   // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
@@ -95,7 +115,7 @@ async function readBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, ca
     const size = store.size(cid)
     const bytes =
       size === undefined ? undefined : await store.readUnchecked(cid, size < LARGE_BYTES ? undefined : allocate(size))
-    if (bytes !== undefined && (!checksHashes || isBlockOf(cid, bytes))) return bytes
+    if (bytes !== undefined && (mode !== 'checked' || isBlockOf(cid, bytes))) return bytes
     // This read records the damage.
     const stored = await store.get(cid)
     if (stored !== undefined || offline) return stored
