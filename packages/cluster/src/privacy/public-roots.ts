@@ -315,7 +315,7 @@ export class PublicRoots implements Startable {
     const flushed = this.#pages === 'none' && this.#published.size <= BATCH_ROOTS ? this.#flushed : undefined
     if (flushed !== undefined) this.#flushed = Promise.withResolvers()
     await this.#sendPublished(signal)
-    if (!isIdle) await this.#sendPage(signal)
+    if (!isIdle) await this.#sendUrgent(signal).then(() => this.#sendPage(signal))
     // A node that has restarted meanwhile must catch up first.
     flushed?.resolve(this.#instance === watch.store?.instance ? undefined : this.#flushed.promise)
     if (isIdle) return IDLE_MS
