@@ -7,6 +7,7 @@ const connector = 'packages/ipfs-connector/src'
 const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
 const kubo = 'packages/ipfs-connector/test/conformance/kubo.test.ts'
 const tracker = { file: 'packages/cluster/test/pin-tracker.test.ts' }
+const steadyUse = (name: string) => ({ file: 'packages/cluster/test/steady-use.test.ts', name })
 const reconciliation = { file: 'packages/cluster/test/reconciliation.test.ts' }
 
 export const reconciliationMutants: readonly Mutant[] = [
@@ -21,10 +22,50 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-ignores-a-snapshot',
     file: `${cluster}/tracker/cursor.ts`,
-    find: '({ revision }) => this.#miss(revision)',
+    find: '({ revision }) => this.#miss(revision, { isReplaced: true })',
     replace: '() => {}',
     harm: 'The pins of a snapshot show `pinned`, and nobody fetches them.',
     test: tracker,
+  },
+  {
+    id: 'content-cursor-passes-a-pin-in-memory',
+    file: `${cluster}/tracker/cursor.ts`,
+    find: 'Math.min(this.#missed?.after ?? this.#revision, this.newPins.settledRevision)',
+    replace: 'this.#missed?.after ?? this.#revision',
+    harm: 'After a crash, a pin that was never fetched counts as complete.',
+    test: steadyUse('after a crash'),
+  },
+  {
+    id: 'content-cursor-trusts-a-replaced-state',
+    file: `${cluster}/tracker/cursor.ts`,
+    find: 'isReplaced ? await this.#confirm(rowless) : rowless',
+    replace: 'rowless',
+    harm: 'A pin that a rollback brings back counts as complete.',
+    test: steadyUse('a rollback'),
+  },
+  {
+    id: 'content-reconcile-trusts-an-older-index',
+    file: `${cluster}/tracker/reconciler.ts`,
+    find: 'changes >= noted.changes',
+    replace: 'true',
+    harm: 'The newest pins are missing on a node whose folder was restored, and nobody fetches them.',
+    test: steadyUse('an older index'),
+  },
+  {
+    id: 'content-cursor-change-misses-its-row',
+    file: `${cluster}/tracker/jobs.ts`,
+    find: 'this.#context.beforeDeletion()',
+    replace: 'void 0',
+    harm: 'A pin whose content never came counts as complete, after it was removed and pinned again.',
+    test: steadyUse('while the changes gather'),
+  },
+  {
+    id: 'content-reconcile-trusts-older-databases',
+    file: `${node}/calls/node-calls.ts`,
+    find: 'checkPeerStart(store.db, lastIndexAtStart)',
+    replace: 'void checkPeerStart',
+    harm: 'After an old copy of the databases was put back, private content is public, and removed pins count as complete.',
+    test: { file: 'test/rules/old-copy.test.ts' },
   },
   {
     id: 'content-reconcile-restores-no-pins',

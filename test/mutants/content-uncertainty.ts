@@ -75,7 +75,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-gc-overtakes-a-queued-pin',
     file: `${cluster}/tracker/pin-tracker.ts`,
-    find: 'await pinWaiting({ ...this.#parts, table: this.#table }, signal)',
+    find: 'await pinWaiting(this.#parts, signal)',
     replace: '',
     harm: 'Garbage collection deletes stored content that was just pinned again.',
     test: { file: 'packages/cluster/test/reconciliation.test.ts' },

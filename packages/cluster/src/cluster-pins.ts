@@ -9,6 +9,7 @@ import {
   type Lease,
   type Member,
   type PinRequest,
+  type PinWriteOptions,
   QUOTA_REFUSALS,
   QuotaExceededError,
   RefusedError,
@@ -26,6 +27,7 @@ import { gatherBlocks } from './pins/gather-blocks.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
+import { StoredSizes } from './pins/stored-sizes.ts'
 import { isHidden } from './privacy/private-content.ts'
 import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
@@ -110,14 +112,23 @@ function createWrites(
 ): Pick<ClusterPins, Write | 'createImportStream'> & Versions {
   const { consensus, counters, gate, ipfs, tracker } = components
   const reserve = new LogReserve(components, init.peerId)
+  const sizes = new StoredSizes(components)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
+  const addSize = (request: PinRequest, options: PinWriteOptions): PinRequest | Promise<PinRequest> => {
+    if (options.isUpload === true) return withSize(components, request, options)
+
+    // A repeated call may find another size, so its key must not depend on the size.
+    const keyHasSize = options.idempotencyKey !== undefined && options.original === undefined
+    return keyHasSize ? request : sizes.complete(request)
+  }
   const versions: VersionComponents = {
     ...components,
     async record(given, options) {
       if (isReservedOwner(given.owner)) await checkReservedOwners(consensus, [given], options)
       const checked = validatePinRequest(given, options.keepsExpiry === true ? 0 : undefined)
-      const valid = options.isUpload === true ? await withSize(components, checked, options) : checked
+      const sized = addSize(checked, options)
+      const valid = sized instanceof Promise ? await sized : sized
       if (!reserve.hasRoom()) await reserve.check(options)
       const written = await counters.write(gate.logPin(valid, options))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
@@ -148,7 +159,8 @@ function createWrites(
           await checkReservedOwners(consensus, pins, options)
           await checkListNotEmpty(components, pins, writing)
           await reserve.check(options)
-          return await counters.write(gate.logPins(pins, writing))
+          const sized = await Promise.all(pins.map(async (pin) => await sizes.complete(pin)))
+          return await counters.write(gate.logPins(sized, writing))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),

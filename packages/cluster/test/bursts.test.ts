@@ -1,15 +1,22 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 
-import { CopyTable } from '../src/tracker/copy-table.ts'
 import { pinOf } from './fakes/samples.ts'
-import { consensus, eventually, ipfs, pinSome, startTracker, tracker, useTracker } from './tracker-fixture.ts'
+import {
+  consensus,
+  eventually,
+  ipfs,
+  pinSome,
+  stallQueues,
+  startTracker,
+  tracker,
+  useTracker,
+} from './tracker-fixture.ts'
 
 useTracker()
 
 describe('PinTracker in a burst of writes', () => {
   const film = pinOf('film')
   const beginBurst = (): void => tracker.pace.count(1000)
-  const stallQueues = (): Disposable => vi.spyOn(CopyTable.prototype, 'waitMs').mockReturnValue(Infinity)
 
   it('pins everything afterwards, although nobody asks for it', async () => {
     await startTracker()

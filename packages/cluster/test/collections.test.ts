@@ -8,11 +8,11 @@ import { leaf, parent, readable, store } from '../../ipfs-connector/test/conform
 import { carOf, collect as readAll, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
-import { CopyTable } from '../src/tracker/copy-table.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
+import { stallQueues as stallQueuesUntilDisposed } from './tracker-fixture.ts'
 
 const WAIT = { timeout: 10_000, interval: 5 }
 const { signal } = new AbortController()
@@ -49,8 +49,7 @@ afterEach(async () => {
 })
 
 function stallQueues(): void {
-  const waitMs = vi.spyOn(CopyTable.prototype, 'waitMs').mockReturnValue(Infinity)
-  onTestFinished(() => waitMs.mockRestore())
+  onTestFinished(stallQueuesUntilDisposed()[Symbol.dispose])
 }
 
 async function pinInBurst({ cid }: Block, options: Partial<Pin> = {}, owner = ''): Promise<void> {

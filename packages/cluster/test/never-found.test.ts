@@ -25,7 +25,7 @@ describe('PinTracker.neverFound', () => {
   beforeEach(() => {
     ipfs.immediate = false
     consensus.members.push(memberOf('other'))
-    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({ ipfsId: 'other', small: [], large: [] }))
+    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({ ipfsId: 'other', usedBytes: 0, found: [] }))
   })
 
   async function start(): Promise<void> {
@@ -122,7 +122,11 @@ describe('PinTracker.neverFound', () => {
   })
 
   it('does not name a pin whose first block a member has', async () => {
-    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({ ipfsId: 'other', small: [], large: [0] }))
+    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({
+      ipfsId: 'other',
+      usedBytes: 0,
+      found: [{ at: 0, bytes: 1e9 }],
+    }))
     await start()
     await consensus.put(pin)
     expect(await isNeverFound()).toBe(false)

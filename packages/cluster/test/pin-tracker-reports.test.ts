@@ -215,7 +215,7 @@ describe('PinTracker: reports', () => {
       await startTracker({ concurrency: 1 })
       const pins = await pinSome(3, 'p')
       await eventually(async () =>
-        expect(await tracker.counts(10)).toEqual({ byStatus: { pin_queued: 9, pinning: 1 }, arrivingBytes: 0 }),
+        expect(await tracker.counts(3)).toEqual({ byStatus: { pin_queued: 2, pinning: 1 }, arrivingBytes: 0 }),
       )
       const sorted = pins.map(({ cid }) => cid).toSorted((a, b) => Buffer.compare(a.bytes, b.bytes))
       const all = new Set<PinStatus>(['pin_queued', 'pinning'])

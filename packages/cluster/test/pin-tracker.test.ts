@@ -148,6 +148,7 @@ describe('PinTracker', () => {
     })
 
     it('removes and hands over what a snapshot has removed and moved', async () => {
+      ipfs.hasIndex = false
       await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
       // Without a size, a row would wait for its report, and that step reads the pinset too.
       const [removed, moved] = ['removed', 'moved'].map((name) => ({ ...pinOf(name), bytes: 1 })) as [Pin, Pin]
@@ -235,7 +236,8 @@ describe('PinTracker', () => {
       expect(ipfs.pinned.has(pin.cid.toString())).toBe(true)
     })
 
-    it('pins a CID again that is missing on the IPFS node', async () => {
+    it('pins a CID again that is missing on a Kubo', async () => {
+      ipfs.hasIndex = false
       await startTracker({ reconcileIntervalMs: 5 })
       const pin = pinOf('a')
       await consensus.put(pin)
@@ -245,6 +247,7 @@ describe('PinTracker', () => {
     })
 
     it('does not ask the IPFS node about pins that the tracker already works on', async () => {
+      ipfs.hasIndex = false
       const asking = vi.spyOn(ipfs, 'copies')
       const [here, missing] = [pinOf('here'), pinOf('missing')]
       ipfs.immediate = false

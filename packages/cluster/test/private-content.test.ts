@@ -10,6 +10,7 @@ import { PrivateCopies } from '../src/privacy/private-copies.ts'
 import { UPLOADERS_EXTENSION } from '../src/privacy/uploaders.ts'
 import { VisibilityGate, type VisibilityGateComponents } from '../src/privacy/visibility-gate.ts'
 import { INFO, LACKING_PRIVATE, LIST_BLOCKS, MAX_UNFINISHED, PROVENANCE } from '../src/rpc/methods.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
@@ -348,8 +349,16 @@ describe('PrivateContent.mayBePrivate', () => {
     await consensus.put(DIARY)
     rpc.respond(HOLDER.peerId, INFO, () => toResponse())
     rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map((cid) => (cid.equals(INNER) ? 'private' : 'unknown')))
+    const node = { ipfs: new FakeIpfs(), watch: { error: null } }
     const counters = { write: (write: unknown) => write }
-    const parts = withReports({ consensus, rpc, counters, privateContent: content, freeLogBytes: async () => 1e12 })
+    const parts = withReports({
+      consensus,
+      rpc,
+      counters,
+      ...node,
+      privateContent: content,
+      freeLogBytes: async () => 1e12,
+    })
     const init = { peerId: SELF.peerId, name: '', version: '', tags: {} }
     const gate = new VisibilityGate(parts as unknown as VisibilityGateComponents)
     const pins = clusterPins({ ...parts, gate } as unknown as ClusterComponents, init)

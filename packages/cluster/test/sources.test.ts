@@ -24,10 +24,12 @@ const BOB = memberOf('bob')
 /** No search gives its slot away, and no pause ends by itself. */
 const STUCK = { firstSliceMs: 3_600_000, retryDelayMs: 1, maxRetryDelayMs: 3_600_000 }
 
-function respond(size: 'small' | 'large'): void {
+const BYTES = { small: 1_000, photo: 1 << 20, large: 1e9 }
+
+function respond(size: keyof typeof BYTES): void {
   rpc.respond(BOB.peerId, HAS_ROOTS, (cids: readonly CID[]) => {
-    const positions = cids.flatMap((cid, at) => (ipfs.available.has(cid.toString()) ? at : []))
-    return { ipfsId: 'node of bob', small: [], large: [], [size]: positions }
+    const found = cids.flatMap((cid, at) => (ipfs.available.has(cid.toString()) ? { at, bytes: BYTES[size] } : []))
+    return { ipfsId: 'node of bob', usedBytes: ipfs.available.size, found }
   })
 }
 
@@ -82,6 +84,19 @@ describe('PinTracker: what somebody has comes first', () => {
     await becomes(pin, 'pinned')
   })
 
+  it('pins an absent pin whose content comes to its own node, while all searches are stuck', async () => {
+    respond('large')
+    await startTracker(STUCK)
+    await consensus.putAll([pinOf('dead 1'), pinOf('dead 2')])
+    await eventually(() => expect(ipfs.fetching.size).toBe(2))
+    const pin = pinOf('a')
+    await waits(pin)
+    await eventually(() => expect(rpc.requests.slice(-5).flat()).toEqual([]))
+
+    ipfs.local.add(pin.cid.toString())
+    await becomes(pin, 'pinned')
+  })
+
   it('asks a member that returns at once, however long the pause has become', async () => {
     await startTracker(STUCK)
     await fillWithDeadPins()
@@ -104,13 +119,51 @@ describe('PinTracker: what somebody has comes first', () => {
   it('does not end all pauses again and again for a member that fails only real requests', async () => {
     rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => {
       if (cids.length > 0) throw new Error('too slow')
-      return { ipfsId: 'bob', small: [], large: [] }
+      return { ipfsId: 'bob', usedBytes: 0, found: [] }
     })
     using skip = vi.spyOn(CopyTable.prototype, 'skip')
     await startTracker(STUCK)
     await consensus.put(pinOf('a'))
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(8))
     expect(skip).toHaveBeenCalledTimes(1)
+  })
+
+  it('asks about absent pins again only when a member has more blocks, and writes no row for them', async () => {
+    respond('small')
+    await startTracker(STUCK)
+    await fillWithDeadPins()
+    const countAsked = (): number => rpc.requests.flat().length
+    /** Waits until the tracker has sent only probes for a while. */
+    const untilQuiet = (): Promise<void> => eventually(() => expect(rpc.requests.slice(-20).flat()).toEqual([]))
+    await eventually(() => expect(countAsked()).toBeGreaterThanOrEqual(2_000))
+    await untilQuiet()
+    const [asked, calls] = [countAsked(), rpc.calls.length]
+    await eventually(() => expect(rpc.calls.length).toBeGreaterThan(calls + 50))
+    expect(countAsked()).toBe(asked)
+
+    using change = vi.spyOn(CopyTable.prototype, 'change')
+    // The pause after the last sweep has passed.
+    const now = performance.now.bind(performance)
+    using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + 600_000)
+    const found = pinOf('dead 1000')
+    ipfs.available.add(found.cid.toString())
+    await becomes(found, 'pinned')
+    expect(change.mock.calls.flatMap(([rows]) => rows)).toHaveLength(1)
+  })
+
+  it.each([
+    ['the node knows no outsider', true, 'public'],
+    ['the pins are private', false, 'private'],
+  ] as const)('makes no first search if %s', async (_, isAlone, visibility) => {
+    respond('small')
+    ipfs.isAlone = isAlone
+    using add = vi.spyOn(CopyTable.prototype, 'add')
+    await startTracker(STUCK)
+    await eventually(() => expect(tracker.isBehind).toBe(false))
+
+    await consensus.put(pinOf('a', { visibility }))
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+    expect(add.mock.calls.flatMap(([rows]) => rows)).toMatchObject([{ queue: 'silent' }])
   })
 
   it('fetches small pins with a few calls', async () => {
@@ -123,7 +176,11 @@ describe('PinTracker: what somebody has comes first', () => {
   })
 
   it('completes the other small pins of a batch if one does not arrive, and reports this one', async () => {
-    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({ ipfsId: 'bob', small: cids.map((_, at) => at), large: [] }))
+    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
+      ipfsId: 'bob',
+      usedBytes: 0,
+      found: cids.map((_, at) => ({ at, bytes: 1 })),
+    }))
     await startTracker({ firstSliceMs: 10, silentMs: 0 })
     const [lost, ...others] = (await pinSome(5, 'small')) as [Pin, ...Pin[]]
     for (const { cid } of others) ipfs.available.add(cid.toString())

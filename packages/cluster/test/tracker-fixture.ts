@@ -7,6 +7,8 @@ import { afterEach, beforeEach, expect, vi } from 'vitest'
 
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import type { PinInfoResponse } from '../src/rpc/methods.ts'
+import { CopyTable } from '../src/tracker/copy-table.ts'
+import { NewPins } from '../src/tracker/new-pins.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { SqliteThread, type Statement } from '../src/tracker/sqlite-thread.ts'
 import type { PinTrackerInit } from '../src/tracker/tracker-settings.ts'
@@ -54,6 +56,13 @@ export function limitPages(pages: number): () => void {
     return await this.run(...statements)
   })
   return () => spy.mockRestore()
+}
+
+/** No step takes a row, until the caller disposes of the result. */
+export function stallQueues(): Disposable {
+  const spies = [vi.spyOn(CopyTable.prototype, 'waitMs'), vi.spyOn(NewPins.prototype, 'waitMs')]
+  for (const spy of spies) spy.mockReturnValue(Infinity)
+  return { [Symbol.dispose]: () => spies.forEach((spy) => spy.mockRestore()) }
 }
 
 function createTracker(init: Partial<PinTrackerInit> = {}, logger: Logger = silentLogger): void {

@@ -18,6 +18,7 @@ import type { SQLInputValue } from 'node:sqlite'
 import { raceSignal } from 'race-signal'
 
 import type { BlockStore } from './blockstore/block-store.ts'
+import { noteRevision } from './newest-revision.ts'
 
 /** A row of the table `roots`. `unpinned`: a private pin was removed. A removed public pin becomes `foreign`. */
 type Kind = Exclude<IpfsRoot['state'], 'private' | 'not-public'>
@@ -167,8 +168,12 @@ export class Access {
     return this.#store.db.get<PinsetPosition>('SELECT history, revision FROM rootsPosition')
   }
 
-  /** See `IpfsAccess.setRoots`. */
-  changeRoots(changes: readonly IpfsRoot[], part: RootsPart, position?: PinsetPosition): void {
+  /**
+   * See `IpfsAccess.setRoots`.
+   *
+   * @param revision - that the peer has applied by now.
+   */
+  changeRoots(changes: readonly IpfsRoot[], part: RootsPart, position?: PinsetPosition, revision?: number): void {
     const { db } = this.#store
     const isFirst = part === 'first'
     const isOpening = isFirst || (part === 'last' && this.#state === 'catching-up')
@@ -178,6 +183,7 @@ export class Access {
     const write = (): void => {
       if (isFirst) this.#forgetPublic()
       this.#changeAll(changes)
+      if (changes.some(({ state }) => state === 'public')) noteRevision(db, revision)
       // An outdated table may lack changes that the peer has sent before.
       if (position !== undefined && next !== 'outdated') this.#storePosition(position)
     }

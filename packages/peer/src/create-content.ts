@@ -122,7 +122,16 @@ async function connectToIpfs(
   }
 
   if (node !== undefined) {
-    return new BuiltInConnector({ api, clusterId, maxBytes, dns, routing, hasDht: dht.length > 0, node })
+    return new BuiltInConnector({
+      api,
+      clusterId,
+      maxBytes,
+      dns,
+      routing,
+      hasDht: dht.length > 0,
+      node,
+      pinset: consensus,
+    })
   }
 
   const authSecret = await readIpfsSecret(directory, config)

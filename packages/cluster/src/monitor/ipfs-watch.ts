@@ -51,6 +51,8 @@ export type IpfsHealth =
 export class IpfsWatch implements Startable {
   /** See `IpfsState.routingError`. */
   routingError: string | undefined
+  /** See `IpfsState.isAlone`. */
+  isAlone = false
   readonly #components: IpfsWatchComponents
   readonly #init: Required<IpfsWatchInit>
   readonly #stopped = new AbortController()
@@ -142,11 +144,12 @@ export class IpfsWatch implements Startable {
     const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
     try {
-      const { identity, store, storage, routingError } = await this.#components.ipfs.state(options)
+      const { identity, store, storage, routingError, isAlone = false } = await this.#components.ipfs.state(options)
       if (storage !== undefined) this.#storage = { value: storage, atMs: performance.now() }
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
       this.routingError = routingError
+      this.isAlone = isAlone
       return { identity, error: '' }
     } catch (error) {
       const startError = this.#components.node?.startError

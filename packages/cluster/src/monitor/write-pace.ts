@@ -4,8 +4,8 @@
  */
 
 const GATHER_MS = 400
-/** A stream has at least about this many changes in `GATHER_MS`. */
-const STREAM_CHANGES = 6
+/** A stream has at least about this many changes in `GATHER_MS`, which is 8 in a second. */
+const STREAM_CHANGES = 3.2
 /** With this limit, a stream ends within a second after its last change. */
 const MAX_CHANGES = 10 * STREAM_CHANGES
 

@@ -215,9 +215,11 @@ export class Attempts {
     const { jobs, sources, table, watch } = this.#context
     // While the IPFS node does not respond, its rows wait. This is not a failure of the pins.
     if (watch.error !== null || (signal.aborted && signal.reason !== GIVE_WAY)) return {}
+    // A source that has failed once may work the next time.
+    const hadSource = row.queue === 'found' || row.queue === 'arriving'
     const next =
       progress === undefined
-        ? ({ queue: 'silent', source: '', askMs: sources.nextAskMs(row, pin) } as const)
+        ? ({ queue: 'silent', source: '', ...(hadSource && { askMs: sources.nextAskMs(row, pin) }) } as const)
         : ({ queue: 'arriving', source: '' } as const)
     if (error instanceof NotArrivedError) return { ...jobs.fail(row, error, error.code), ...next }
     if (!signal.aborted) return { ...jobs.fail(row, error), ...next }

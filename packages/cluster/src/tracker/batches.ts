@@ -1,10 +1,11 @@
 /** The steps that pin and unpin many CIDs with one call to the IPFS node. */
-import type { PinStatus } from '@pinset/interface'
+import type { CompleteCopy, PinStatus } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setTimeout } from 'node:timers/promises'
 
 import type { Row, RowChange } from './copy-row.ts'
-import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
+import { BATCH_ROWS, type BatchStep, type Job, type JobContext, type Step } from './jobs.ts'
+import type { NewPins } from './new-pins.ts'
 
 /** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
 const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
@@ -16,18 +17,24 @@ const UNPINS_LOOK_MS = 20
  * Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed
  * pins.
  */
-export async function pinAndUnpin(context: JobContext, signal: AbortSignal): Promise<void> {
+export async function pinAndUnpin(context: JobContext, newPins: NewPins, signal: AbortSignal): Promise<void> {
   const { jobs, table } = context
   const [pins, unpins] = await Promise.all([
     table.take('new', BATCH_ROWS),
     jobs.hasCaughtUp ? table.take('unpin', BATCH_ROWS) : [],
   ])
+  const pinNew: BatchStep = (batch, running) => pinStored(context, batch, running)
   const pin: Step = (batch) => pinStored(context, batch, signal)
-  // Each run reads the pinset, so an unpin never rests on a pinset from before the pins.
+
   try {
-    await jobs.run(pins, signal, pin)
+    await newPins.runDue('new', signal, pinNew)
   } finally {
-    await jobs.run(unpins, signal, pin, (rows) => unpin(context, rows, signal))
+    // Each run reads the pinset, so an unpin never rests on a pinset from before the pins.
+    try {
+      await jobs.run(pins, signal, pin)
+    } finally {
+      await jobs.run(unpins, signal, pin, (rows) => unpin(context, rows, signal))
+    }
   }
 }
 
@@ -48,13 +55,20 @@ async function pinStored(
   })
   const copies = new Map(found.map((copy, at) => [allowed[at], copy]))
   return batch.map((job) => {
-    // The node keeps all blocks of this pin until the peer has caught up.
-    if (job.pin.mode === 'direct' && job.row.mode === 'recursive' && !jobs.hasCaughtUp) {
+    const copy = copies.get(job)
+    // The node keeps all blocks of a pin that has become direct, until the peer has caught up.
+    if (job.pin.mode === 'direct' && !jobs.hasCaughtUp && mayBeRecursive(job.row, copy)) {
       return { dueMs: table.nowMs + 1_000 }
     }
-    const copy = copies.get(job)
+
     return copy === undefined ? { queue: 'ask' } : jobs.complete(job, copy)
   })
+}
+
+/** After a missed change, a row of the table does not know the mode of the copy that the node has. */
+function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): boolean {
+  const isInTable = id > 0
+  return mode === 'recursive' || (mode === null && isInTable && copy !== undefined)
 }
 
 /**
@@ -96,21 +110,6 @@ export async function waitForUnpins({ jobs, table, watch }: JobContext, signal: 
 
 export function keptByKubo(cid: CID): string {
   return `Kubo keeps the content for a pin that Pinset did not make; to free the space, run \`ipfs pin rm ${cid.toString()}\` there`
-}
-
-/** Runs one batch of the queue `small`. A pin that fails, or is not done in time, gets an attempt of its own. */
-export async function fetchSmall({ ipfs, jobs, settings }: JobContext, signal: AbortSignal): Promise<void> {
-  await jobs.runDue('small', signal, async (batch) => {
-    const pins = batch.map((job) => jobs.toMake(job))
-    const sources = [...new Set(batch.map(({ row }) => row.source))].filter((source) => source !== '')
-    const options = { sources, signal: AbortSignal.any([signal, AbortSignal.timeout(2 * settings.firstSliceMs)]) }
-    const results = await ipfs.fetch(pins, options).catch(() => [])
-    signal.throwIfAborted()
-    return batch.map((job, at) => {
-      const result = results[at]
-      return result === undefined || result instanceof Error ? { queue: 'found', turns: 1 } : jobs.complete(job, result)
-    })
-  })
 }
 
 /**

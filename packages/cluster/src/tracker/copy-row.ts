@@ -11,15 +11,16 @@ export type FetchQueue = (typeof FETCH_QUEUES)[number]
  *
  * - `new`: pin it, if the node stores it.
  * - `ask`: ask the members whether they have it.
- * - `small`: fetch it from a member, together with other small pins.
- * - `found`: fetch it from a member or an origin.
- * - `first-search`, `silent`: search for it everywhere, briefly at first. Meanwhile, ask the members and origins again.
+ * - `batch`: fetch it from a member, together with other pins.
+ * - `found`: fetch it alone, from a member or an origin.
+ * - `first-search`, `silent`: search for it everywhere. The first search is brief, and is left out if no outsider can be
+ *   asked.
  * - `arriving`: continue to fetch it.
  * - `size`, `large-size`: the copy is complete, but the pinset may lack its size.
  * - `hand-over`: other peers hold the pin now. Unpin it when enough of them have the content.
  * - `unpin`: the pinset does not have it any more.
  */
-export const QUEUES = ['new', 'ask', 'small', ...FETCH_QUEUES, 'size', 'large-size', 'hand-over', 'unpin'] as const
+export const QUEUES = ['new', 'ask', 'batch', ...FETCH_QUEUES, 'size', 'large-size', 'hand-over', 'unpin'] as const
 export type Queue = (typeof QUEUES)[number]
 
 /** The queues in which work begins. The pinset decides which of them is right for a CID. */
@@ -37,6 +38,9 @@ export type Search = 'new' | 'not-found' | 'unknown'
 /** What has happened to a copy that was complete. See `Copy`. */
 export type Damage = 'none' | 'damaged' | 'missing'
 
+/** The `askMs` of a row that no timer asks about. See `Sources.watchMembers`. */
+export const RESTING_MS = 2 ** 52
+
 /** The columns that a step of the work may change. */
 export interface RowFields extends CompleteCopy {
   /** Null: nothing is left to do. */
@@ -46,7 +50,7 @@ export interface RowFields extends CompleteCopy {
    * sign, so the newest runs first.
    */
   readonly dueMs: number
-  /** While the row waits for a search: when to ask the members and origins again, on the same clock. */
+  /** During a search: when to ask the members and origins again, on the same clock, or `RESTING_MS`. */
   readonly askMs: number
   /** When the status last changed, in Unix milliseconds. */
   readonly sinceMs: number
@@ -64,14 +68,17 @@ export interface RowFields extends CompleteCopy {
   readonly neededBytes: number
   /** The IPFS node of a member that has the first block. Empty: none is known. */
   readonly source: string
+  /** The size that this member has estimated. Nothing proves it. */
+  readonly sourceBytes: number
   readonly search: Search
   /** It stays until the copy is complete again. */
   readonly damage: Damage
-  /** The mode of the complete copy that `bytes` and `checkedMs` describe. Null: there is none. */
+  /** The mode of the complete copy. Null: there is none. If `checkedMs` is 0, its details are not known. */
   readonly mode: PinMode | null
 }
 
 export interface Row extends RowFields {
+  /** 0 if the row is not in the table. */
   readonly id: number
   /** The bytes of the CID in hex. */
   readonly key: string
@@ -80,6 +87,8 @@ export interface Row extends RowFields {
   readonly serial: number
   /** When the work last began anew, in Unix milliseconds. */
   readonly changedMs: number
+  /** The size in the pinset. 0: it is not known. */
+  readonly pinBytes: number
   /** The database computes it from the other columns. */
   readonly status: PinStatus
 }
@@ -87,12 +96,42 @@ export interface Row extends RowFields {
 /** The result of a step. Null deletes the row. */
 export type RowChange = Partial<RowFields> | null
 
-const IS_FETCHING = `takenFrom IN ('small', ${FETCH_QUEUES.map((queue) => `'${queue}'`).join()})`
+/** The columns of a row for which no step has run. */
+export const EMPTY_ROW: Omit<Row, 'cid' | 'key'> = {
+  id: 0,
+  serial: 0,
+  changedMs: 0,
+  pinBytes: 0,
+  status: 'pin_queued',
+  queue: 'new',
+  dueMs: 0,
+  askMs: 0,
+  sinceMs: 0,
+  attempts: 0,
+  turns: 0,
+  error: '',
+  errorCode: null,
+  neededBytes: 0,
+  source: '',
+  sourceBytes: 0,
+  search: 'unknown',
+  damage: 'none',
+  mode: null,
+  bytes: 0,
+  checkedMs: 0,
+}
+
+/** Describes a complete copy that the table does not list. Only the IPFS node knows its size and its last check. */
+export function finishedRow(cid: CID, key: string, mode: PinMode): Row {
+  return { ...EMPTY_ROW, cid, key, status: 'pinned', queue: null, mode }
+}
+
+const IS_FETCHING = `takenFrom IN ('batch', ${FETCH_QUEUES.map((queue) => `'${queue}'`).join()})`
 export const IS_SEARCHED = `queue IN ('first-search', 'silent')`
 
 /**
  * Rows are stored in the order of their creation, so a batch changes few pages. `takenFrom` names the queue of the step
- * that works on the row now. `pinBytes` is the size in the pinset. Triggers keep the table `counts` up to date.
+ * that works on the row now. Triggers keep the table `counts` up to date.
  */
 export const SCHEMA = `
   CREATE TABLE IF NOT EXISTS copies (
@@ -112,6 +151,7 @@ export const SCHEMA = `
     neededBytes INTEGER NOT NULL DEFAULT 0,
     pinBytes REAL NOT NULL,
     source TEXT NOT NULL DEFAULT '',
+    sourceBytes REAL NOT NULL DEFAULT 0,
     search TEXT NOT NULL,
     damage TEXT NOT NULL,
     mode TEXT,
@@ -137,8 +177,10 @@ export const SCHEMA = `
   CREATE TRIGGER IF NOT EXISTS updated AFTER UPDATE ON copies
     WHEN old.status <> new.status OR old.damage <> new.damage OR old.pinBytes <> new.pinBytes
     BEGIN ${count('old', -1)} ${count('new', 1)} END;
-  CREATE TABLE IF NOT EXISTS cursor (id INTEGER PRIMARY KEY, revision INTEGER NOT NULL, clockMs INTEGER NOT NULL);
-  INSERT OR IGNORE INTO cursor VALUES (1, 0, 1)`
+  CREATE TABLE IF NOT EXISTS cursor (
+    id INTEGER PRIMARY KEY, revision INTEGER NOT NULL, clockMs INTEGER NOT NULL, notes TEXT NOT NULL
+  );
+  INSERT OR IGNORE INTO cursor VALUES (1, 0, 1, '{}')`
 
 function count(row: 'old' | 'new', by: number): string {
   return `INSERT INTO counts VALUES (${row}.status, ${row}.damage, ${by}, ${by} * ${row}.pinBytes)

@@ -1,13 +1,13 @@
 /**
- * The table of copies: one row for each CID that this peer keeps, fetches or gives up. Queues, counts and lists are
- * queries.
+ * The table of copies: one row for each CID that this peer still fetches or gives up. Queues, counts and lists are
+ * queries. A complete copy keeps its row only if the IPFS node has no index, which is true for a Kubo.
  *
  * A step takes due rows, and gives them back with its results. Meanwhile no other step gets them, so the calls to the
  * IPFS node for one CID keep their order.
  *
  * The table is a cache. If it is lost, the tracker compares the whole pinset with the IPFS node again.
  */
-import type { PinStatus } from '@pinset/interface'
+import type { PinMode, PinStatus } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdir, rm } from 'node:fs/promises'
@@ -16,10 +16,12 @@ import { join } from 'node:path'
 import { splitList } from '../rpc/methods.ts'
 import {
   type Damage,
+  EMPTY_ROW,
   type FirstQueue,
   IS_SEARCHED,
   type Queue,
   QUEUES,
+  RESTING_MS,
   type Row,
   type RowChange,
   type RowFields,
@@ -40,6 +42,27 @@ export interface NewWork {
   /** By default, these two stay as they are. Damage also ends the complete copy. */
   readonly search?: Search | undefined
   readonly damage?: Damage | undefined
+  /** If the CID had no row when its pin changed, it has a complete copy in this mode. */
+  readonly completeMode?: PinMode | undefined
+}
+
+/** What the parts of the tracker remember across a restart. It is written together with the rows. */
+export interface Notes {
+  /** The `PinsetPosition.history` of `revision`. Undefined: the cursor has to search the whole pinset. */
+  readonly history?: string | undefined
+  /** The pins of the IPFS node matched the rows at this count of their changes. Undefined: a comparison is due. */
+  readonly nodePins?: { readonly indexId: string; readonly changes: number } | undefined
+  readonly scrub?: ScrubNotes | undefined
+}
+
+/** Times are Unix milliseconds. */
+export interface ScrubNotes {
+  /** When the present or the last pass began. */
+  readonly beganMs: number
+  /** While a pass runs: its last CID, and the oldest check that it has seen. */
+  readonly pass?: { readonly after: string; readonly oldestMs: number } | undefined
+  /** The oldest check after the last whole pass. */
+  readonly oldestMs?: number | undefined
 }
 
 export interface CopyTableInit {
@@ -63,25 +86,27 @@ export interface Count {
 type StoredRow = Omit<Row, 'cid'>
 type DueTimes = { readonly [Name in Queue | 'ask-again']?: number | null }
 
-const COLUMNS = `id serial changedMs status queue dueMs askMs sinceMs attempts turns error errorCode neededBytes source
-  search damage mode bytes checkedMs`.split(/\s+/u)
+const COLUMNS = Object.keys(EMPTY_ROW) as readonly (keyof typeof EMPTY_ROW)[]
+const ADDED_COLUMNS = COLUMNS.filter((name) => name !== 'id' && name !== 'status')
 const ROW = `json_object('key', lower(hex(cid)), ${COLUMNS.map((name) => `'${name}', ${name}`).join()}) AS json`
 /** The rows of a JSON array of keys. */
 const OF_KEYS = 'FROM copies WHERE cid IN (SELECT unhex(value) FROM json_each(?1))'
 const DUE = 'FROM copies WHERE queue = ?1 AND takenFrom IS NULL AND dueMs <= ?2 ORDER BY dueMs LIMIT ?3'
 const SEARCHED = `FROM copies INDEXED BY searched WHERE ${IS_SEARCHED}`
 /**
- * The parameters: keys and sizes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text keeps the
- * value of the row. Sorted rows take half the time, here and in the later steps.
+ * The parameters: keys, sizes and modes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text
+ * keeps the value of the row. Sorted rows take half the time, here and in the later steps.
  */
 const BEGIN_WORK = `
-  INSERT INTO copies (cid, queue, dueMs, sinceMs, changedMs, pinBytes, search, damage)
-  SELECT unhex(value ->> 0), ?2, ?3, ?4, ?4, value ->> 1, iif(?5 = '', 'unknown', ?5), iif(?6 = '', 'none', ?6)
+  INSERT INTO copies (cid, queue, dueMs, sinceMs, changedMs, pinBytes, mode, search, damage)
+  SELECT unhex(value ->> 0), ?2, ?3, ?4, ?4, value ->> 1, value ->> 2, iif(?5 = '', 'unknown', ?5), iif(?6 = '', 'none', ?6)
   FROM json_each(?1) WHERE true
   ON CONFLICT DO UPDATE SET serial = serial + 1, queue = ?2, dueMs = ?3, sinceMs = ?4, changedMs = ?4,
     attempts = 0, error = '', errorCode = NULL, neededBytes = 0, pinBytes = iif(excluded.pinBytes > 0, excluded.pinBytes, pinBytes),
     search = iif(?5 = '' AND ?2 = 'new', search, excluded.search),
     damage = iif(?6 = '', damage, ?6), mode = iif(?6 IN ('', 'none'), mode, NULL)`
+const ADD_ROWS = `INSERT OR IGNORE INTO copies (cid, ${ADDED_COLUMNS.join()})
+  SELECT unhex(value ->> 0), ${ADDED_COLUMNS.map((_, at) => `value ->> ${at + 1}`).join()} FROM json_each(?)`
 const NEXT_DUE = `SELECT json_object(
   ${QUEUES.map((name) => `'${name}', (SELECT min(dueMs) FROM copies WHERE queue = '${name}' AND takenFrom IS NULL)`).join()},
   'ask-again', (SELECT min(askMs) ${SEARCHED})) AS json`
@@ -101,6 +126,7 @@ export class CopyTable {
   lastCounts: readonly Count[] = []
   /** The table has all changes of the pinset up to this revision. */
   revision = 0
+  notes: Notes = {}
   /** See `CopyTableInit.onFailure`. */
   failure: SqliteError | null = null
   readonly #init: CopyTableInit
@@ -205,6 +231,16 @@ export class CopyTable {
     }
   }
 
+  /** The searched rows that no timer asks about. Each page is read when the caller asks for it. */
+  async *resting(): AsyncGenerator<readonly Row[]> {
+    const from = `${SEARCHED} AND askMs = ${RESTING_MS} AND id > ? ORDER BY id LIMIT ${PAGE_ROWS}`
+    for (let after: number | undefined = 0; after !== undefined;) {
+      const rows: StoredRow[] = await this.#select(from, after)
+      if (rows.length > 0) yield rows.map(this.#withCid)
+      after = rows[PAGE_ROWS - 1]?.id
+    }
+  }
+
   /** The number of due rows in a queue, up to `limit`. */
   async countDue(queue: Queue, limit: number): Promise<number> {
     return (await this.#select(DUE, queue, this.nowMs, limit)).length
@@ -228,11 +264,12 @@ export class CopyTable {
     const lastPage = new Set(works.slice(-PAGE_ROWS))
     for (const group of groups.values()) {
       const first = group[0] as NewWork
-      const { queue, isUrgent = false, search = '', damage = '' } = first
+      const { queue, search = '', damage = '' } = first
       // The newest pins of a long list must not wait for the others.
-      const dueMs = -nowMs - (isUrgent ? URGENT_MS : 0) - (lastPage.has(first) ? 1 : 0)
+      const dueMs = firstDueMs(first, nowMs) - (lastPage.has(first) ? 1 : 0)
       const items = group.map(
-        ({ cid, pinBytes = 0 }) => [typeof cid === 'string' ? cid : rowKey(cid), pinBytes] as const,
+        ({ cid, pinBytes = 0, completeMode = null }) =>
+          [typeof cid === 'string' ? cid : rowKey(cid), pinBytes, completeMode] as const,
       )
       for (const [key] of items) keys.add(key)
       // In the order of their keys, the parts change different pages.
@@ -245,6 +282,26 @@ export class CopyTable {
     const taken = await this.#write<StoredRow>(...statements, [`SELECT ${ROW} FROM copies WHERE takenFrom NOT NULL`])
     const rows = taken.filter(({ key }) => keys.has(key))
     if (rows.length > 0) this.#init.onInterrupt(rows)
+  }
+
+  /** The row that `begin` would write for a new CID. `add` can write it later. */
+  createRow(cid: CID, work: NewWork & { readonly cid: string }): Row {
+    const { cid: key, pinBytes = 0, search = 'unknown' } = work
+    const [dueMs, changedMs] = [firstDueMs(work, this.nowMs), Date.now()]
+    return { ...EMPTY_ROW, cid, key, pinBytes, search, dueMs, changedMs, sinceMs: changedMs }
+  }
+
+  /** Writes rows that were only in memory. If a CID has got a row meanwhile, that row stays. */
+  async add(rows: readonly Row[]): Promise<void> {
+    const values = rows.map((row) => [row.key, ...ADDED_COLUMNS.map((name) => row[name])])
+    if (rows.length > 0) await this.#write([ADD_ROWS, JSON.stringify(values)])
+  }
+
+  /** Changes some of the `notes`. They are never on disk before the earlier changes of rows. */
+  async note(changes: Notes): Promise<void> {
+    const before = JSON.stringify(this.notes)
+    this.notes = { ...this.notes, ...changes }
+    if (JSON.stringify(this.notes) !== before) await this.#write()
   }
 
   /** Takes the next due rows of a queue. Give each one back with `finish`. */
@@ -298,10 +355,11 @@ export class CopyTable {
       if (isOpen) this.#init.onFailure(error)
     }
     this.#thread = new SqliteThread({ path: join(this.#init.directory, FILE), schema: SCHEMA, onFailure })
-    const [[[revision, clockMs]]] = await this.#thread.run<[[[number, number]]]>([
-      'SELECT json_array(revision, clockMs) AS json FROM cursor',
+    const [[[revision, clockMs, notes]]] = await this.#thread.run<[[[number, number, Notes]]]>([
+      'SELECT json_array(revision, clockMs, json(notes)) AS json FROM cursor',
     ])
     this.revision = revision
+    this.notes = notes
     this.#clockOffsetMs = clockMs - performance.now()
     await this.#write(['UPDATE copies SET takenFrom = NULL WHERE takenFrom NOT NULL'])
     if (this.failure !== null) throw this.failure
@@ -318,7 +376,12 @@ export class CopyTable {
     const results = await this.#thread
       .run<unknown[][]>(
         ...statements,
-        ['UPDATE cursor SET revision = ?, clockMs = ?', this.revision, this.nowMs],
+        [
+          'UPDATE cursor SET revision = ?, clockMs = ?, notes = ?',
+          this.revision,
+          this.nowMs,
+          JSON.stringify(this.notes),
+        ],
         [NEXT_DUE],
         [COUNTS],
       )
@@ -334,6 +397,11 @@ export class CopyTable {
 /** The key of a CID in a `Row`. */
 export function rowKey({ bytes }: CID): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
+}
+
+/** See `RowFields.dueMs`. */
+function firstDueMs({ isUrgent = false }: NewWork, nowMs: number): number {
+  return -nowMs - (isUrgent ? URGENT_MS : 0)
 }
 
 /**

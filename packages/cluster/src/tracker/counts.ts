@@ -1,6 +1,7 @@
 /** Turns the counts of the table and the running attempts into the figures that a peer reports. */
 import type { PinCounts, PinStatus } from '@pinset/interface'
 
+import type { Row } from './copy-row.ts'
 import type { Count } from './copy-table.ts'
 import type { Attempt } from './pin-info.ts'
 
@@ -11,12 +12,14 @@ export interface CountOptions {
   readonly remote: number
   /** The status of complete copies. It is not `pinned` before the IPFS node has confirmed them. */
   readonly complete: PinStatus
+  /** The rows may lack changes of the pinset, so a pin without a row may be incomplete. */
+  readonly isBehind: boolean
 }
 
 export function countStatuses(
   counts: readonly Count[],
   attempts: Iterable<Attempt>,
-  { held, remote, complete }: CountOptions,
+  { held, remote, complete, isBehind }: CountOptions,
 ): PinCounts {
   const byStatus = new Map<PinStatus, number>([['remote', remote]])
   const add = (status: PinStatus, rows: number): void => void byStatus.set(status, (byStatus.get(status) ?? 0) + rows)
@@ -27,11 +30,8 @@ export function countStatuses(
     0,
     held - sum(counts, 'rows', ({ status }) => status.startsWith('pin') && status !== 'pinned'),
   )
-  // A pin without a row is not complete.
-  const pinned = Math.min(
-    finished,
-    sum(counts, 'rows', ({ status }) => status === 'pinned'),
-  )
+  const pinnedRows = sum(counts, 'rows', ({ status }) => status === 'pinned')
+  const pinned = isBehind ? Math.min(finished, pinnedRows) : finished
   add(complete, pinned)
   add('pin_queued', finished - pinned)
   const arriving = [...attempts].flatMap(({ progress }) => progress ?? [])
@@ -42,6 +42,14 @@ export function countStatuses(
     arrivingBytes: sum(arriving, 'bytes'),
     ...(isTotalKnown && { arrivingTotalBytes: sum(arriving, 'totalBytes') }),
   }
+}
+
+/** The counts of rows that are only in memory. They have no damage. */
+export function countRows(rows: readonly Row[]): readonly Count[] {
+  return Array.from(
+    Map.groupBy(rows, ({ status }) => status),
+    ([status, group]) => ({ status, damage: 'none', rows: group.length, pinBytes: sum(group, 'pinBytes') }),
+  )
 }
 
 export function countDamage(counts: readonly Count[]): { readonly damaged: number; readonly missing: number } {

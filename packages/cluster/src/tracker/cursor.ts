@@ -1,25 +1,47 @@
 /**
  * Follows the pinset, and begins the work for each pin that has changed.
  *
- * Changes come as events. After a crash, a snapshot or too many events, the cursor searches the pinset for them.
+ * Changes come as events. After a crash or too many events, the cursor reads them from the log. If the log lacks them,
+ * as after a snapshot, it searches the whole pinset.
+ *
+ * Invariant: if a pin is allocated to this peer, is not `isNew` and has no row, then its copy is complete. This does
+ * not hold while the cursor searches a state that has replaced another one.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import type { ConsensusEvents, PinRecord, PinsetChange } from '@pinset/interface'
+import type { ConsensusEvents, Pin, PinMode, PinRecord, PinsetChange } from '@pinset/interface'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
+import { splitList } from '../rpc/methods.ts'
+import { finishedRow, type Row } from './copy-row.ts'
 import { type NewWork, rowKey } from './copy-table.ts'
 import { BATCH_ROWS, beganIn, type JobContext } from './jobs.ts'
+import { type KeyedWork, NewPins } from './new-pins.ts'
+import { askForCopies } from './verifier.ts'
 
 interface CursorContext extends JobContext {
   /** Whether this CID is the root of an upload to this peer. */
   readonly isUploaded: (cid: CID) => boolean
+  /** Called if the log lacks changes. Then only the IPFS node knows which of its pins were removed. */
+  readonly onGap: () => void
+  readonly onNewPins: () => void
+  /** Called after each step on new pins. */
+  readonly onStep: () => void
 }
 
-/** With more changed pins that wait for the table, the cursor drops them, and searches the pinset later. */
+/** The changes after one revision, up to another one. */
+interface Missed {
+  readonly after: number
+  readonly upTo: number
+  /** The state is another one, as after a snapshot or a rollback. So even a pin with an old revision may be new. */
+  readonly isReplaced: boolean
+}
+
+/** With more changed pins that wait for the table, the cursor drops them, and searches for them later. */
 const MAX_WAITING_PINS = 100_000
 
 export class Cursor {
+  readonly newPins: NewPins
   readonly #context: CursorContext
   readonly #writer: Worker
   readonly #searcher: Worker
@@ -29,20 +51,22 @@ export class Cursor {
    * collector.
    */
   #works = new Map<string, NewWork>()
-  /** The revision of the last event in `#works`. */
+  /** The revision of the last event since the last `flush`. */
   #receivedRevision = 0
-  /** False if `#works` has only new pins of unknown size. They count as queued also without a row. */
-  #changesCounts = false
-  /** The table has the changes up to this revision, except those in `#missed`. */
+  /** The rows have the changes up to this revision, except those in `#missed`. */
   #revision = 0
-  #missed: { readonly after: number; readonly upTo: number } | null = null
+  #missed: Missed | null = null
   #appliedAtStart = 0
   /** The keys of `UnappliedEntries.pins`. Before a crash, this peer may have stored their content for other peers. */
   #unapplied = new Set<string>()
 
   constructor(context: CursorContext) {
     this.#context = context
-    const { logger, pace } = context
+    const { logger, onStep, pace } = context
+    this.newPins = new NewPins(context, () => {
+      this.#writer.wake()
+      onStep()
+    })
     this.#writer = new Worker({ task: 'follow the pinset', logger, minRestMs: pace.gatherMs }, async () => {
       await this.flush()
       return Infinity
@@ -52,22 +76,28 @@ export class Cursor {
 
   async start(): Promise<void> {
     const { consensus, table } = this.#context
-    this.#unapplied = new Set((await consensus.unapplied()).pins()?.map(({ cid }) => rowKey(cid)))
+    const unapplied = await consensus.unapplied()
+    this.#unapplied = new Set(unapplied.pins()?.map(({ cid }) => rowKey(cid)))
     this.#unsubscribe.push(
       consensus.events.on('pin:apply', (event) => this.#receive(event)),
-      consensus.events.on('snapshot:install', ({ revision }) => this.#miss(revision)),
+      consensus.events.on('snapshot:install', ({ revision }) => this.#miss(revision, { isReplaced: true })),
     )
-    this.#appliedAtStart = consensus.status().appliedIndex
-    this.#revision = Math.min(table.revision, this.#appliedAtStart)
-    this.#miss(Infinity)
+
+    const { history, revision } = consensus.position()
+    this.#appliedAtStart = revision
+    this.#revision = Math.min(table.revision, revision)
+    // If the table is ahead of the log, somebody may have put an older state back.
+    const isAhead = table.revision > Math.max(revision, unapplied.lastIndex)
+    this.#miss(Infinity, { isReplaced: isAhead || history !== table.notes.history })
     await Promise.all([this.#writer.start(), this.#searcher.start()])
   }
 
   async stop(): Promise<void> {
     if (this.#unsubscribe.length === 0) return
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
+
     // The newest entries may have changed no pin.
-    const written = this.flush(this.#context.consensus.status().appliedIndex)
+    const written = this.flushAll(this.#context.consensus.position().revision)
     await Promise.all([written, this.#writer.stop(), this.#searcher.stop()])
   }
 
@@ -76,28 +106,76 @@ export class Cursor {
     return this.#missed !== null
   }
 
-  /** Whether the table may lack the last change of this pin. Ask before you read its row. */
-  isNew({ modifiedIndex }: PinRecord): boolean {
-    const { after = 0, upTo = 0 } = this.#missed ?? {}
-    const isMissed = modifiedIndex > after && modifiedIndex <= upTo
-    return isMissed || modifiedIndex > this.#revision
+  /** Whether the rows may lack the last change of this pin. Ask before you read its row. */
+  isNew(record: PinRecord): boolean {
+    return this.#isMissed(record) || record.modifiedIndex > this.#revision
+  }
+
+  /** See `TrackerContext.findRows`. */
+  async findRows(
+    cids: readonly CID[],
+    records: readonly (PinRecord | undefined)[],
+  ): Promise<readonly (Row | undefined)[]> {
+    const { table } = this.#context
+    void this.flush()
+
+    const isReplaced = this.#missed?.isReplaced === true
+    const inMemory = cids.map((cid) => this.newPins.find(rowKey(cid)))
+    const followed = records.map((record) => (this.#isFollowed(record) && !this.isNew(record) ? record.pin : undefined))
+    const rows = (await table.find(cids)).map((row, at) => inMemory[at] ?? row)
+    // A table that has failed may lack any row.
+    if (table.failure !== null) return rows
+
+    const rowless = followed.flatMap((pin, at) => (rows[at] === undefined ? (pin ?? []) : []))
+    const complete = new Set(isReplaced ? await this.#confirm(rowless) : rowless)
+    return followed.map((pin, at) =>
+      pin && complete.has(pin) ? finishedRow(pin.cid, rowKey(pin.cid), pin.mode) : rows[at],
+    )
   }
 
   /**
-   * Writes the changes of all events. Every later request to the table sees them, also without waiting for this call.
+   * Writes the changes of all events, except for new pins. Every later request to the table sees them, also without
+   * waiting for this call.
    */
   async flush(revision = this.#receivedRevision): Promise<void> {
     const { jobs, table } = this.#context
     const works = this.#takeWorks()
     this.#revision = Math.max(this.#revision, revision)
+
+    const written = Math.min(this.#missed?.after ?? this.#revision, this.newPins.settledRevision)
     // After a power cut, the table may be ahead of the pinset. The reconciler needs to know that.
-    const known = Math.max(this.#missed?.after ?? this.#revision, jobs.hasCaughtUp ? 0 : table.revision)
-    await table.begin(works, known)
+    await table.begin(works, Math.max(written, jobs.hasCaughtUp ? 0 : table.revision))
   }
 
-  /** Like `flush`, for a caller that needs only the counts of the table. Members ask for them also during a stream. */
-  flushForCounts(): void {
-    if (this.#changesCounts) void this.flush()
+  /** See `TrackerContext.beforeDeletion`. */
+  flushWorks(): void {
+    if (this.#works.size > 0) void this.flush()
+  }
+
+  /** Like `flush`, and also moves the new pins to the table. */
+  async flushAll(revision?: number): Promise<void> {
+    for (const work of this.newPins.removeAll()) this.#add(work)
+    await this.flush(revision)
+  }
+
+  #isMissed({ modifiedIndex }: PinRecord): boolean {
+    return this.#missed !== null && modifiedIndex > this.#missed.after && modifiedIndex <= this.#missed.upTo
+  }
+
+  /** Whether the pin is allocated to this peer, and its last change was not missed. */
+  #isFollowed(record: PinRecord | undefined): record is PinRecord {
+    return record !== undefined && !this.#isMissed(record) && this.#context.settings.isAllocatedHere(record.pin)
+  }
+
+  /** Those of the pins that are complete by the index of the node. None if the node does not respond. */
+  async #confirm(pins: readonly Pin[]): Promise<readonly Pin[]> {
+    const copies = this.#context.ipfs.hasIndex ? await askForCopies(this.#context, pins) : undefined
+    return pins.filter((pin) => copies?.get(pin)?.state === 'complete')
+  }
+
+  /** See `NewWork.completeMode`, and the invariant. */
+  #completeModeOf(before: PinRecord | undefined): PinMode | undefined {
+    return this.#missed?.isReplaced !== true && this.#isFollowed(before) ? before.pin.mode : undefined
   }
 
   /** Runs on Raft's thread for each batch. */
@@ -106,82 +184,134 @@ export class Cursor {
     for (const change of changes) this.#collect(change)
     this.#receivedRevision = revision
     if (this.#works.size > MAX_WAITING_PINS) this.#miss(revision)
+
     this.#writer.wake()
+    this.#context.onNewPins()
   }
 
   #collect(change: PinsetChange): void {
     const { isUploaded, jobs } = this.#context
     const key = rowKey(change.kind === 'pin' ? change.pin.cid : change.cid)
-    if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin' })
-    const { pin, before, isNew, isUpload = false } = change
+    for (const work of this.newPins.remove(key)) this.#add(work)
+
+    const earlier = this.#works.get(key)
+    const completeMode = earlier === undefined ? this.#completeModeOf(change.before) : earlier.completeMode
+    if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin', completeMode })
+
+    const { pin, requests = [], revision, before, isNew, isUpload = false } = change
     if (!this.#context.settings.isAllocatedHere(pin)) {
       const wasMoved = before !== undefined && before.pin.allocations.join() !== pin.allocations.join()
       const mayBeStored = wasMoved || isUploaded(pin.cid) || (!jobs.hasCaughtUp && this.#unapplied.has(key))
-      if (mayBeStored) this.#add({ cid: key, queue: 'hand-over' })
+      if (mayBeStored) this.#add({ cid: key, queue: 'hand-over', completeMode })
       return
     }
-    const earlier = isNew ? undefined : this.#works.get(key)
+
     let search = earlier === undefined || earlier.queue === 'new' ? earlier?.search : 'unknown'
     // A peer that catches up sees old pins as new ones.
     if (isNew || isUpload) search = jobs.hasCaughtUp && !isUpload ? 'new' : 'unknown'
     const isUrgent = isUpload || earlier?.isUrgent
-    this.#add({ cid: key, queue: 'new', pinBytes: pin.bytes, search, isUrgent })
+    const work = { cid: key, queue: 'new', pinBytes: pin.bytes, search, isUrgent, completeMode } as const
+
+    const isFirstWork = isNew && earlier === undefined
+    if (!isFirstWork || !this.newPins.add(work, { pin, requests, modifiedIndex: revision })) this.#add(work)
   }
 
-  #add(work: NewWork & { readonly cid: string }): void {
+  #add(work: KeyedWork): void {
     this.#works.set(work.cid, work)
-    this.#changesCounts ||= work.search !== 'new' || work.pinBytes !== undefined
   }
 
   #takeWorks(): readonly NewWork[] {
     const works = [...this.#works.values()]
     this.#works = new Map()
     this.#receivedRevision = 0
-    this.#changesCounts = false
     return works
   }
 
   /**
-   * Searches for the changes after `#revision`.
+   * Drops all work in memory, and searches for the changes that the table lacks.
    *
    * @param upTo - Infinity if the pinset has to tell the end.
    */
-  #miss(upTo: number): void {
-    this.#missed = { after: this.#missed?.after ?? this.#revision, upTo: Math.max(upTo, this.#missed?.upTo ?? 0) }
+  #miss(upTo: number, { isReplaced = false } = {}): void {
+    const earlier = this.#missed
+    this.#missed = {
+      after: Math.min(earlier?.after ?? this.#revision, this.#context.table.revision, this.newPins.settledRevision),
+      upTo: Math.max(upTo, earlier?.upTo ?? 0),
+      isReplaced: isReplaced || earlier?.isReplaced === true,
+    }
+    this.#revision = Math.min(this.#revision, upTo)
+    // A restart must not end the search.
+    if (isReplaced) void this.#context.table.note({ history: undefined })
+
+    this.newPins.removeAll()
     this.#takeWorks()
     this.#searcher.wake()
   }
 
   async #findMissed(signal: AbortSignal): Promise<number> {
-    const { consensus } = this.#context
+    const { consensus, table } = this.#context
     const asked = this.#missed
     if (asked === null) return Infinity
     const { revision } = await consensus.find([], { signal })
+    const { history } = consensus.position()
     // More changes may be missed at any time.
     if (this.#missed !== asked) return 0
-    const missed = { after: asked.after, upTo: Math.min(asked.upTo, revision) }
+
+    const missed = { ...asked, upTo: Math.min(asked.upTo, revision) }
     this.#missed = missed
-    if (missed.upTo > missed.after) {
+    if (missed.upTo > missed.after || missed.isReplaced) await this.#findChanges(missed, history, signal)
+    if (this.#missed !== missed) return 0
+
+    this.#missed = null
+    // The old revision may belong to another history.
+    if (missed.isReplaced) table.revision = 0
+    await Promise.all([this.flush(Math.max(missed.upTo, this.#receivedRevision)), table.note({ history })])
+    return Infinity
+  }
+
+  async #findChanges(missed: Missed, history: string, signal: AbortSignal): Promise<void> {
+    const { consensus, onGap } = this.#context
+    const changed = missed.isReplaced
+      ? null
+      : await consensus.changedPins({ history, revision: missed.after }, { signal })
+
+    if (changed === null) {
+      onGap()
       await this.#findChangedPins(signal)
       await this.#findMisplacedRows(signal)
+    } else {
+      for (const cids of splitList(changed, BATCH_ROWS)) await this.#beginChanged(cids, missed, signal)
     }
-    if (this.#missed !== missed) return 0
-    this.#missed = null
-    await this.flush(missed.upTo)
-    return Infinity
+  }
+
+  async #beginChanged(cids: readonly CID[], { after }: Missed, signal: AbortSignal): Promise<void> {
+    const { consensus, jobs, table } = this.#context
+    const { records } = await consensus.find(cids, { signal })
+
+    const works = cids.flatMap((cid, at): NewWork | [] => {
+      const record = records[at]
+      // A new size is no change.
+      if (record !== undefined && record.modifiedIndex <= after) return []
+      return { cid, queue: jobs.firstQueue(record), pinBytes: record?.pin.bytes, search: 'unknown' }
+    })
+    await table.begin(works)
   }
 
   async #findChangedPins(signal: AbortSignal): Promise<void> {
     const { consensus, jobs, table } = this.#context
-    const { after = 0, upTo = 0 } = this.#missed ?? {}
     for await (const { records } of pinsetPages(consensus, { pagePins: BATCH_ROWS, pagesPerView: 4, signal })) {
-      const works = records.flatMap((record): NewWork | [] => {
+      const rows = await this.findRows(
+        records.map(({ pin }) => pin.cid),
+        records,
+      )
+      const works = records.flatMap((record, at): NewWork | [] => {
         const { pin, modifiedIndex } = record
         const queue = jobs.firstQueue(record)
+        const work = { cid: pin.cid, queue, pinBytes: pin.bytes, search: 'unknown' } as const
+
         // A crash may have lost the row of content that was uploaded here, but is allocated to other peers.
-        const mayBeStored = queue === 'new' || modifiedIndex <= this.#appliedAtStart
-        const isMissed = modifiedIndex > after && modifiedIndex <= upTo
-        return isMissed && mayBeStored ? { cid: pin.cid, queue, pinBytes: pin.bytes, search: 'unknown' } : []
+        if (queue !== 'new') return this.#isMissed(record) && modifiedIndex <= this.#appliedAtStart ? work : []
+        return this.#isMissed(record) || !matchesPin(rows[at], pin) ? work : []
       })
       await table.begin(works)
     }
@@ -199,4 +329,9 @@ export class Cursor {
       await table.begin(works.filter(({ queue }, at) => queue !== beganIn(rows[at] ?? { queue })))
     }
   }
+}
+
+/** Whether the row fetches the pin, or has the copy that the pin needs. */
+function matchesPin(row: Row | undefined, { mode }: Pin): boolean {
+  return row !== undefined && beganIn(row) === 'new' && (row.status !== 'pinned' || row.mode === mode)
 }

@@ -15,7 +15,15 @@ import {
 import type { CID } from 'multiformats/cid'
 
 import type { TrackerContext } from './context.ts'
-import type { Damage, FirstQueue, Queue, Row, RowChange, RowFields } from './copy-row.ts'
+import {
+  type Damage,
+  type FirstQueue,
+  type Queue,
+  RESTING_MS,
+  type Row,
+  type RowChange,
+  type RowFields,
+} from './copy-row.ts'
 import type { QuotaGuard } from './quota-guard.ts'
 
 export interface Job {
@@ -29,6 +37,9 @@ export interface Job {
  * @returns the change for each job, in order.
  */
 export type Step = (jobs: readonly Job[], revision: number) => Promise<readonly RowChange[]>
+
+/** A step that also runs on `NewPins`. It returns the change for each job, in order. */
+export type BatchStep = (jobs: readonly Job[], signal: AbortSignal) => Promise<readonly RowChange[]>
 
 /** What every step needs. */
 export interface JobContext extends TrackerContext {
@@ -46,6 +57,8 @@ const LARGE_BYTES = 100e6
 /** In one hour, the log names at most so many pins of each kind. */
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
+/** By default, a resting pin is searched for at least every six hours. */
+const RESTING_FACTOR = 72
 
 export class Jobs {
   /**
@@ -116,11 +129,15 @@ export class Jobs {
       for (const [at, change] of removals?.entries() ?? []) changes.set(removed[at] as Row, change)
     } finally {
       const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#context.settings.retryDelayMs, 1_000) }
+      if ([...changes.values()].includes(null)) this.#context.beforeDeletion()
       await table.finish(rows.map((row) => [row, changes.has(row) ? (changes.get(row) ?? null) : later]))
-      for (const [row, change] of changes) {
-        if (changesStatus(row, change)) this.#onResult(row.cid)
-      }
+      for (const [row, change] of changes) this.reportChange(row, change)
     }
+  }
+
+  /** Tells the watchers about the result of a step, if it changes the status. */
+  reportChange(row: Row, change: RowChange): void {
+    if (changesStatus(row, change)) this.#onResult(row.cid)
   }
 
   /** The pin of a job, as the IPFS node needs it. */
@@ -133,15 +150,26 @@ export class Jobs {
 
   /** The node has pinned a verified copy. */
   complete({ pin }: Job, { bytes, checkedMs }: CompleteCopy): RowChange {
+    if (pin.bytes !== undefined && this.#context.ipfs.hasIndex) return null
+
     const queue = bytes > LARGE_BYTES ? 'large-size' : 'size'
     const next: Partial<RowFields> = pin.bytes === undefined ? { queue, dueMs: this.#sizeDueMs(pin) } : { queue: null }
     return { ...NO_FAILURE, ...next, mode: pin.mode, bytes, checkedMs, damage: 'none', search: 'unknown', turns: 0 }
   }
 
-  /** The row waits for its next attempt. The pauses grow. */
-  retry({ attempts }: Row): Partial<RowFields> {
+  /** Nothing is left to do for a complete copy. Its row is only needed if the node does not remember its last check. */
+  finished(): RowChange {
+    return this.#context.ipfs.hasIndex ? null : { queue: null }
+  }
+
+  /** The row waits for its next attempt. The pauses grow, and those of a resting pin grow to hours. */
+  retry({ attempts, queue, askMs, damage }: Row): Partial<RowFields> {
     const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
-    const delayMs = Math.min(retryDelayMs * 2 ** Math.min(attempts, 30), maxRetryDelayMs) * (0.5 + Math.random() / 2)
+    const isResting = queue === 'silent' && askMs === RESTING_MS && damage === 'none'
+    // Only a search finds what somebody has added to a Kubo.
+    const maxDelayMs = isResting && this.#context.ipfs.hasIndex ? RESTING_FACTOR * maxRetryDelayMs : maxRetryDelayMs
+
+    const delayMs = Math.min(retryDelayMs * 2 ** Math.min(attempts, 30), maxDelayMs) * (0.5 + Math.random() / 2)
     return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#context.table.nowMs + Math.ceil(delayMs) }
   }
 
@@ -173,8 +201,9 @@ export class Jobs {
    */
   async lost(losses: readonly { readonly cid: CID; readonly state: 'damaged' | 'missing' }[]): Promise<number> {
     if (losses.length === 0) return 0
-    const { table } = this.#context
-    const rows = await table.find(losses.map(({ cid }) => cid))
+    const { consensus, findRows, stopping, table } = this.#context
+    const cids = losses.map(({ cid }) => cid)
+    const rows = await findRows(cids, (await consensus.find(cids, { signal: stopping })).records)
     const works = losses.flatMap(({ cid, state }, at) => {
       const row = rows[at]
       const damage: Damage = state === 'damaged' || (row !== undefined && row.mode !== null) ? state : 'none'
@@ -214,6 +243,7 @@ export function beganIn({ queue }: Pick<Row, 'queue'>): FirstQueue {
 }
 
 function changesStatus(row: Row, change: RowChange): boolean {
-  if (change === null || change.mode !== undefined) return true
+  if (change === null) return row.status !== 'pinned'
+  if (change.mode !== undefined) return true
   return change.error !== undefined && change.error !== '' && change.error !== row.error
 }

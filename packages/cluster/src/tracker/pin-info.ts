@@ -1,5 +1,12 @@
 /** Turns what the tracker knows about a CID into its status and the state of its copy. */
-import { CHECK_THE_CID, type Copy, type Pin, type PinErrorCode, type PinProgress } from '@pinset/interface'
+import {
+  CHECK_THE_CID,
+  type CompleteCopy,
+  type Copy,
+  type Pin,
+  type PinErrorCode,
+  type PinProgress,
+} from '@pinset/interface'
 
 import type { PinInfoResponse } from '../rpc/methods.ts'
 import type { Row } from './copy-row.ts'
@@ -62,6 +69,11 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
   }
 }
 
+/** Adds the size and the last check that the IPFS node knows. */
+export function withDetails(response: PinInfoResponse, { bytes, checkedMs }: CompleteCopy): PinInfoResponse {
+  return checkedMs === 0 ? response : { ...response, copy: { state: 'complete', bytes, checkedMs } }
+}
+
 /**
  * Corrects the status of a copy that the IPFS node has not confirmed.
  *
@@ -82,7 +94,7 @@ export function nothingCame(searched: string): string {
 }
 
 function complete({ mode, bytes, checkedMs }: Row): Copy {
-  return { state: 'complete', ...(mode !== null && { bytes, checkedMs }) }
+  return { state: 'complete', ...(mode !== null && checkedMs > 0 && { bytes, checkedMs }) }
 }
 
 function copyDuring(row: Row): Copy | undefined {

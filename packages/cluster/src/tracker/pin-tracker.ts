@@ -1,7 +1,7 @@
 /** Makes the IPFS node follow the pinset, and knows the status of each pin on this peer. */
 import type {
   CollectGarbageOptions,
-  IpfsCopy,
+  FoundPins,
   Pin,
   PinCounts,
   PinRecord,
@@ -18,12 +18,13 @@ import type { Changes, PinInfoResponse } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { pinWaiting, waitForUnpins } from './batches.ts'
 import { ChangedPins } from './changed-pins.ts'
-import type { PinTrackerComponents } from './context.ts'
-import { CopyTable } from './copy-table.ts'
-import { countDamage, countQueuedBytes, countStatuses } from './counts.ts'
+import type { PinTrackerComponents, TrackerContext } from './context.ts'
+import type { Row } from './copy-row.ts'
+import { CopyTable, rowKey } from './copy-table.ts'
+import { countDamage, countQueuedBytes, countRows, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
 import { beganIn, Jobs } from './jobs.ts'
-import { describePin, withoutCopy } from './pin-info.ts'
+import { describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
 import { Scrubber } from './scrubber.ts'
@@ -31,11 +32,8 @@ import { Sources } from './sources.ts'
 import { createSteps, type TrackerParts, type Steps } from './steps.ts'
 import { type PinTrackerInit, TRACKER_DEFAULTS } from './tracker-settings.ts'
 import { Uploads } from './uploads.ts'
-import { type PeerContentCheck, Verifier } from './verifier.ts'
+import { askForCopies, type PeerContentCheck, Verifier } from './verifier.ts'
 import { PinsetRoots } from './wanted-roots.ts'
-
-/** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
-const NODE_WAIT_MS = 3_000
 
 /** A CID, and its record if it is in the pinset. */
 interface Subject {
@@ -65,13 +63,14 @@ export class PinTracker implements Startable {
   constructor(components: PinTrackerComponents, init: PinTrackerInit) {
     const settings = { ...TRACKER_DEFAULTS, ...init }
     const wake = (): void => this.#steps.wake()
+    const onRowsChanged = (): void => {
+      wake()
+      this.uploads.tableChanged()
+    }
     const onChanged = (cid: CID): void => this.#changed.add(cid)
     const table = new CopyTable({
       directory: settings.directory,
-      onChange: () => {
-        wake()
-        this.uploads.tableChanged()
-      },
+      onChange: onRowsChanged,
       onInterrupt: (rows) => attempts.interrupt(rows),
       onFailure: (err) => {
         components.logger.error(`The pin tracker has stopped; ${this.#advice}`, { err })
@@ -79,14 +78,32 @@ export class PinTracker implements Startable {
       },
     })
     const { pace } = this
-    const context = { ...components, settings, table, pace, wake, stopping: this.#stopped.signal }
+    const findRows: TrackerContext['findRows'] = (cids, records) => cursor.findRows(cids, records)
+    const beforeDeletion = (): void => cursor.flushWorks()
+    const compareAll = (): void => reconciler.compareAll()
+    const context = {
+      ...components,
+      settings,
+      table,
+      findRows,
+      beforeDeletion,
+      pace,
+      wake,
+      stopping: this.#stopped.signal,
+    }
     const base = { ...context, jobs: new Jobs(context, onChanged), quotas: new QuotaGuard(context) }
-    const cursor = new Cursor({ ...base, isUploaded: (cid) => this.uploads.has(cid) })
-    const sources = new Sources(base)
-    const attempts = new Attempts({ ...base, sources, onProgress: onChanged })
-    const reconciler = new Reconciler({ ...base, cursor })
+    const cursor: Cursor = new Cursor({
+      ...base,
+      isUploaded: (cid) => this.uploads.has(cid),
+      onGap: compareAll,
+      onNewPins: () => this.#steps.wakeForNewPins(),
+      onStep: onRowsChanged,
+    })
+    const sources = new Sources(base, (keys) => attempts.interrupt(keys.map((key) => ({ key, queue: 'found' }))))
+    const attempts: Attempts = new Attempts({ ...base, sources, onProgress: onChanged })
+    const reconciler: Reconciler = new Reconciler({ ...base, cursor })
     const verifier = new Verifier(base)
-    const scrubber = new Scrubber({ ...base, verifier })
+    const scrubber = new Scrubber({ ...base, verifier, onPass: compareAll })
     this.#parts = { ...base, cursor, sources, attempts, reconciler, verifier, scrubber }
     this.#steps = createSteps(this.#parts)
     this.uploads = new Uploads(this.#parts)
@@ -102,11 +119,10 @@ export class PinTracker implements Startable {
 
   async start(): Promise<void> {
     if (this.#catchingUp !== null) return
-    const { consensus, watch, attempts, cursor, reconciler, sources, table } = this.#parts
+    const { watch, attempts, cursor, reconciler, sources, table } = this.#parts
     await table.open()
     this.#unsubscribe.push(
       sources.handleRequests(),
-      consensus.events.on('snapshot:install', () => reconciler.compareSoon()),
       watch.onCheck(() => this.#steps.wake()),
       watch.onChange(() => {
         this.#changed.addAll()
@@ -133,20 +149,31 @@ export class PinTracker implements Startable {
    * the CID.
    */
   async statuses(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
+    const { jobs, reconciler } = this.#parts
     const responses = await this.#recorded(subjects)
-    if (this.#parts.reconciler.isCompared) return responses
-    // The node may have lost anything since its start, so it has to confirm each copy.
-    const pins = subjects.flatMap(({ record }, at) =>
-      responses[at]?.copy?.state === 'complete' ? (record?.pin ?? []) : [],
+    const { isCompared } = reconciler
+
+    // Only the node knows the details of a copy without a row. Before the comparison, it may have lost any copy.
+    const needsNode = ({ copy }: PinInfoResponse): boolean =>
+      copy?.state === 'complete' && (!isCompared || copy.checkedMs === undefined)
+    const pins = responses.map((response, at) => (needsNode(response) ? subjects[at]?.record?.pin : undefined))
+    const copies = await askForCopies(
+      this.#parts,
+      pins.filter((pin) => pin !== undefined),
     )
-    const copies = new Map<Pin | undefined, IpfsCopy | undefined>()
-    if (pins.length > 0 && (await this.#parts.watch.health()).error === '') {
-      const found = await this.#parts.ipfs.copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) }).catch(() => [])
-      for (const [at, pin] of pins.entries()) copies.set(pin, found[at])
+
+    const losses = [...copies].flatMap(([{ cid }, { state }]) => (state === 'complete' ? [] : { cid, state }))
+    if (isCompared && losses.length > 0) {
+      // A pin may also have been removed meanwhile. `lost` knows the difference.
+      await jobs.lost(losses)
+      return await this.#recorded(subjects)
     }
+
     return responses.map((response, at) => {
-      const state = copies.get(subjects[at]?.record?.pin)?.state
-      return response.copy?.state !== 'complete' || state === 'complete' ? response : withoutCopy(response, state)
+      const pin = pins[at]
+      const copy = pin && copies.get(pin)
+      if (copy?.state === 'complete') return withDetails(response, copy)
+      return pin === undefined || isCompared ? response : withoutCopy(response, copy?.state)
     })
   }
 
@@ -177,11 +204,18 @@ export class PinTracker implements Startable {
    */
   async counts(held: number, remote = 0): Promise<PinCounts> {
     const { attempts, cursor, reconciler, table, watch } = this.#parts
-    cursor.flushForCounts()
-    const counts = await table.counts()
+    void cursor.flush()
+    const { isBehind } = cursor
+    const counts = [...countRows(cursor.newPins.rows), ...(await table.counts())]
+
     const unconfirmed = watch.error === null ? 'pin_queued' : 'pin_error'
     const complete = reconciler.isCompared ? 'pinned' : unconfirmed
-    return countStatuses(counts, attempts.running.values(), { held, remote, complete })
+    return countStatuses(counts, attempts.running.values(), {
+      held,
+      remote,
+      complete,
+      isBehind: isBehind || table.failure !== null,
+    })
   }
 
   /** The numbers of damaged and missing copies. */
@@ -191,7 +225,8 @@ export class PinTracker implements Startable {
 
   /** Bytes that this peer still has to fetch, as far as their sizes are known. Failed pins do not count. */
   get queuedBytes(): number {
-    return countQueuedBytes(this.#parts.table.lastCounts, this.#parts.attempts.running.values())
+    const { attempts, cursor, table } = this.#parts
+    return countQueuedBytes([...countRows(cursor.newPins.rows), ...table.lastCounts], attempts.running.values())
   }
 
   /**
@@ -199,13 +234,13 @@ export class PinTracker implements Startable {
    * does not work.
    */
   async neverFound(cids: readonly CID[]): Promise<readonly CID[]> {
-    const { consensus, cursor, watch } = this.#parts
+    const { consensus, cursor, findRows, watch } = this.#parts
     if (watch.error !== null) return []
     const { records } = await consensus.find(cids, { signal: this.#stopped.signal })
-    const table = this.#table
+    void cursor.flush()
     // A change that the tracker has missed may be an upload.
     const areKnown = records.map((record) => record === undefined || !cursor.isNew(record))
-    const rows = await table.find(cids)
+    const rows = await findRows(cids, records)
     return cids.filter((_, at) => areKnown[at] === true && rows[at]?.search === 'not-found')
   }
 
@@ -214,13 +249,21 @@ export class PinTracker implements Startable {
    * new requests.
    */
   async complete(cids: readonly CID[]): Promise<readonly CID[]> {
-    const rows = await this.#parts.table.find(cids)
+    const { rows } = await this.#find(cids, this.#stopped.signal)
     return cids.filter((_, at) => rows[at]?.mode === 'recursive')
   }
 
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */
   async unfinished(statuses: ReadonlySet<PinStatus>, after: CID | null, limit: number): Promise<readonly CID[]> {
-    return (await this.#table.list(statuses, after, limit)).map(({ cid }) => cid)
+    const { cursor, table } = this.#parts
+    void cursor.flush()
+
+    const afterKey = after === null ? '' : rowKey(after)
+    const inMemory = cursor.newPins.rows.filter(({ key, status }) => key > afterKey && statuses.has(status))
+    const rows = [...inMemory, ...(await table.list(statuses, after, limit))]
+
+    const cids = new Map(rows.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ key, cid }) => [key, cid]))
+    return [...cids.values()].slice(0, limit)
   }
 
   /** Pins whose status has changed. See `ChangedPins.since`. */
@@ -272,9 +315,10 @@ export class PinTracker implements Startable {
    * Retries the work for this CID now, or reads and repairs its complete copy. Waits up to two seconds for that check.
    */
   async recover(cid: CID): Promise<void> {
-    const { consensus, jobs, table, verifier } = this.#parts
-    const [row] = await this.#table.find([cid])
-    const [record] = (await consensus.find([cid], { signal: this.#stopped.signal })).records
+    const { jobs, table, verifier } = this.#parts
+    const { rows, records } = await this.#find([cid], this.#stopped.signal)
+    const [row, record] = [rows[0], records[0]]
+
     if (row?.status !== 'pinned') await table.begin([{ cid, queue: jobs.firstQueue(record) }])
     if (record !== undefined && row !== undefined && row.mode !== null) await verifier.checkNow(record.pin)
   }
@@ -285,14 +329,12 @@ export class PinTracker implements Startable {
    * @returns whether each CID has one.
    */
   async retry(cids: readonly CID[], dryRun: boolean, signal: AbortSignal): Promise<readonly boolean[]> {
-    const { consensus, jobs, table } = this.#parts
-    const arePinned = (await this.#table.find(cids)).map((row) => row?.status === 'pinned')
+    const { jobs, table } = this.#parts
+    const { rows, records } = await this.#find(cids, signal)
+    const arePinned = rows.map((row) => row?.status === 'pinned')
     if (dryRun) return arePinned
-    const { records } = await consensus.find(
-      cids.filter((_, at) => !arePinned[at]),
-      { signal },
-    )
-    const waiting = records.filter((record) => record !== undefined)
+
+    const waiting = records.flatMap((record, at) => (arePinned[at] === true ? [] : (record ?? [])))
     await table.begin(
       waiting.map((record) => ({ cid: record.pin.cid, queue: jobs.firstQueue(record), search: 'unknown' })),
     )
@@ -337,8 +379,10 @@ export class PinTracker implements Startable {
     await wanted.catchUp()
     // The peer may have caught up with a snapshot, whose pins have no rows yet.
     if (cursor.isBehind) await reconciler.reconciled(signal)
-    await waitForUnpins({ ...this.#parts, table: this.#table }, signal)
-    await pinWaiting({ ...this.#parts, table: this.#table }, signal)
+    void cursor.flush()
+    await waitForUnpins(this.#parts, signal)
+    void cursor.flushAll()
+    await pinWaiting(this.#parts, signal)
     return wanted
   }
 
@@ -347,10 +391,13 @@ export class PinTracker implements Startable {
     return this.#parts.scrubber.oldestCheckMs
   }
 
-  /** The table, with all changes of the pinset that have come so far. */
-  get #table(): CopyTable {
-    void this.#parts.cursor.flush()
-    return this.#parts.table
+  async #find(
+    cids: readonly CID[],
+    signal: AbortSignal,
+  ): Promise<Pick<FoundPins, 'records'> & { readonly rows: readonly (Row | undefined)[] }> {
+    const { consensus, findRows } = this.#parts
+    const { records } = await consensus.find(cids, { signal })
+    return { records, rows: await findRows(cids, records) }
   }
 
   get #advice(): string {
@@ -360,11 +407,14 @@ export class PinTracker implements Startable {
 
   /** The statuses as the tracker has recorded them. */
   async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
-    const { watch, ipfsConnections, attempts, cursor, jobs } = this.#parts
+    const { watch, ipfsConnections, attempts, cursor, findRows, jobs, table } = this.#parts
     if (subjects.length === 0) return []
-    const table = this.#table
+    void cursor.flush()
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
-    const rows = await table.find(subjects.map(({ cid }) => cid))
+    const rows = await findRows(
+      subjects.map(({ cid }) => cid),
+      subjects.map(({ record }) => record),
+    )
     const failure =
       table.failure &&
       `the list of what has to be pinned cannot be read or written: ${table.failure.message}; ${this.#advice}`
@@ -388,7 +438,7 @@ export class PinTracker implements Startable {
       return // this peer has stopped or halted
     }
     this.#parts.jobs.hasCaughtUp = true
-    this.#parts.reconciler.compareSoon()
+    this.#parts.reconciler.resume()
     this.#steps.wake()
   }
 }

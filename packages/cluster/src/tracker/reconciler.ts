@@ -2,21 +2,23 @@
  * Finds differences between the pinset and the IPFS node. It reads everything in pages, so memory does not grow with
  * the pinset.
  *
- * After a start of the peer or the node, the node may have lost pins or blocks. Then the comparison runs at once and
- * without pauses, pins the stored content again, also that of unapplied entries, and finally allows garbage collection.
+ * After a start of the peer or the node, the node may have lost pins or blocks. A node with an index counts the changes
+ * of its pins, so it shows that it has lost none. Otherwise the comparison runs at once and without pauses, and pins
+ * the stored content again. Then the content of unapplied entries is pinned, and garbage collection is allowed.
+ *
  * Other comparisons work at most a tenth of the time.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import { IpfsError, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
+import { IpfsError, type IpfsStoreHealth, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 
 import { splitList } from '../rpc/methods.ts'
-import type { NewWork } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'
 import { beganIn, type JobContext } from './jobs.ts'
+import { hadCopy } from './verifier.ts'
 
 type ReconcilerContext = JobContext & { readonly cursor: Cursor }
 
@@ -27,11 +29,19 @@ interface NodeState {
   state: 'unknown' | 'compared' | 'reconciled'
 }
 
+interface PageOptions {
+  /** The node may have lost pins, so it pins the stored content again. */
+  readonly isUrgent: boolean
+  readonly signal: AbortSignal
+}
+
 const PAGES = { pagePins: 256, pagesPerView: 8 }
 const SHARE = 0.1
 const RETRY_MS = 5_000
 /** How long a garbage collection waits for the comparison. */
 const WAIT_MS = 60_000
+/** How long a stop waits for the last count of the node. */
+const LAST_COUNT_MS = 1_000
 
 export class Reconciler {
   readonly #context: ReconcilerContext
@@ -43,8 +53,14 @@ export class Reconciler {
   #comparison: AsyncGenerator<void, void> | null = null
   /** Another comparison has to follow the running one. */
   #isDue = false
+  /** A comparison that reads everything has to follow the running one. */
+  #needsAll = false
+  /** The CIDs that were pinned for unapplied entries. The leader may replace these entries. */
+  #unapplied: CID[] = []
   /** The revision up to which the tracker had followed the pinset before this start. 0 if its table is new. */
   #startRevision = 0
+  /** The instance of the node whose count is in the notes. */
+  #lastInstance: string | undefined
   #reporting: Promise<unknown> | null = null
   #unsubscribe = (): void => {}
 
@@ -69,12 +85,24 @@ export class Reconciler {
     this.#unsubscribe()
     await Promise.all([this.#worker.stop(), this.#reporting])
     await this.#comparison?.return()
+
+    const { ipfs, table } = this.#context
+    if (this.#node === null || table.notes.nodePins === undefined) return
+    const state = await ipfs.state({ signal: AbortSignal.timeout(LAST_COUNT_MS) }).catch(() => undefined)
+    if (state?.store.instance === this.#node.instance) this.#noteNodePins(state.store)
   }
 
-  /** Compares again, because the peer has caught up or got a snapshot. */
-  compareSoon(): void {
+  /** Does what had to wait until the peer had caught up. */
+  resume(): void {
     this.#isDue = true
     this.#worker.wake()
+  }
+
+  /** Compares the whole pinset with the node, also if the peer restarts before the end. */
+  compareAll(): void {
+    this.#needsAll = true
+    void this.#context.table.note({ nodePins: undefined })
+    this.resume()
   }
 
   /** Whether a finished row is known to have its pin on the node. */
@@ -104,7 +132,7 @@ export class Reconciler {
     // Without rows for the newest pins, only a comparison finds their stored content.
     if (this.#node?.state === 'reconciled' && (table.failure !== null || cursor.isBehind)) {
       this.#node = { ...this.#node, state: 'compared' }
-      this.compareSoon()
+      this.compareAll()
     }
     if (this.isReconciled) return
     const timeout = AbortSignal.timeout(WAIT_MS)
@@ -120,7 +148,7 @@ export class Reconciler {
 
   /** Reads the result of a health check. */
   #checked(): void {
-    const { logger, watch } = this.#context
+    const { logger, table, watch } = this.#context
     if (watch.store === null) {
       this.#node = null
       return
@@ -129,15 +157,36 @@ export class Reconciler {
     // Only a comparison finds the damaged pins that do not fit into the list.
     const hasUnlisted = damagedPins.length >= MAX_DAMAGED_LISTED && damagedBlocks !== this.#node?.damagedBlocks
     if (instance !== this.#node?.instance || (hasUnlisted && this.isCompared)) {
-      this.#node = { instance, state: 'unknown', damagedBlocks }
-      this.compareSoon()
+      const isIntact = !hasUnlisted && this.#hasKeptPins(watch.store)
+      this.#node = { instance, state: isIntact ? 'compared' : 'unknown', damagedBlocks }
+      if (isIntact) this.resume()
+      else this.compareAll()
     }
+    if (table.notes.nodePins !== undefined) this.#noteNodePins(watch.store)
+
     if (damagedPins.length === 0) return
     this.#reporting ??= this.#reportDamage(damagedPins)
       .catch((err: unknown) => logger.debug('Cannot record the damaged pins; trying again', { err }))
       .finally(() => {
         this.#reporting = null
       })
+  }
+
+  /** Whether the node has started with all pins that it had when the tracker last saw it. */
+  #hasKeptPins({ instance, damagedPins, pinChanges }: IpfsStoreHealth): boolean {
+    const noted = this.#context.table.notes.nodePins
+    if (noted === undefined || noted.indexId !== pinChanges?.indexId) return false
+
+    const hasRestarted = instance !== this.#lastInstance
+    const changes = hasRestarted ? pinChanges.atStart : pinChanges.now
+    return changes >= noted.changes && damagedPins.length < MAX_DAMAGED_LISTED
+  }
+
+  #noteNodePins({ instance, pinChanges }: IpfsStoreHealth): void {
+    if (pinChanges === undefined) return
+
+    this.#lastInstance = instance
+    void this.#context.table.note({ nodePins: { indexId: pinChanges.indexId, changes: pinChanges.now } })
   }
 
   async #reportDamage(cids: readonly CID[]): Promise<void> {
@@ -147,41 +196,33 @@ export class Reconciler {
   }
 
   async #round(signal: AbortSignal): Promise<number> {
-    if (this.#comparison === null) this.#isDue = false
+    const { ipfs, settings } = this.#context
+    if (this.#comparison === null) {
+      this.#isDue = false
+      this.#needsAll = false
+    }
+
     const comparison = this.#comparison ?? this.#compare(signal)
     this.#comparison = null
     if ((await comparison.next()).done !== true) this.#comparison = comparison
-    return this.#comparison !== null || this.#isDue ? 0 : this.#context.settings.reconcileIntervalMs
+
+    if (this.#comparison !== null || this.#isDue) return 0
+    return ipfs.hasIndex ? Infinity : settings.reconcileIntervalMs
   }
 
   async *#compare(signal: AbortSignal): AsyncGenerator<void, void> {
-    const { consensus, ipfs, jobs, logger } = this.#context
+    const { ipfs, jobs, table, watch } = this.#context
     const node = this.#node
     if (node === null) return
+    const { hasCaughtUp } = jobs
     const isUrgent = node.state !== 'reconciled'
-    // An old pinset lacks pins. But a peer with a full disk may never catch up, so the pins that it had before are
-    // enough.
-    // The state is written later than the table, so some of them may be only in the log.
-    const { revision } = await consensus.find([], { signal })
-    const known = Math.max(revision, (await consensus.unapplied()).lastIndex)
-    const isCurrent = jobs.hasCaughtUp || (this.#startRevision > 0 && known >= this.#startRevision)
+    const readsAll = table.notes.nodePins === undefined
+
+    const isCurrent = await this.#knowsAllPins(signal)
     // This comes first, because these pins may enter a page of the pinset that has been compared already.
     const knowsLog = !isUrgent || (await this.#restoreUnapplied(signal))
-
-    let found = 0
-    let lost = 0
-    for await (const { records } of pinsetPages(consensus, { ...PAGES, signal })) {
-      const page = await this.#comparePage(records, { isUrgent, signal })
-      found += page.untracked
-      lost += page.lost
-      yield
-      if (node !== this.#node) return
-    }
-    if (lost > 0) {
-      logger.warn(
-        `The IPFS node has lost its copy of ${countText(lost, 'pin')}; check its disk. \`pinset status\` shows whether the content comes back`,
-      )
-    }
+    if (readsAll) yield* this.#findLosses(node, { isUrgent, signal })
+    if (node !== this.#node) return
 
     if (isUrgent) node.state = 'compared'
     if (isUrgent && isCurrent && knowsLog) {
@@ -190,12 +231,57 @@ export class Reconciler {
       if (node === this.#node) this.#events.dispatchEvent(new Event('reconciled'))
       this.#context.wake()
     }
-    for await (const cids of jobs.hasCaughtUp && this.isReconciled ? ipfs.ownPins({ signal }) : []) {
-      found += await this.#findSurplus(cids, signal)
+    if (!hasCaughtUp || !this.isReconciled) return
+
+    yield* this.#findSurplus(node, readsAll ? ipfs.ownPins({ signal }) : splitList(this.#unapplied), signal)
+    if (node !== this.#node) return
+    this.#unapplied = []
+    if (readsAll && !this.#needsAll && watch.store !== null) this.#noteNodePins(watch.store)
+  }
+
+  /**
+   * An old pinset lacks pins. But a peer with a full disk may never catch up, so the pins that it had before are
+   * enough. The state is written later than the table, so some of them may be only in the log.
+   */
+  async #knowsAllPins(signal: AbortSignal): Promise<boolean> {
+    const { consensus, jobs } = this.#context
+    const { revision } = await consensus.find([], { signal })
+    const known = Math.max(revision, (await consensus.unapplied()).lastIndex)
+    return jobs.hasCaughtUp || (this.#startRevision > 0 && known >= this.#startRevision)
+  }
+
+  async *#findLosses(node: NodeState, options: PageOptions): AsyncGenerator<void, void> {
+    const { consensus, logger } = this.#context
+    let lost = 0
+    for await (const { records } of pinsetPages(consensus, { ...PAGES, signal: options.signal })) {
+      lost += await this.#comparePage(records, options)
       yield
       if (node !== this.#node) return
     }
-    if (found > 0) logger.info(`Correcting ${countText(found, 'pin')} of the IPFS node that did not match the pinset`)
+
+    if (lost > 0) {
+      logger.warn(
+        `The IPFS node has lost its copy of ${countText(lost, 'pin')}; check its disk. \`pinset status\` shows whether the content comes back`,
+      )
+    }
+  }
+
+  /** Gives up those of these pins of the node that do not belong to this peer. */
+  async *#findSurplus(
+    node: NodeState,
+    pages: AsyncIterable<readonly CID[]> | Iterable<readonly CID[]>,
+    signal: AbortSignal,
+  ): AsyncGenerator<void, void> {
+    let found = 0
+    for await (const cids of pages) {
+      found += await this.#beginSurplus(cids, signal)
+      yield
+      if (node !== this.#node) return
+    }
+
+    if (found > 0) {
+      this.#context.logger.info(`Correcting ${countText(found, 'pin')} of the IPFS node that did not match the pinset`)
+    }
   }
 
   /**
@@ -207,6 +293,7 @@ export class Reconciler {
     const { consensus, ipfs } = this.#context
     const all = (await consensus.unapplied()).pins()
     if (all === null) return false
+
     for (const page of splitList(all, PAGES.pagePins)) {
       const { records } = await consensus.find(
         page.map(({ cid }) => cid),
@@ -217,7 +304,8 @@ export class Reconciler {
         const mode = present === 'recursive' ? present : (asked ?? present)
         return mode === undefined ? [] : { cid, mode, name }
       })
-      await ipfs.pinStored(pins, { isThorough: true, signal })
+      const copies = await ipfs.pinStored(pins, { isThorough: true, signal })
+      this.#unapplied.push(...pins.flatMap(({ cid }, at) => (copies[at] ? cid : [])))
     }
     return true
   }
@@ -225,15 +313,15 @@ export class Reconciler {
   /**
    * Finds copies that are missing or damaged on the IPFS node.
    *
-   * @returns the number of new losses, and of pins that the table lacked.
+   * @returns the number of new losses.
    */
-  async #comparePage(
-    records: readonly PinRecord[],
-    { isUrgent, signal }: { readonly isUrgent: boolean; readonly signal: AbortSignal },
-  ): Promise<{ readonly lost: number; readonly untracked: number }> {
-    const { cursor, ipfs, jobs, table } = this.#context
+  async #comparePage(records: readonly PinRecord[], { isUrgent, signal }: PageOptions): Promise<number> {
+    const { cursor, findRows, ipfs, jobs, table } = this.#context
     const areNew = records.map((record) => cursor.isNew(record))
-    const rows = await table.find(records.map(({ pin }) => pin.cid))
+    const rows = await findRows(
+      records.map(({ pin }) => pin.cid),
+      records,
+    )
     const pins = records.flatMap((record, at) => {
       const { cid, mode, name } = record.pin
       const row = rows[at]
@@ -243,10 +331,9 @@ export class Reconciler {
       // Stored content that the table does not know yet may be a copy that waits for its hand-over.
       const mayKeep = row === undefined ? isAllocated || isNew : row.errorCode !== 'ERR_QUOTA_EXCEEDED' || isNew
       const isBusy = isNew || (row !== undefined && row.status !== 'pinned')
-      const keepsIncomplete = row !== undefined && (row.mode !== null || row.damage !== 'none')
       // Kubo needs a request for each CID that is missing. The tracker already works on most of them.
       const isAsked = isUrgent ? mayKeep : isAllocated && !isBusy
-      return isAsked ? { cid, mode, name, keepsIncomplete, lacksRow: isAllocated && !isBusy && row === undefined } : []
+      return isAsked ? { cid, mode, name, keepsIncomplete: hadCopy(row) } : []
     })
     let copies = await ipfs.copies(pins, { signal })
     const unpinned = pins.filter((_, at) => copies[at]?.state === 'missing')
@@ -258,17 +345,11 @@ export class Reconciler {
       const state = copies[at]?.state ?? 'missing'
       return state === 'damaged' || (state === 'missing' && keepsIncomplete) ? { cid, state } : []
     })
-    const works = pins.flatMap(({ cid, lacksRow }): NewWork | [] => (lacksRow ? { cid, queue: 'new' } : []))
-    await table.begin(works)
-    return { untracked: works.length, lost: await jobs.lost(losses) }
+    return await jobs.lost(losses)
   }
 
-  /**
-   * Finds the pins of this cluster on the IPFS node that do not belong to this peer.
-   *
-   * @returns their number.
-   */
-  async #findSurplus(cids: readonly CID[], signal: AbortSignal): Promise<number> {
+  /** @returns the number of pins for which it has begun work. */
+  async #beginSurplus(cids: readonly CID[], signal: AbortSignal): Promise<number> {
     const { consensus, jobs, table } = this.#context
     const { records } = await consensus.find(cids, { signal })
     const surplus = cids.flatMap((cid, at) => {

@@ -39,7 +39,7 @@ export async function reportSizes(
     for (const { cid } of updates) waiting.delete(cidKey(cid))
     for (const { cid } of refused) waiting.add(cidKey(cid))
   }
-  return batch.map(({ row }) => (waiting.has(cidKey(row.cid)) ? jobs.retry(row) : { queue: null }))
+  return batch.map(({ row }) => (waiting.has(cidKey(row.cid)) ? jobs.retry(row) : jobs.finished()))
 }
 
 /** The first jobs whose sizes fit into one log entry. */

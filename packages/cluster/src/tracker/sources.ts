@@ -1,51 +1,68 @@
 /**
  * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets into a
  * queue of its own. So pins that nobody has delay no other pin.
+ *
+ * Such pins rest: the members are asked about them again only when one returns or stores more blocks. This peer
+ * counts as a member too, if its node has an index.
  */
 import type { PeerId, Pin } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
-import type { Row, RowFields } from './copy-row.ts'
-import { BATCH_ROWS, type Job, type JobContext } from './jobs.ts'
-
-const positions = field.list(field.int(), BATCH_ROWS)
+import { MAX_BATCHED_BYTES } from './batch-fetcher.ts'
+import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
+import { BATCH_ROWS, type BatchStep, type Job, type JobContext } from './jobs.ts'
 
 /**
- * The positions of the CIDs whose first blocks the IPFS node of a member has. `small` has those that a batch can fetch.
+ * The first blocks that the IPFS node of a member has. Each item has the position of a CID in the request, and the
+ * estimated size of its DAG. `usedBytes` changes when the node gets more blocks.
  */
 export const HAS_ROOTS = declareCall(
   'tracker.has-roots',
   field.list(field.jsonCid, BATCH_ROWS),
-  z.object({ ipfsId: field.text({ max: 4096 }), small: positions, large: positions }),
+  z.object({
+    ipfsId: field.text({ max: 4096 }),
+    usedBytes: field.int(),
+    found: field.list(z.object({ at: field.int(), bytes: field.int() }), BATCH_ROWS),
+  }),
 )
 
 interface Source {
   /** Empty if it is not the IPFS node of another member. */
   readonly node: string
-  readonly isSmall: boolean
+  readonly bytes: number
 }
 
-const SMALL_BYTES = 64 << 10
-/**
- * A member that lacks a block rarely gets it without a change of the pin, or a restart. Both end the pause. So the
- * pauses grow fast.
- */
+const UNKNOWN_BYTES = Number.MAX_SAFE_INTEGER
+/** After a source has failed, the pause is this multiple of the time that the pin has waited. */
 const MEMBER_PAUSE_FACTOR = 4
-/** An origin gives no sign when it is back, so it is asked more often than members. */
+/** An origin gives no sign when it is back, so it is asked regularly. */
 const MAX_ORIGIN_PAUSE_MS = 30_000
 /** The least time between two ends of all pauses, as a part of the longest pause. */
 const SKIP_PAUSE_SHARE = 0.1
+/** A busy member gets blocks all the time. So the pause after a sweep is this multiple of its duration. */
+const SWEEP_PAUSE_FACTOR = 50
+/** A member may have gained as many bytes as it has deleted. */
+const SWEEP_ANYWAY_MS = 6 * 3_600_000
+/** A larger cluster gets longer pauses between its probes. */
+const MEMBERS_PER_PROBE_PAUSE = 4
 
 export class Sources {
   readonly #context: JobContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
   #nextSkipMs = 0
+  /** The `usedBytes` of each member before it was last asked about all resting pins. */
+  readonly #swept = new Map<PeerId, number>()
+  /** As in `performance.now()`. */
+  #lastSweep = { endMs: 0, pauseMs: 0 }
+  readonly #onFound: (keys: readonly string[]) => void
 
-  constructor(context: JobContext) {
+  /** @param onFound - called with the keys of searched rows that have a source now. */
+  constructor(context: JobContext, onFound: (keys: readonly string[]) => void) {
     this.#context = context
+    this.#onFound = onFound
   }
 
   /**
@@ -58,75 +75,54 @@ export class Sources {
     return rpc.handle(HAS_ROOTS, async (cids, { signal }) => {
       const { identity, error } = await watch.health()
       if (identity === null) throw new Error(error)
-      const sizes = await ipfs.stat(cids, { signal })
-      const find = (isSmall: boolean): number[] =>
-        sizes.flatMap((bytes, at) => (bytes !== undefined && bytes <= SMALL_BYTES === isSmall ? at : []))
-      return { ipfsId: identity.id, small: find(true), large: find(false) }
+      const sizes = cids.length === 0 ? [] : await ipfs.stat(cids, { signal })
+      const found = sizes.flatMap((bytes, at) =>
+        bytes === undefined ? [] : { at, bytes: Math.min(Math.ceil(bytes), UNKNOWN_BYTES) },
+      )
+      return { ipfsId: identity.id, usedBytes: watch.storage?.usedBytes ?? 0, found }
     })
   }
 
-  /**
-   * Runs one batch of the queue `ask`. It leaves out the origins, because a dial may take long. The first search dials
-   * them.
-   */
-  async askFirst(signal: AbortSignal): Promise<void> {
-    const { ipfs, jobs } = this.#context
-    await jobs.runDue('ask', signal, async (batch) => {
-      const cids = batch.map(({ pin }) => pin.cid)
-      const [{ sources, isCertain }, own] = await Promise.all([
-        this.#askMembers(cids, signal),
-        ipfs.stat(cids, { signal }),
-      ])
-      const found = sources.map((source, at) => source ?? (own[at] === undefined ? undefined : ELSEWHERE))
-      const changes = await this.#changes(batch, found, isCertain)
-      return changes.map((change) => ({ queue: 'first-search', ...change }))
-    })
-  }
-
-  /**
-   * Asks about one batch of the pins that wait for a search.
-   *
-   * @returns the keys of the rows that have a source now.
-   */
-  async askAgain(signal: AbortSignal): Promise<readonly string[]> {
-    const { consensus, ipfs, table } = this.#context
-    const rows = await table.dueAsks(BATCH_ROWS)
-    const { records } = await consensus.find(
-      rows.map(({ cid }) => cid),
-      { signal },
-    )
-    const batch = rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
-    const withOrigins = batch.flatMap(({ pin }) => (pin.origins.length > 0 ? pin : []))
+  /** The step for the queue `ask`. It leaves the origins to the first search, because a dial may take long. */
+  readonly askFirst: BatchStep = async (batch, signal) => {
     const cids = batch.map(({ pin }) => pin.cid)
-    const [{ sources, isCertain }, areAtOrigins] = await Promise.all([
-      this.#askMembers(cids, signal),
-      withOrigins.length === 0 ? [] : ipfs.askOrigins(withOrigins, { signal }),
-    ])
-    const atOrigins = new Set(withOrigins.filter((_, at) => areAtOrigins[at]))
-    const found = batch.map(({ pin }, at) => sources[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
+    const { sources, isCertain } = await this.#askMembers(this.#others(), cids, signal)
+
+    const found = await this.#addOwnNode(cids, sources, signal)
     const changes = await this.#changes(batch, found, isCertain)
-    const removed = rows.filter((_, at) => records[at] === undefined)
-    await table.change([
-      ...batch.map(({ row }, at) => [row, changes[at] ?? {}] as const),
-      ...removed.map((row) => [row, { queue: 'unpin' }] as const),
-    ])
-    return batch.flatMap(({ row }, at) => (found[at] === undefined ? [] : row.key))
+    return batch.map(({ pin }, at) => ({
+      queue: this.#mayFindOutside(pin) ? 'first-search' : 'silent',
+      ...changes[at],
+    }))
   }
 
-  /** Looks whether a silent member is back. It may have what the waiting pins need, so all pauses end then. */
-  async probeSilent(signal: AbortSignal): Promise<void> {
-    const { rpc, table } = this.#context
+  /** Asks about one batch of the pins whose `askMs` has come. */
+  async askAgain(signal: AbortSignal): Promise<void> {
+    await this.#askAbout(await this.#context.table.dueAsks(BATCH_ROWS), this.#others(), signal)
+  }
+
+  /**
+   * Asks about all resting pins, if a member has returned or has more blocks.
+   *
+   * @returns the pause before the next call.
+   */
+  async watchMembers(signal: AbortSignal): Promise<number> {
+    const { jobs, settings, table } = this.#context
     const members = this.#others()
-    for (const peerId of this.#silent) {
-      if (!members.includes(peerId)) this.#silent.delete(peerId)
+    const isFormer = (peerId: PeerId): boolean => peerId !== jobs.peerId && !members.includes(peerId)
+    for (const peerId of [...this.#silent, ...this.#swept.keys()].filter(isFormer)) {
+      this.#silent.delete(peerId)
+      this.#swept.delete(peerId)
     }
-    if (table.waitMs('ask-again') === Infinity) return
-    const probe = (peerId: PeerId): Promise<void> =>
-      rpc.call(peerId, HAS_ROOTS, [], { signal }).then(() => this.#heard(peerId))
-    await Promise.allSettled([...this.#silent].map(probe))
+
+    if (table.waitMs('ask-again') !== Infinity) {
+      const usedBytes = await this.#probe(members, signal)
+      if (this.#isSweepDue(usedBytes)) await this.#sweep(usedBytes, signal)
+    }
+    return 2 * settings.retryDelayMs * Math.max(1, members.length / MEMBERS_PER_PROBE_PAUSE)
   }
 
-  /** When to ask about a pin again, as `RowFields.askMs`. The pause grows with the time that the pin has waited. */
+  /** When to ask about a pin again whose source has failed, as `RowFields.askMs`. */
   nextAskMs({ changedMs }: Row, { origins }: Pin): number {
     const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
     const ageMs = Date.now() - changedMs
@@ -137,47 +133,138 @@ export class Sources {
     return this.#context.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
   }
 
+  /** False if a search would only ask the members again. */
+  #mayFindOutside({ origins, visibility }: Pin): boolean {
+    return (
+      origins.length > 0 || (!this.#context.watch.isAlone && (visibility !== 'private' || !this.#context.ipfs.hasIndex))
+    )
+  }
+
+  /** @returns the `usedBytes` of the members that respond. */
+  async #probe(members: readonly PeerId[], signal: AbortSignal): Promise<ReadonlyMap<PeerId, number>> {
+    const { ipfs, jobs, watch } = this.#context
+    const usedBytes = new Map<PeerId, number>()
+    if (ipfs.hasIndex && watch.store !== null) usedBytes.set(jobs.peerId, watch.storage?.usedBytes ?? 0)
+
+    const probe = async (peerId: PeerId): Promise<void> => {
+      usedBytes.set(peerId, (await this.#context.rpc.call(peerId, HAS_ROOTS, [], { signal })).usedBytes)
+      this.#heard(peerId)
+    }
+
+    await Promise.all(members.map((peerId) => probe(peerId).catch(() => this.#silent.add(peerId))))
+    return usedBytes
+  }
+
+  #isSweepDue(usedBytes: ReadonlyMap<PeerId, number>): boolean {
+    const members = [...usedBytes.keys()]
+    if (members.some((peerId) => !this.#swept.has(peerId))) return true
+
+    const { endMs, pauseMs } = this.#lastSweep
+    const hasChanged = members.some((peerId) => this.#swept.get(peerId) !== usedBytes.get(peerId))
+    return members.length > 0 && performance.now() - endMs >= (hasChanged ? pauseMs : SWEEP_ANYWAY_MS)
+  }
+
+  async #sweep(usedBytes: ReadonlyMap<PeerId, number>, signal: AbortSignal): Promise<void> {
+    const { settings, table } = this.#context
+    const startMs = performance.now()
+    for (const [peerId, bytes] of usedBytes) this.#swept.set(peerId, bytes)
+
+    try {
+      for await (const rows of table.resting()) await this.#askAbout(rows, [...usedBytes.keys()], signal)
+    } catch (err) {
+      this.#swept.clear()
+      throw err
+    }
+
+    const endMs = performance.now()
+    this.#lastSweep = { endMs, pauseMs: Math.min(SWEEP_PAUSE_FACTOR * (endMs - startMs), settings.maxRetryDelayMs) }
+  }
+
+  /** Asks these members and the origins about rows that wait for a search. Writes only the rows that change. */
+  async #askAbout(rows: readonly Row[], members: readonly PeerId[], signal: AbortSignal): Promise<void> {
+    const { consensus, ipfs, jobs, table } = this.#context
+    const others = members.filter((peerId) => peerId !== jobs.peerId)
+    const { records } = await consensus.find(
+      rows.map(({ cid }) => cid),
+      { signal },
+    )
+    const batch = rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
+    const withOrigins = batch.flatMap(({ pin }) => (pin.origins.length > 0 ? pin : []))
+    const cids = batch.map(({ pin }) => pin.cid)
+    const [{ sources, isCertain }, areAtOrigins] = await Promise.all([
+      this.#askMembers(others, cids, signal),
+      withOrigins.length === 0 ? [] : ipfs.askOrigins(withOrigins, { signal }),
+    ])
+    const atOrigins = new Set(withOrigins.filter((_, at) => areAtOrigins[at]))
+    const outside = batch.map(({ pin }, at) => sources[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
+    const found = members.includes(jobs.peerId) ? await this.#addOwnNode(cids, outside, signal) : outside
+
+    const changes = await this.#changes(batch, found, isCertain)
+    const removed = rows.filter((_, at) => records[at] === undefined)
+    await table.change([
+      ...batch.map(({ row }, at) => [row, changes[at] ?? {}] as const).filter(([row, change]) => differs(row, change)),
+      ...removed.map((row) => [row, { queue: 'unpin' }] as const),
+    ])
+    this.#onFound(batch.flatMap(({ row }, at) => (found[at] === undefined ? [] : row.key)))
+  }
+
+  /** Adds a source for those of the other CIDs whose first blocks the node of this peer has. */
+  async #addOwnNode(
+    cids: readonly CID[],
+    sources: readonly (Source | undefined)[],
+    signal: AbortSignal,
+  ): Promise<readonly (Source | undefined)[]> {
+    const lacking = cids.filter((_, at) => sources[at] === undefined)
+    const sizes = lacking.length === 0 ? [] : await this.#context.ipfs.stat(lacking, { signal })
+
+    const stored = new Set(lacking.filter((_, at) => sizes[at] !== undefined))
+    return cids.map((cid, at) => sources[at] ?? (stored.has(cid) ? ELSEWHERE : undefined))
+  }
+
   async #changes(
     batch: readonly Job[],
     sources: readonly (Source | undefined)[],
     isCertain: boolean,
   ): Promise<readonly Partial<RowFields>[]> {
-    const small = batch.filter(({ row }, at) => sources[at]?.isSmall === true && row.turns === 0)
+    const small = batch.filter(
+      ({ row }, at) => (sources[at]?.bytes ?? Infinity) <= MAX_BATCHED_BYTES && row.turns === 0,
+    )
     const areLimited = await this.#context.quotas.areLimited(small.map(({ record }) => record))
     const batched = new Set(small.filter((_, at) => areLimited[at] === false))
     return batch.map((job, at) => {
       const { row, pin } = job
       const source = sources[at]
       if (source === undefined) {
-        return { askMs: this.nextAskMs(row, pin), ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
+        const askMs = pin.origins.length > 0 ? this.nextAskMs(row, pin) : RESTING_MS
+        return { askMs, ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
       }
       const dueMs = Math.min(row.dueMs, this.#context.table.nowMs)
-      return { queue: batched.has(job) ? 'small' : 'found', dueMs, source: source.node, search: 'unknown' }
+      const queue = batched.has(job) ? 'batch' : 'found'
+      return { queue, dueMs, source: source.node, sourceBytes: source.bytes, search: 'unknown' }
     })
   }
 
   /** Returns as soon as each CID has a source. `isCertain`: all members have responded. */
   async #askMembers(
+    members: readonly PeerId[],
     cids: readonly CID[],
     signal: AbortSignal,
   ): Promise<{ readonly sources: readonly (Source | undefined)[]; readonly isCertain: boolean }> {
     const sources: (Source | undefined)[] = cids.map(() => undefined)
     const allFound = Promise.withResolvers<null>()
     const ask = async (peerId: PeerId): Promise<void> => {
-      const { ipfsId: node, small, large } = await this.#context.rpc.call(peerId, HAS_ROOTS, cids, { signal })
+      const { ipfsId: node, found } = await this.#context.rpc.call(peerId, HAS_ROOTS, cids, { signal })
       this.#heard(peerId)
-      for (const at of small) {
-        if (at < cids.length) sources[at] ??= { node, isSmall: true }
-      }
-      for (const at of large) {
-        if (at < cids.length) sources[at] ??= { node, isSmall: false }
+      for (const { at, bytes } of found) {
+        if (at < cids.length) sources[at] ??= { node, bytes }
       }
       if (!sources.includes(undefined)) allFound.resolve(null)
     }
-    const asks = this.#others().map((peerId) => ask(peerId).catch(() => this.#silent.add(peerId)))
+    const asks = members.map((peerId) => ask(peerId).catch(() => this.#silent.add(peerId)))
     const failures = await Promise.race([Promise.all(asks), allFound.promise])
     signal.throwIfAborted()
-    return { sources: [...sources], isCertain: failures?.every((failure) => failure === undefined) ?? false }
+    const haveResponded = failures?.every((failure) => failure === undefined) ?? false
+    return { sources: [...sources], isCertain: haveResponded && this.#others().every((each) => members.includes(each)) }
   }
 
   #heard(peerId: PeerId): void {
@@ -185,6 +272,7 @@ export class Sources {
     // A member may fail large requests and respond to probes. It must not end the pauses all the time.
     if (!this.#silent.has(peerId) || performance.now() < this.#nextSkipMs) return
     this.#silent.delete(peerId)
+    this.#swept.delete(peerId)
     this.#nextSkipMs = performance.now() + maxRetryDelayMs * SKIP_PAUSE_SHARE
     this.#context.table.skip(maxRetryDelayMs)
   }
@@ -195,5 +283,9 @@ export class Sources {
   }
 }
 
+function differs(row: Row, change: Partial<RowFields>): boolean {
+  return Object.entries(change).some(([name, value]) => row[name as keyof RowFields] !== value)
+}
+
 /** An origin, or the IPFS node of this peer. */
-const ELSEWHERE: Source = { node: '', isSmall: false }
+const ELSEWHERE: Source = { node: '', bytes: UNKNOWN_BYTES }

@@ -3,11 +3,13 @@ import type { Startable } from '@pinset/interface'
 import { Worker } from '@pinset/resources'
 
 import type { Attempts } from './attempts.ts'
-import { fetchSmall, pinAndUnpin } from './batches.ts'
+import { BatchFetcher } from './batch-fetcher.ts'
+import { pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'
 import { handOver } from './hand-over.ts'
-import type { JobContext } from './jobs.ts'
+import type { BatchStep, JobContext } from './jobs.ts'
+import type { BatchQueue } from './new-pins.ts'
 import type { Reconciler } from './reconciler.ts'
 import type { Scrubber } from './scrubber.ts'
 import { reportSizes } from './size-reporter.ts'
@@ -24,14 +26,19 @@ export interface TrackerParts extends JobContext {
 export interface Steps extends Startable {
   /** See `TrackerContext.wake`. */
   wake(): void
+  /** Like `wake`, if only new pins have come. */
+  wakeForNewPins(): void
 }
 
 /** Pins that nobody has may use this part of the time. */
 const ASK_AGAIN_SHARE = 0.1
+/** One batch uses the line while another one waits for its first response, or for the disk. */
+const PARALLEL_BATCHES = 2
 const SCRUB_RETRY_MS = 5_000
 
 export function createSteps(parts: TrackerParts): Steps {
   const { attempts, jobs, logger, quotas, reconciler, scrubber, settings, sources, table, watch } = parts
+  const { newPins } = parts.cursor
   /** A worker that runs `round` while the IPFS node works. */
   const whileNodeWorks = (
     task: string,
@@ -50,27 +57,33 @@ export function createSteps(parts: TrackerParts): Steps {
   const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
   const quotaRestMs = (): number => (quotas.hasStopped ? settings.quotaPauseMs : 0)
+  const waitMsOf = (queue: BatchQueue): number => Math.min(newPins.waitMs(queue), table.waitMs(queue))
+  /** Such a worker for a queue that has rows in memory and in the table. */
+  const inBatches = (task: string, queue: BatchQueue, step: BatchStep): Worker =>
+    whenDue(
+      task,
+      () => waitMsOf(queue),
+      async (signal) => {
+        await newPins.runDue(queue, signal, step)
+        await jobs.runDue(queue, signal, (batch) => step(batch, signal))
+      },
+    )
+
+  const pinner = whenDue(
+    'pin and unpin',
+    () => Math.min(waitMsOf('new'), whenCaughtUp('unpin')),
+    (signal) => pinAndUnpin(parts, newPins, signal),
+  )
+  const fetcher = new BatchFetcher(parts)
   const queued = [
-    whenDue(
-      'pin and unpin',
-      () => Math.min(table.waitMs('new'), whenCaughtUp('unpin')),
-      (signal) => pinAndUnpin(parts, signal),
-    ),
-    whenDue(
-      'ask the members for content',
-      () => table.waitMs('ask'),
-      (signal) => sources.askFirst(signal),
-    ),
+    pinner,
+    inBatches('ask the members for content', 'ask', sources.askFirst),
+    ...Array.from({ length: PARALLEL_BATCHES }, () => inBatches('fetch pins from members', 'batch', fetcher.step)),
     whenDue(
       'ask for content again',
       () => table.waitMs('ask-again'),
-      async (signal) => attempts.interrupt((await sources.askAgain(signal)).map((key) => ({ key, queue: 'found' }))),
+      (signal) => sources.askAgain(signal),
       () => ASK_AGAIN_SHARE,
-    ),
-    whenDue(
-      'fetch small pins',
-      () => table.waitMs('small'),
-      (signal) => fetchSmall(parts, signal),
     ),
     // Before the reconciliation, the node may lack the pin of a copy that it still stores.
     whenDue(
@@ -94,9 +107,7 @@ export function createSteps(parts: TrackerParts): Steps {
   const { scrub } = settings
   const all = [
     ...queued,
-    new Worker({ task: 'ask silent members', logger }, (signal) =>
-      sources.probeSilent(signal).then(() => 2 * settings.retryDelayMs),
-    ),
+    new Worker({ task: 'watch the members for content', logger }, (signal) => sources.watchMembers(signal)),
     ...(scrub === null
       ? []
       : [new Worker({ task: 'scrub', logger, retryMs: SCRUB_RETRY_MS }, (signal) => scrubber.round(scrub, signal))]),
@@ -105,5 +116,6 @@ export function createSteps(parts: TrackerParts): Steps {
     start: async () => void (await Promise.all(all.map((worker) => worker.start()))),
     stop: async () => void (await Promise.all(all.map((worker) => worker.stop()))),
     wake: () => queued.forEach((worker) => worker.wake()),
+    wakeForNewPins: () => pinner.wake(),
   }
 }

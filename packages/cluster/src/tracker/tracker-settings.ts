@@ -22,7 +22,7 @@ export const TRACKER_DEFAULTS = {
   /** The pause before the first retry. It doubles up to `maxRetryDelayMs`. */
   retryDelayMs: 1_000,
   maxRetryDelayMs: 300_000,
-  /** The pause between two comparisons of the whole pinset with the IPFS node. */
+  /** The pause between two comparisons of the whole pinset with a Kubo, whose pins other programs can change. */
   reconcileIntervalMs: 3_600_000,
   /** How long the first attempt may run while others wait. */
   firstSliceMs: 2_000,

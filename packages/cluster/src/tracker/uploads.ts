@@ -1,8 +1,8 @@
 /**
  * Ends the leases of uploads.
  *
- * A lease lasts as long as its request. Then it lasts until the table has a copy of each root that the pinset wants. A
- * pin that the IPFS node has already is not enough, because its removal may be under way.
+ * A lease lasts as long as its request. Then it lasts until the tracker has a copy of each root that the pinset wants.
+ * A pin that the IPFS node has already is not enough, because its removal may be under way.
  */
 import { CommitOutcomeUnknownError, type Lease, type PinRecord } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
@@ -27,7 +27,7 @@ interface Ended {
 }
 
 /** In these queues, a row without a failure finds the uploaded content by itself. */
-const ON_ITS_WAY = new Set<Queue | null>(['new', 'ask', 'small', 'found', 'arriving', 'hand-over'])
+const ON_ITS_WAY = new Set<Queue | null>(['new', 'ask', 'batch', 'found', 'arriving', 'hand-over'])
 /** Each change of the table may end a lease. So the leases are looked at in at most this part of the time. */
 const SHARE = 0.25
 
@@ -76,7 +76,7 @@ export class Uploads {
     return this.#roots.size > 0 && this.#roots.has(cidKey(cid))
   }
 
-  /** Call this after each change of the table. */
+  /** Call this after each change of the rows. */
   tableChanged(): void {
     if (this.#ended.size > 0) this.#worker.wake()
   }
@@ -138,12 +138,12 @@ export class Uploads {
   }
 
   async #release(leases: readonly Ended[], signal: AbortSignal): Promise<void> {
-    const { consensus, cursor, jobs, table } = this.#context
+    const { consensus, cursor, findRows, jobs, table } = this.#context
     const cids = leases.flatMap(({ roots }) => roots)
     const { records } = await consensus.find(cids, { signal })
     void cursor.flush()
     const areNew = records.map((record) => record !== undefined && cursor.isNew(record))
-    const rows = await table.find(cids)
+    const rows = await findRows(cids, records)
     // A table that has failed may lack any row.
     if (table.failure !== null) areNew.fill(true)
     const works = new Map<string, NewWork>()
@@ -173,7 +173,7 @@ export class Uploads {
 
 /** Whether the tracker keeps this content by itself, or must not keep it. */
 function isSettled({ pin }: PinRecord, row: Row | undefined, { isFresh }: Ended): boolean {
-  // The first look has made a row. Only a hand-over that has ended deletes it.
+  // A complete copy of this peer counts as a row. So after the first look, only a finished hand-over has none.
   if (row === undefined) return !isFresh
   if (row.errorCode === 'ERR_QUOTA_EXCEEDED') return true
   const hasPin = row.status === 'pinned' || (row.queue === 'hand-over' && row.attempts > 0 && row.errorCode === null)

@@ -2,7 +2,9 @@
  * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset retry`, `pinset verify
  * --content` and the scrub all use it.
  */
+import { pinsetPages } from '@pinset/consensus/internal'
 import {
+  type FoundPins,
   type IpfsConnector,
   type IpfsCopy,
   type IpfsVerification,
@@ -15,6 +17,7 @@ import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
+import type { Row } from './copy-row.ts'
 import { beganIn, type JobContext, type Jobs } from './jobs.ts'
 
 /** The sum of the checks on one peer. `missing` counts the pins that the node has lost. */
@@ -22,9 +25,12 @@ export type PeerContentCheck = IpfsVerification & { readonly missing: number }
 
 /** How long a caller waits for checks that continue in the background. */
 const WAIT_MS = 2_000
+/** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
+const NODE_WAIT_MS = 3_000
 const REPAIR_MS = 10_000
 /** After one block was not found, the next thousand pins should not take hours. */
 const REPAIR_AFTER_LOSS_MS = 1_000
+const PAGE_PINS = 256
 const CONCURRENT_CHECKS = 4
 /** Limit of waiting checks, and of results in memory. Callers ask again. */
 const MAX_CHECKS = 10_000
@@ -159,14 +165,38 @@ export class Verifier {
 
   /** The pins of which this peer has a copy, or had one until it was damaged. */
   async *#held(only: readonly CID[], signal: AbortSignal): AsyncGenerator<Pin> {
-    const { consensus, table } = this.#context
-    for await (const rows of only.length > 0 ? [await table.find(only)] : table.pages()) {
-      const cids = rows.flatMap((row) => (row && (row.mode !== null || row.damage !== 'none') ? row.cid : []))
-      for (const record of (await consensus.find(cids, { signal })).records) {
-        if (record !== undefined) yield record.pin
-      }
+    const { consensus, findRows } = this.#context
+    const pages: AsyncIterable<FoundPins> | readonly FoundPins[] =
+      only.length > 0
+        ? [await consensus.find(only, { signal })]
+        : pinsetPages(consensus, { pagePins: PAGE_PINS, signal })
+
+    for await (const page of pages) {
+      const records = page.records.filter((record) => record !== undefined)
+      const pins = records.map(({ pin }) => pin)
+      const rows = await findRows(
+        pins.map(({ cid }) => cid),
+        records,
+      )
+      yield* pins.filter((_, at) => hadCopy(rows[at]))
     }
   }
+}
+
+/** What the node knows about these pins. Empty if it does not respond in time. */
+export async function askForCopies(
+  { ipfs, watch }: JobContext,
+  pins: readonly Pin[],
+): Promise<ReadonlyMap<Pin, IpfsCopy>> {
+  if (pins.length === 0 || (await watch.health()).error !== '') return new Map()
+
+  const copies = await ipfs.copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) }).catch(() => [])
+  return new Map(copies.map((copy, at) => [pins[at] as Pin, copy]))
+}
+
+/** Whether the peer has a complete copy, or had one until it was damaged. */
+export function hadCopy(row: Row | undefined): boolean {
+  return row !== undefined && (row.mode !== null || row.damage !== 'none')
 }
 
 function keyOf({ cid, mode }: Pin): string {

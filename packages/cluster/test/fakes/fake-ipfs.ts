@@ -16,6 +16,7 @@ import {
   type IpfsPin,
   type IpfsSibling,
   type IpfsState,
+  type IpfsStoreHealth,
   type OwnCollections,
   type Pin,
   type PinMode,
@@ -52,6 +53,11 @@ export class FakeIpfs implements IpfsConnector {
   readonly bytes = new Map<string, number>()
   siblings: readonly IpfsSibling[] = []
   nodeId = 'ipfs'
+  isAlone = false
+  /** False: as a Kubo. */
+  hasIndex = true
+  /** Undefined: each start of the tracker compares all pins. */
+  pinChanges: IpfsStoreHealth['pinChanges']
   /** The highest number of pins that were fetched at the same time. */
   mostFetching = 0
   /** Never collects by itself. Undefined: as a Kubo. */
@@ -142,8 +148,13 @@ export class FakeIpfs implements IpfsConnector {
   }
 
   async state(): Promise<IpfsState> {
-    const store = { instance: 'fake', damagedPins: [], damagedBlocks: 0 }
-    return { identity: await this.id(), store, storage: { usedBytes: 0, freeBytes: 0 } }
+    const store = { instance: 'fake', damagedPins: [], damagedBlocks: 0, pinChanges: this.pinChanges }
+    return {
+      identity: await this.id(),
+      store,
+      storage: { usedBytes: this.local.size, freeBytes: 0 },
+      isAlone: this.isAlone,
+    }
   }
 
   async setSiblings(siblings: readonly IpfsSibling[]): Promise<void> {

@@ -28,6 +28,8 @@ export interface IpfsState {
   readonly storage: IpfsStorage | undefined
   /** The reasons, if all routing servers and the DHT have failed lately. A Kubo does not tell. */
   readonly routingError?: string | undefined
+  /** The node has no routing, and is connected only to members. A Kubo does not tell. */
+  readonly isAlone?: boolean | undefined
 }
 
 /** The IPFS node of another member. */

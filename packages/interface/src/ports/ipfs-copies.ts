@@ -75,6 +75,11 @@ export interface IpfsStoreHealth {
   readonly damagedPins: readonly CID[]
   /** Blocks that this instance has found damaged or missing. Includes repaired blocks. */
   readonly damagedBlocks: number
+  /**
+   * Counts the changes of the pins, durably. A lower count or another id shows that the node may lack pins. Missing
+   * without `IpfsCopies.hasIndex`.
+   */
+  readonly pinChanges?: { readonly indexId: string; readonly atStart: number; readonly now: number } | undefined
 }
 
 /** The limit for the CIDs in a list of damaged pins or blocks. */
@@ -107,6 +112,11 @@ export interface IpfsVerification {
  * Calls for one CID take effect in their order. After its signal is aborted, a call begins no further change.
  */
 export interface IpfsCopies {
+  /**
+   * True for the built-in node: it remembers the size and the last check of each copy, only this peer changes its pins,
+   * and `copies` and `sizes` read no blocks.
+   */
+  readonly hasIndex: boolean
   /** What is known about these pins. Reads at most the first block of each. */
   copies(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
   /**
@@ -123,7 +133,7 @@ export interface IpfsCopies {
     options?: AbortOptions & { readonly isThorough?: boolean },
   ): Promise<readonly (CompleteCopy | undefined)[]>
   /**
-   * Fetches missing and damaged blocks, verifies them, and pins. Give one pin of any size, or many small ones.
+   * Fetches missing and damaged blocks, verifies them, and pins. Give one pin of any size, or many of some megabytes.
    * A pin fails with `NotArrivedError` when no block has come for two minutes.
    *
    * @throws only when the node fails or the signal is aborted. Some pins may have been made.
@@ -163,9 +173,13 @@ export interface IpfsCopies {
    * The size of stored content in bytes. Each block counts once, as in `ipfs dag stat`. Fetches nothing. A Kubo reads
    * all blocks for this.
    *
+   * @param options.maxBytes - a node with an index need not measure larger content.
    * @returns undefined for content that is not complete on the node.
    */
-  sizes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
+  sizes(
+    pins: readonly Omit<WantedPin, 'name'>[],
+    options?: AbortOptions & { readonly maxBytes?: number },
+  ): Promise<readonly (number | undefined)[]>
   /** Like `sizes`, but also for incomplete content: the bytes of the blocks that the node has. */
   storedBytes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly number[]>
   /**

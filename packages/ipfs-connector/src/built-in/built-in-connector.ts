@@ -3,6 +3,7 @@ import { carHeader } from '@pinset/dag'
 import {
   type AbortOptions,
   type CollectGarbageOptions,
+  type Consensus,
   type IpfsAccess,
   type IpfsConnector,
   type NameRecord,
@@ -22,7 +23,11 @@ import { CallClient, type CallClientInit, type CallOptions } from './call-client
 import type { CallName, CallRequest, CallResult, NodePin, ReadMode } from './calls.ts'
 import { readPacks, settlePackReads } from './pack-reads.ts'
 
-export type BuiltInConnectorInit = ConnectorInit & CallClientInit & NameResolverInit & { readonly hasDht?: boolean }
+export interface BuiltInConnectorInit extends ConnectorInit, CallClientInit, NameResolverInit {
+  readonly hasDht?: boolean
+  /** Lets the node notice that the peer has started with an older pinset. */
+  readonly pinset?: Pick<Consensus, 'position' | 'unapplied'>
+}
 
 /** The longest delay of a timer. */
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -31,10 +36,13 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly #client: CallClient
   readonly #names: NameResolver
   readonly #clusterId: () => string | null
+  readonly #pinset: BuiltInConnectorInit['pinset']
+  #hasToldStart = false
 
   constructor(init: BuiltInConnectorInit) {
     super(init)
     this.#clusterId = init.clusterId
+    this.#pinset = init.pinset
     this.#client = new CallClient(init)
     const find = async (name: string, signal: AbortSignal): Promise<Uint8Array[]> =>
       (await this.#call('findRecords', { name }, { signal })).map((text) => Buffer.from(text, 'base64'))
@@ -57,7 +65,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#call('neighbours', {}, options)
 
   readonly state: IpfsConnector['state'] = async (options) => {
-    const { storage, ...state } = await this.#call('state', {}, options)
+    const lastIndexAtStart = this.#hasToldStart ? undefined : (await this.#pinset?.unapplied())?.lastIndex
+    const { storage, ...state } = await this.#call('state', { lastIndexAtStart }, options)
+    this.#hasToldStart = true
+
     const { maxBytes } = this.limits
     const isLimited = maxBytes <= storage.usedBytes + storage.freeBytes
     return { ...state, storage: { ...storage, ...(isLimited && { limit: limitText(maxBytes) }) } }
@@ -80,7 +91,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly access: IpfsAccess = {
     beginRoots: (options) => this.#call('beginRoots', {}, options),
     setRoots: (roots, part, { isOnHold = false, position, signal } = {}) =>
-      this.#call('setRoots', { roots, part, isOnHold, position }, { signal }),
+      this.#call('setRoots', { roots, part, isOnHold, position, revision: this.#revision }, { signal }),
     resume: (options) => this.#call('resume', {}, options),
     setDenyRows: (rows, options) => this.#call('setDenyRows', { rows }, options),
     provenance: (cids, options) => this.#call('provenance', { cids }, options),
@@ -90,6 +101,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   }
 
   // ---- pins ----
+
+  readonly hasIndex = true
 
   readonly findPins: IpfsConnector['findPins'] = (cids, options) =>
     this.#call('findPins', { owner: this.#owner, cids }, options)
@@ -116,7 +129,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   }
 
   readonly unpin: IpfsConnector['unpin'] = async (cids, options) => {
-    await this.#call('unpin', { owner: this.#owner, cids }, options)
+    await this.#call('unpin', { owner: this.#owner, cids, revision: this.#revision }, options)
     return cids.map(() => 'unpinned')
   }
 
@@ -138,7 +151,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     this.#call('askOrigins', { pins: pins.map(({ cid, origins }) => ({ cid, origins })) }, options)
 
   readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
-    this.#call('sizes', { pins: pins.map(toNodePin) }, options)
+    this.#call('sizes', { pins: pins.map(toNodePin), maxBytes: options?.maxBytes }, options)
 
   readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
     this.#call('storedBytes', { pins: pins.map(toNodePin) }, options)
@@ -211,6 +224,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     const abandon = (): void => void setTimeout(() => void end().catch(() => {}), abandonedMs).unref()
     const lease = { roots: roots(), release: () => end().catch(abandon), abandon }
     return { ...stats, lease: lease.roots.length === 0 ? undefined : lease }
+  }
+
+  get #revision(): number | undefined {
+    return this.#pinset?.position().revision
   }
 
   /** No pin has the empty owner. */

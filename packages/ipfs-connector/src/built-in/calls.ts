@@ -43,6 +43,8 @@ export interface NodePin {
  */
 type Owned<Request> = Request & { readonly owner: string }
 type Cids = { readonly cids: readonly CID[] }
+/** The revision that the peer has applied. */
+type Revision = { readonly revision?: number | undefined }
 type Pins = { readonly pins: readonly NodePin[] }
 
 /**
@@ -54,7 +56,8 @@ export type ReadMode = 'checked' | 'unchecked' | 'direct'
 
 export interface NodeCalls {
   id(request: object): IpfsIdentity
-  state(request: object): IpfsState & { readonly storage: IpfsStorage }
+  /** The first successful call of a peer has the last index that its log had at the start. */
+  state(request: { readonly lastIndexAtStart?: number | undefined }): IpfsState & { readonly storage: IpfsStorage }
   neighbours(request: object): readonly string[]
   /** The unverified records of an IPNS key in the DHT, in base64. */
   findRecords(request: { readonly name: string }): readonly string[]
@@ -67,12 +70,12 @@ export interface NodeCalls {
   copies(request: Owned<Pins>): readonly IpfsCopy[]
   pinStored(request: Owned<Pins>): readonly (CompleteCopy | undefined)[]
   fetch(request: Owned<Pins> & { readonly sources: readonly string[]; readonly stallMs: number }): readonly Fetched[]
-  unpin(request: Owned<Cids>): void
+  unpin(request: Owned<Cids & Revision>): void
   /** One page. An empty page is the last one. */
   ownPins(request: Owned<{ readonly after: CID | undefined }>): readonly CID[]
   stat(request: Cids): readonly (number | undefined)[]
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
-  sizes(request: Pins): readonly (number | undefined)[]
+  sizes(request: Pins & { readonly maxBytes?: number | undefined }): readonly (number | undefined)[]
   storedBytes(request: Pins): readonly number[]
   verify(request: Owned<NodePin & Omit<VerifyOptions, 'signal'>>): IpfsVerification & { readonly copy: IpfsCopy }
   reconciled(request: { readonly instance: string }): void
@@ -94,12 +97,14 @@ export interface NodeCalls {
   release(request: { readonly lease: string }): void
 
   beginRoots(request: object): PinsetPosition | undefined
-  setRoots(request: {
-    readonly roots: readonly IpfsRoot[]
-    readonly part: RootsPart
-    readonly isOnHold?: boolean
-    readonly position?: PinsetPosition | undefined
-  }): void
+  setRoots(
+    request: Revision & {
+      readonly roots: readonly IpfsRoot[]
+      readonly part: RootsPart
+      readonly isOnHold?: boolean
+      readonly position?: PinsetPosition | undefined
+    },
+  ): void
   resume(request: object): void
   setDenyRows(request: { readonly rows: readonly (readonly [string, string])[] }): void
   provenance(request: Cids): readonly Provenance[]

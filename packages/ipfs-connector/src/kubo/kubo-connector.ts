@@ -184,6 +184,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   // ---- pins ----
 
+  readonly hasIndex = false
   readonly copies: IpfsConnector['copies'] = (pins, options) => this.#copies.copies(pins, options)
   readonly pinStored: IpfsConnector['pinStored'] = (pins, options) => this.#copies.pinStored(pins, options)
   readonly unpin: IpfsConnector['unpin'] = (cids, options) => this.#copies.unpin(cids, options)

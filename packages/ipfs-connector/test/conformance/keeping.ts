@@ -189,6 +189,20 @@ export function describeKeeping(kind: NodeKind): void {
       expect(await readable(ipfs, child, removed)).toEqual([true, false])
     })
 
+    it.runIf(kind.guardsLostPins)('shows after a start whether it has lost pins', async () => {
+      const countChanges = async () => (await ipfs.state()).store.pinChanges
+      const before = await countChanges()
+      const pin = await storeAndPin(ipfs, leaf())
+      await ipfs.unpin([pin.cid])
+      const after = await countChanges()
+      expect(after?.now).toBe((before?.now ?? 0) + 2)
+
+      await node.restart()
+      expect(await countChanges()).toEqual({ ...after, atStart: after?.now })
+      await node.losePins()
+      expect((await countChanges())?.indexId).not.toBe(after?.indexId)
+    })
+
     it.runIf(kind.guardsLostPins)('deletes nothing before lost pins are back, also of a damaged copy', async () => {
       const [sound, rotten] = [leaf(), leaf()]
       const pin = await storeAndPin(ipfs, parent(sound, rotten), sound, rotten)

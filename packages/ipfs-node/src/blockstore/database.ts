@@ -1,9 +1,9 @@
 /**
  * The SQLite database of the block store.
  *
- * It is only a cache: the pack files have the blocks, and the cluster has the pins. So commits are not synced, and a
- * damaged database is deleted. Hashes are random keys, so each new block changes another page. Work on many blocks
- * therefore uses `batch`, which writes each page once a second.
+ * It is only a cache: the pack files have the blocks, and the cluster has the pins. So only changes of pins are synced,
+ * and a damaged database is deleted. Hashes are random keys, so each new block changes another page. Work on many
+ * blocks therefore uses `batch`, which writes each page once a second.
  */
 import { syncFile } from '@pinset/disk'
 import { randomBytes } from 'node:crypto'
@@ -74,6 +74,13 @@ const SCHEMA = `
   CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (id) WHERE kind <> 'public';
   CREATE TABLE IF NOT EXISTS rootsPosition (id INTEGER PRIMARY KEY, history TEXT NOT NULL, revision INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, ms INTEGER NOT NULL);
+  CREATE TABLE IF NOT EXISTS pinChanges (
+    id INTEGER PRIMARY KEY,
+    indexId TEXT NOT NULL,
+    count INTEGER NOT NULL,
+    revision INTEGER NOT NULL
+  );
+  INSERT OR IGNORE INTO pinChanges VALUES (1, hex(randomblob(16)), 0, 0);
   CREATE TEMP TABLE garbage (leasedMs INTEGER, id INTEGER, endsFirst INTEGER, PRIMARY KEY (leasedMs, id)) WITHOUT ROWID;
   CREATE INDEX temp.firstGarbage ON garbage (leasedMs, id) WHERE endsFirst;
   COMMIT;

@@ -13,6 +13,7 @@ import { attempt, parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
+import { checkPeerStart } from '../newest-revision.ts'
 import type { IpfsNode } from '../node.ts'
 import { parsePeerAddress } from '../routing/peering.ts'
 import type { Handlers } from './call-server.ts'
@@ -32,20 +33,25 @@ const UNDECIDED_WAIT_MS = 10_000
 export function createStoreHandlers(
   node: IpfsNode,
 ): Handlers<'id' | 'state' | 'reconciled' | 'nextCollection' | 'runCollection' | 'collectGarbage'> {
-  const { libp2p, store, pins, garbage } = node
+  const { libp2p, store, access, pins, garbage, routing } = node
   /** Differs after each start of the node. */
   const instance = randomUUID()
+  const atStart = pins.table.countChanges().count
   const id = (): IpfsIdentity => ({ id: libp2p.peerId.toString(), addresses: libp2p.getMultiaddrs().map(String) })
   return {
     id,
-    async state() {
+    async state({ lastIndexAtStart }) {
       await store.diskCheck.check()
       await store.check()
+      if (lastIndexAtStart !== undefined) checkPeerStart(store.db, lastIndexAtStart)
+
       const { bytes: usedBytes, freeBytes } = await store.usage()
       const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => parseCid(text))
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
-      const health = { instance, damagedPins, damagedBlocks }
-      return { identity: id(), store: health, storage: { usedBytes, freeBytes }, routingError: node.routing.error }
+      const { indexId, count } = pins.table.countChanges()
+      const health = { instance, damagedPins, damagedBlocks, pinChanges: { indexId, atStart, now: count } }
+      const isAlone = !routing.hasSources && libp2p.getPeers().every((peer) => access.isMember(peer.toString()))
+      return { identity: id(), store: health, storage: { usedBytes, freeBytes }, routingError: routing.error, isAlone }
     },
     reconciled(request) {
       if (request.instance !== instance) throw new IpfsError('The IPFS node has restarted; reconcile it again.')
@@ -111,9 +117,9 @@ export function createSwarmHandlers(
 export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNode): Handlers<AccessCalls> {
   return {
     beginRoots: () => access.beginRoots(),
-    setRoots({ roots, part, isOnHold = false, position }) {
+    setRoots({ roots, part, isOnHold = false, position, revision }) {
       if (isOnHold) access.hold()
-      access.changeRoots(roots, part, position)
+      access.changeRoots(roots, part, position, revision)
       // The pins of a listing are not new, and are announced with all others.
       if (part === 'changes') {
         for (const { cid, state } of roots) {

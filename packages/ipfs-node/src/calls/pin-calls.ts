@@ -4,6 +4,7 @@ import { type CallRequest, type CallResult, type NodePin, readDeclaredBytes } fr
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
+import { noteRevision } from '../newest-revision.ts'
 import type { IpfsNode } from '../node.ts'
 import { dagSize, storedBytes } from '../pins/dag-size.ts'
 import type { Pin } from '../pins/pin-table.ts'
@@ -30,10 +31,11 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
           { isRestoring: !node.garbage.isAllowed, signal },
         )
       }),
-    unpin: ({ owner, cids }, { signal }) =>
-      inOrder(() => {
+    unpin: ({ owner, cids, revision }, { signal }) =>
+      inOrder(async () => {
         signal.throwIfAborted()
-        store.db.transaction(() => {
+        await pins.table.change(() => {
+          noteRevision(store.db, revision)
           for (const cid of cids) {
             // An incomplete copy has no pin, but its lease begins now too.
             const pin = pins.table.get(cid)
@@ -88,10 +90,13 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
       return cids.map((cid) => byCid.get(cid))
     },
     askOrigins: ({ pins: wanted }, { signal }) => pins.askOrigins(wanted, signal),
-    async sizes({ pins: wanted }, call) {
+    async sizes({ pins: wanted, maxBytes }, call) {
       call.report()
       const sizes: (number | undefined)[] = []
-      for (const pin of wanted) sizes.push(await dagSize(store, toPin(pin, ''), call.signal))
+      for (const pin of wanted.map((each) => toPin(each, ''))) {
+        const isMeasured = maxBytes === undefined || (pins.copy(pin)?.bytes ?? Infinity) <= maxBytes
+        sizes.push(isMeasured ? await dagSize(store, pin, call.signal) : undefined)
+      }
       return sizes
     },
     async storedBytes({ pins: wanted }, call) {

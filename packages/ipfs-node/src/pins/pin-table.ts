@@ -26,6 +26,24 @@ export class PinTable {
     this.#store = store
   }
 
+  /** How often `change` was called for this index. */
+  countChanges(): { readonly indexId: string; readonly count: number } {
+    return this.#store.db.all<never>('SELECT indexId, count FROM pinChanges')[0] as never
+  }
+
+  /**
+   * Runs `work` in one transaction, and resolves when it survives a power cut. The peer relies on this, so that it need
+   * not compare all pins after a start.
+   */
+  async change(work: () => void): Promise<void> {
+    const { db } = this.#store
+    db.transaction(() => {
+      work()
+      db.run('UPDATE pinChanges SET count = count + 1')
+    })
+    await db.sync()
+  }
+
   get(cid: CID): Pin | undefined {
     const row = this.#store.db.get<Row>('SELECT * FROM pins WHERE cid = ?', cidText(cid))
     return row && { cid, isRecursive: row.isRecursive === 1, owner: row.owner }

@@ -148,7 +148,7 @@ export class Pins {
     const present = pins.filter(
       (pin, at) => copies[at] !== undefined || (pin.keepsIncomplete === true && mayHaveBlocks(pin)),
     )
-    store.db.transaction(() => present.forEach((pin) => this.#record(pin)))
+    if (present.length > 0) await this.table.change(() => present.forEach((pin) => this.#record(pin)))
     for (const { cid } of present) this.#onPin(cid)
     return copies
   }
@@ -229,7 +229,7 @@ export class Pins {
         signal.throwIfAborted()
         copy = this.copy(pin)
       } while (copy === undefined)
-      this.#record(pin)
+      await this.table.change(() => this.#record(pin))
       this.#onPin(pin.cid)
       return copy
     } catch (err) {

@@ -98,6 +98,11 @@ export class Routing {
     this.#sources = sources.map((source) => ({ ...source, limit: pLimit(MAX_SEARCHES), backoff: new Backoff() }))
   }
 
+  /** Whether there is a routing server or a DHT to ask. */
+  get hasSources(): boolean {
+    return this.#sources.length > 0
+  }
+
   /** See `IpfsState.routingError`. Undefined without sources, because the operator has turned them off. */
   get error(): string | undefined {
     if (this.#sources.some(({ backoff }) => backoff.problem === '')) return undefined

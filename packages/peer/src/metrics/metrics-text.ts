@@ -122,7 +122,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     ({ pins }) => pins && Object.entries(countByState(pins.here)).map(([state, count]) => [{ state }, count]),
   ],
   pinset_oldest_check_time_seconds: [
-    'When the copy with the oldest check was read and hashed, in Unix time. The scrub updates it at most every hour. Missing if the scrub is off.',
+    'Each complete copy was read and hashed at this Unix time or later. The scrub updates it ten times in its interval. Missing if the scrub is off.',
     ({ tracker: { oldestCheckMs } }) => oldestCheckMs && oldestCheckMs / 1000,
   ],
   pinset_unplaced_copies: [

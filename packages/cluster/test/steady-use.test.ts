@@ -1,0 +1,281 @@
+/** Counts the calls, rows and passes of the pin tracker, so that they cannot return unnoticed. */
+import type { Pin } from '@pinset/interface'
+import { rmSync } from 'node:fs'
+import { describe, expect, it, vi } from 'vitest'
+
+import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
+import { CopyTable } from '../src/tracker/copy-table.ts'
+import { HAS_ROOTS } from '../src/tracker/sources.ts'
+import type { PinTrackerInit } from '../src/tracker/tracker-settings.ts'
+import { memberOf, pinOf } from './fakes/samples.ts'
+import {
+  becomes,
+  consensus,
+  directory,
+  eventually,
+  ipfs,
+  responseFor,
+  rpc,
+  startTracker,
+  stopTracker,
+  tracker,
+  useTracker,
+} from './tracker-fixture.ts'
+
+useTracker()
+
+const BOB = memberOf('bob')
+const { signal } = new AbortController()
+
+function sizedPins(count: number, bytes = 1): readonly Pin[] {
+  return Array.from({ length: count }, (_, n) => pinOf(`file ${n}`, { bytes }))
+}
+
+/** Bob says that he has every CID, with this size. */
+function addBob(bytes: number): void {
+  consensus.members.push(BOB)
+  rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
+    ipfsId: 'bob',
+    usedBytes: 0,
+    found: cids.map((_, at) => ({ at, bytes })),
+  }))
+}
+
+async function startQuietly(init?: Partial<PinTrackerInit>): Promise<void> {
+  await startTracker(init)
+  await eventually(() => expect(tracker.isBehind).toBe(false))
+  await tracker.reconciled(signal)
+}
+
+async function untilAllPinned(count: number): Promise<void> {
+  await eventually(async () => expect((await tracker.counts(count)).byStatus).toEqual({ pinned: count }))
+}
+
+/** Call this while the tracker is stopped. */
+async function readTable(): Promise<{ readonly rows: number; readonly isCompared: boolean }> {
+  const table = new CopyTable({ directory, onChange() {}, onInterrupt() {}, onFailure() {} })
+  await table.open()
+  const rows = (await Array.fromAsync(table.pages())).flat().length
+  await table.close()
+  return { rows, isCompared: table.notes.nodePins !== undefined }
+}
+
+describe('a pin that succeeds', () => {
+  it('needs one call for each batch of stored content, no row, and no read of the pinset', async () => {
+    const pins = sizedPins(600)
+    for (const { cid } of pins) ipfs.local.add(cid.toString())
+    await startQuietly()
+    const [pinStored, find] = [vi.spyOn(ipfs, 'pinStored'), vi.spyOn(consensus, 'find')]
+    using begin = vi.spyOn(CopyTable.prototype, 'begin')
+    using add = vi.spyOn(CopyTable.prototype, 'add')
+
+    await consensus.putAll(pins)
+    await untilAllPinned(600)
+
+    expect(pinStored.mock.calls.flatMap(([batch]) => batch)).toHaveLength(600)
+    expect(pinStored.mock.calls.length).toBeLessThanOrEqual(3)
+    expect([...begin.mock.calls, ...add.mock.calls, ...find.mock.calls].flatMap(([list]) => [...list])).toEqual([])
+  })
+
+  it('is fetched in a batch that its bytes limit, also if it is a photo', async () => {
+    addBob(1 << 20)
+    await startQuietly()
+    const fetch = vi.spyOn(ipfs, 'fetch')
+
+    await consensus.putAll(sizedPins(100, 1 << 20))
+    await untilAllPinned(100)
+
+    const batches = fetch.mock.calls.map(([batch]) => batch.length)
+    expect(batches.length).toBeLessThanOrEqual(8)
+    expect(Math.max(...batches)).toBeLessThanOrEqual(64)
+  })
+
+  it.each([
+    ['no row if the node has an index', true, 0],
+    ['a row with a Kubo', false, 3],
+  ])('leaves %s, and its status has the last check', async (_, hasIndex, rows) => {
+    ipfs.hasIndex = hasIndex
+    await startQuietly()
+    await consensus.putAll(sizedPins(3))
+    await untilAllPinned(3)
+
+    expect((await responseFor(pinOf('file 0'))).copy?.checkedMs).toBeGreaterThan(0)
+    await stopTracker()
+    expect(await readTable()).toMatchObject({ rows })
+  })
+
+  it('is repaired when a status finds that the node has lost it', async () => {
+    await startQuietly()
+    await consensus.putAll(sizedPins(1))
+    await untilAllPinned(1)
+
+    ipfs.immediate = false
+    ipfs.pinned.clear()
+    expect(await responseFor(pinOf('file 0'))).toMatchObject({ status: 'pin_error', copy: { state: 'missing' } })
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+  })
+})
+
+describe('a new pin whose batch still runs', () => {
+  const pin = pinOf('slow', { bytes: 1 })
+
+  async function startBatch(): Promise<void> {
+    addBob(1)
+    ipfs.immediate = false
+    await startQuietly({ firstSliceMs: 3_600_000 })
+    await consensus.put(pin)
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+  }
+
+  it('is counted and listed as unfinished', async () => {
+    await startBatch()
+
+    expect((await tracker.counts(1)).byStatus).toEqual({ pinning: 1 })
+    expect(await tracker.unfinished(new Set(['pinning']), null, 10)).toEqual([pin.cid])
+    expect(await tracker.complete([pin.cid])).toEqual([])
+  })
+
+  it('ends this batch when it is removed', async () => {
+    await startBatch()
+    await consensus.logUnpin(pin.cid)
+
+    await becomes(pin, 'unpinned')
+    expect([ipfs.fetching.size, ipfs.pinned.size]).toEqual([0, 0])
+  })
+
+  it('is not taken for complete after a crash', async () => {
+    await startBatch()
+    const later = pinOf('later', { bytes: 1 })
+    ipfs.local.add(later.cid.toString())
+    await consensus.put(later)
+    await becomes(later, 'pinned')
+
+    // The table gets nothing more, as in a crash.
+    const begin = vi.spyOn(CopyTable.prototype, 'begin').mockResolvedValue()
+    await stopTracker().finally(() => begin.mockRestore())
+    vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
+    await startTracker()
+
+    await eventually(() => expect(ipfs.fetching.has(pin.cid.toString())).toBe(true))
+  })
+})
+
+describe('an absent pin that is removed and pinned again while the changes gather', () => {
+  it('does not count as complete', async () => {
+    const pin = pinOf('absent')
+    vi.spyOn(ipfs, 'fetch').mockRejectedValue(new Error('nobody has it'))
+    await startQuietly({ maxRetryDelayMs: 1 })
+    await consensus.put(pin)
+    await becomes(pin, 'pin_error')
+
+    // The gathering never ends.
+    const setTimer = SYSTEM_CLOCK.setTimer.bind(SYSTEM_CLOCK)
+    using timers = vi.spyOn(SYSTEM_CLOCK, 'setTimer')
+    timers.mockImplementation((delayMs, callback) => (delayMs === 400 ? () => {} : setTimer(delayMs, callback)))
+    tracker.pace.count(1000)
+    await consensus.put(pinOf('another'))
+    await eventually(() => expect(timers).toHaveBeenCalledWith(400, expect.anything()))
+
+    using finish = vi.spyOn(CopyTable.prototype, 'finish')
+    await consensus.logUnpin(pin.cid)
+    await eventually(() => expect(finish.mock.calls.flat(3)).toContain(null))
+    await consensus.put(pin)
+
+    expect(await tracker.complete([pin.cid])).toEqual([])
+  })
+})
+
+describe('a start', () => {
+  const PINS = sizedPins(5)
+  const NOTED = { indexId: 'index', atStart: 7, now: 7 }
+
+  async function fillAndStop(): Promise<void> {
+    ipfs.pinChanges = NOTED
+    using note = vi.spyOn(CopyTable.prototype, 'note')
+    await startQuietly()
+    await consensus.putAll(PINS)
+    await untilAllPinned(PINS.length)
+    await eventually(() => expect(note.mock.lastCall?.[0].nodePins).toBeDefined())
+    await stopTracker()
+    expect(await readTable()).toEqual({ rows: 0, isCompared: true })
+  }
+
+  it('gets the later changes from the log, and reads neither the pinset nor the pins of the node', async () => {
+    await fillAndStop()
+    const added = pinOf('added', { bytes: 1 })
+    await consensus.put(added)
+    await consensus.logUnpin(pinOf('file 0').cid)
+    const passes = [vi.spyOn(consensus, 'state'), vi.spyOn(ipfs, 'copies'), vi.spyOn(ipfs, 'ownPins')]
+    const reconciled = vi.spyOn(ipfs, 'reconciled')
+
+    await startTracker()
+    await untilAllPinned(PINS.length)
+
+    expect([...ipfs.pinned.keys()]).toEqual([...PINS.slice(1), added].map(({ cid }) => cid.toString()))
+    expect(reconciled).toHaveBeenCalled()
+    expect(passes.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 0])
+  })
+
+  it.each([
+    ['an older index', { ...NOTED, atStart: 6 }],
+    ['a rebuilt index', { ...NOTED, indexId: 'another' }],
+  ])('compares all pins if the node has %s', async (_, pinChanges) => {
+    await fillAndStop()
+    ipfs.pinChanges = pinChanges
+    ipfs.pinned.clear()
+
+    await startTracker()
+    await eventually(() => expect(ipfs.pinned.size).toBe(PINS.length))
+  })
+
+  it('removes what a snapshot has removed while the tracker did not run', async () => {
+    await fillAndStop()
+    await consensus.asSnapshot(() => consensus.logUnpin(pinOf('file 0').cid))
+
+    await startTracker()
+    await eventually(() => expect(ipfs.pinned.size).toBe(PINS.length - 1))
+  })
+
+  it('finds all pins again without its table', async () => {
+    await fillAndStop()
+    rmSync(directory, { recursive: true })
+    ipfs.pinned.clear()
+
+    await startTracker()
+    await eventually(() => expect(ipfs.pinned.size).toBe(PINS.length))
+  })
+
+  it('begins no pass of the scrub before it is due', async () => {
+    const scrub = { intervalMs: 86_400_000, bytesPerSecond: 1e9 }
+    await fillAndStop()
+    await startTracker({ scrub })
+    await eventually(() => expect(tracker.oldestCheckMs).not.toBeNull())
+    await stopTracker()
+    const state = vi.spyOn(consensus, 'state')
+
+    await startTracker({ scrub })
+    await untilAllPinned(PINS.length)
+    expect(tracker.oldestCheckMs).not.toBeNull()
+    expect(state).not.toHaveBeenCalled()
+  })
+})
+
+describe('a rollback', () => {
+  it('brings back a pin that is neither shown as complete nor as lost', async () => {
+    const pin = pinOf('old', { bytes: 1 })
+    await startQuietly()
+    await consensus.put(pin)
+    await becomes(pin, 'pinned')
+    const backup = Buffer.concat(await Array.fromAsync(consensus.backup()))
+    await consensus.logUnpin(pin.cid)
+    await becomes(pin, 'unpinned')
+
+    ipfs.immediate = false
+    await consensus.rollback(backup)
+
+    expect((await tracker.counts(1)).byStatus).not.toHaveProperty('pinned')
+    expect(await tracker.complete([pin.cid])).toEqual([])
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+    expect(await responseFor(pin)).toMatchObject({ status: 'pinning', copy: { state: 'fetching' } })
+  })
+})
