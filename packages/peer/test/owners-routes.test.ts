@@ -188,7 +188,7 @@ describe('the routes for users who see only their own pins', () => {
 })
 
 /** These responses have no CID in the request, and change by themselves. `owners.test.ts` checks their numbers. */
-const CHANGING = new Set(['id', 'peers', 'cluster', 'events', 'bandwidth', 'monitorMetric', 'repoStat', 'verify'])
+const CHANGING = new Set(['id', 'peers', 'cluster', 'events', 'bandwidth', 'monitorMetric', 'repo/stat', 'verify'])
 
 function comparable({ status, text }: { status: number; text: string }, name: string): unknown {
   return CHANGING.has(name) ? status : [status, text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/gu, 'TIME')]
