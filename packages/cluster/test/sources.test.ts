@@ -135,7 +135,7 @@ describe('PinTracker: what somebody has comes first', () => {
     const countAsked = (): number => rpc.requests.flat().length
     /** Waits until the tracker has sent only probes for a while. */
     const untilQuiet = (): Promise<void> => eventually(() => expect(rpc.requests.slice(-20).flat()).toEqual([]))
-    await eventually(() => expect(countAsked()).toBeGreaterThanOrEqual(2_000))
+    await eventually(() => expect(new Set(rpc.requests.flat().map(String)).size).toBe(2_000))
     await untilQuiet()
     const [asked, calls] = [countAsked(), rpc.calls.length]
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(calls + 50))
