@@ -6,6 +6,22 @@ const file = 'test/rules/public.test.ts'
 
 export const publicMutants: readonly Mutant[] = [
   {
+    id: 'content-public-uploader-is-not-asked',
+    file: 'packages/cluster/src/privacy/upload-announcer.ts',
+    find: 'this.#hasAnnouncedUnpinned : this.#isUploader',
+    replace: 'this.#hasAnnouncedUnpinned : true',
+    harm: 'A pin through another peer publishes the blocks of an unfinished upload.',
+    test: { file, name: 'when another peer pins them: a part' },
+  },
+  {
+    id: 'content-public-refused-upload-is-not-announced',
+    file: 'packages/cluster/src/privacy/upload-announcer.ts',
+    find: 'found.records.includes(undefined)',
+    replace: 'false',
+    harm: 'A pin publishes a refused upload while its peer is off.',
+    test: { file, name: 'while their peer is off: refused' },
+  },
+  {
     id: 'content-public-name-publishes-private-cid',
     file: gate,
     find: "if (wish?.from === 'caller') {",

@@ -10,6 +10,7 @@ import {
   multipart,
   startCluster,
   startPeer,
+  type TestPeer,
   until,
 } from '../peers/index.ts'
 
@@ -100,6 +101,74 @@ describe('an upload without a pin, in a cluster without private pins', () => {
 
     expect(pinned).toMatchObject({ visibility: 'undecided' })
     await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
+  })
+})
+
+describe('the blocks of an upload that got no pin, in a cluster without private pins @long', () => {
+  const SITE = { 'index.html': 'not yet', '.env': 'SECRET=1' }
+  const car = (body: Uint8Array) => ({ body, headers: { 'content-type': 'application/vnd.ipld.car' } })
+
+  /** Each leaves blocks on the peer, and returns a CID of them. */
+  const UPLOADS = {
+    async refused(holder: TestPeer): Promise<string> {
+      const folder = await folderToCar(SITE)
+      expect((await holder.ask('root', 'POST /add?visibility=public', car(folder.car))).text).toContain('.env')
+      return folder.cid
+    },
+    async incomplete(holder: TestPeer): Promise<string> {
+      const { cid, blocks } = await folderToCar(SITE)
+      const [first, ...others] = blocks
+      expect((await holder.ask('root', 'POST /add', car(blocksToCar([cid], others)))).text).toContain(`${first?.cid}`)
+      return cid
+    },
+    async 'a part'(holder: TestPeer): Promise<string> {
+      const { cid, blocks } = await folderToCar(SITE)
+      expect((await holder.ask('root', 'POST /add', car(blocksToCar([], blocks)))).status).toBe(204)
+      return cid
+    },
+  }
+
+  it.each(['refused', 'incomplete', 'a part'] as const)(
+    'stay private when another peer pins them: %s',
+    async (kind) => {
+      const cluster = await startCluster(2)
+      onTestFinished(cluster.stop)
+      const [other, holder = other] = cluster.peers
+
+      const cid = await UPLOADS[kind](holder)
+
+      expect(json(await other.ask('root', `POST /pins/${cid}`))['visibility']).toMatch(/private|undecided/u)
+    },
+  )
+
+  it.each(['refused', 'incomplete'] as const)('stay hidden while their peer is off: %s', async (kind) => {
+    const cluster = await startCluster(3)
+    onTestFinished(cluster.stop)
+    const [other, , holder = other] = cluster.peers
+    const cid = await UPLOADS[kind](holder)
+
+    await holder.restart({
+      async whileStopped() {
+        expect(json(await other.ask('root', `POST /pins/${cid}`))).toMatchObject({ visibility: 'undecided' })
+      },
+    })
+
+    await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
+  })
+
+  it('cause no doubt about a peer whose uploads all have pins', async () => {
+    const cluster = await startCluster(3)
+    onTestFinished(cluster.stop)
+    const [other, , holder = other] = cluster.peers
+    await holder.add('root', 'visibility=public', { page: 'for everybody' })
+    const foreign = await folderToCar({ page: 'from elsewhere' })
+
+    await holder.restart({
+      async whileStopped() {
+        const { visibility = 'public' } = json(await other.ask('root', `POST /pins/${foreign.cid}`))
+        expect(visibility).toBe('public')
+      },
+    })
   })
 })
 

@@ -6,7 +6,6 @@ import {
   type ClusterVersions,
   type Consensus,
   InvalidRequestError,
-  type Lease,
   type Member,
   type PinRequest,
   type PinWriteOptions,
@@ -15,7 +14,7 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import { bytesText, countText, entriesFromSource, isReservedOwner, nameOf, parseCid, usageText } from '@pinset/model'
+import { bytesText, countText, isReservedOwner, nameOf, parseCid, usageText } from '@pinset/model'
 
 import { explainNoLeader } from './catch-up.ts'
 import { checkReservedOwners } from './checks/reserved-owners.ts'
@@ -23,7 +22,7 @@ import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from 
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { compareMembers } from './monitor/agreement.ts'
 import { Adoption } from './pins/adoption.ts'
-import { gatherBlocks } from './pins/gather-blocks.ts'
+import { importEntries } from './pins/import-entries.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
@@ -110,7 +109,7 @@ function createWrites(
   components: ClusterComponents,
   init: ClusterInit,
 ): Pick<ClusterPins, Write | 'createImportStream'> & Versions {
-  const { consensus, counters, gate, ipfs, tracker } = components
+  const { consensus, counters, gate } = components
   const reserve = new LogReserve(components, init.peerId)
   const sizes = new StoredSizes(components)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
@@ -184,25 +183,7 @@ function createWrites(
       checkCid(options.successor)
       return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
-    async *createImportStream(entries, options = {}) {
-      if (options.noPin === true) await components.privateContent.announceUpload(options)
-
-      let own: AsyncDisposable | undefined
-      const keepProtection = (protection: AsyncDisposable): void => {
-        own = protection
-      }
-      const { onProtected = keepProtection } = options
-      const onLease = (lease: Lease): void => onProtected({ [Symbol.asyncDispose]: tracker.uploads.begin(lease) })
-      try {
-        yield* ipfs.add(entriesFromSource(entries), {
-          ...options,
-          onLease,
-          gather: (root) => gatherBlocks(components, root, options),
-        })
-      } finally {
-        await own?.[Symbol.asyncDispose]()
-      }
-    },
+    createImportStream: (entries, options) => importEntries(components, entries, options),
   }
 }
 

@@ -39,7 +39,7 @@ export interface ClusterComponents {
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
-  readonly privateContent: Pick<PrivateContent, 'announceUpload' | 'check' | 'isOnNoMember'>
+  readonly privateContent: Pick<PrivateContent, 'announcer' | 'check' | 'isOnNoMember'>
   readonly gate: VisibilityGate
   readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>
   readonly watch: IpfsWatch

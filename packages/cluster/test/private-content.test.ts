@@ -169,7 +169,7 @@ describe('PrivateContent', () => {
   })
 })
 
-describe('PrivateContent.announceUpload', () => {
+describe('PrivateContent.announcer', () => {
   it('waits until each member has applied the announcement', async () => {
     const { consensus, rpc, content } = await start()
     const applied = new Map<PeerId, number>()
@@ -181,7 +181,7 @@ describe('PrivateContent.announceUpload', () => {
       })
     }
 
-    await content.announceUpload({})
+    await content.announcer?.begin({})
     expect([...applied.values()]).toEqual([consensus.revision, consensus.revision])
   })
 
@@ -191,7 +191,7 @@ describe('PrivateContent.announceUpload', () => {
     rpc.respond(SELF.peerId, PROVENANCE, () => [])
 
     const startMs = performance.now()
-    await content.announceUpload({})
+    await content.announcer?.begin({})
     expect(performance.now() - startMs).toBeGreaterThan(3_400)
   })
 })

@@ -23,14 +23,14 @@ import {
 import { absenceText, bothVersionsOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
-import { setTimeout as delay } from 'node:timers/promises'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { LACKING_PRIVATE, LIST_BLOCKS, MAX_PROVENANCES, PROVENANCE, splitList } from '../rpc/methods.ts'
 import { BlockFilter } from './block-filter.ts'
 import { PrivateCopies, type PrivateCopiesComponents, REMOVED_MS } from './private-copies.ts'
 import { QuickPoll } from './quick-poll.ts'
-import { hasAnnounced, listUploaders, UPLOADERS_EXTENSION } from './uploaders.ts'
+import { UploadAnnouncer } from './upload-announcer.ts'
+import { hasUnpinnedUpload, listUploaders } from './uploaders.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = PinVisibility | 'foreign'
@@ -66,13 +66,13 @@ interface Responses {
 const NOW = Number.MAX_SAFE_INTEGER
 /** The longest wait of an undecided pin for the nodes of all running members. One of them may be broken. */
 const NODE_WAIT_MS = 10 * 60_000
-/** One announcement covers the uploads of this time. */
-const ANNOUNCEMENT_MS = 3_600_000
 /** A follower may fall behind, so it catches up again after this time. */
 const CURRENT_MS = 3_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
 export class PrivateContent implements Startable {
+  /** Undefined: the node knows nothing about privacy. */
+  readonly announcer: UploadAnnouncer | undefined
   readonly #components: PrivateContentComponents
   readonly #self: PeerId
   readonly #filter: BlockFilter
@@ -88,14 +88,16 @@ export class PrivateContent implements Startable {
   #lastRemoval = 0
   /** The revision at which a pin has last stopped being public. A member must have applied it before it responds. */
   #lastHiding = 0
-  /** The end of the last `announceUpload`, in Unix milliseconds. */
-  #announcedMs = 0
 
   constructor(components: PrivateContentComponents, self: PeerId) {
     this.#components = components
     this.#self = self
     this.#copies = new PrivateCopies(components, this.#stopped.signal)
     this.#filter = new BlockFilter(components, (signal) => this.#chooseWitnesses(signal))
+
+    // A member relies on its old state, and then on its filter.
+    const staleMs = CURRENT_MS + BLOCK_LIST_LIMITS.validMs
+    this.announcer = components.access && new UploadAnnouncer(components, { peerId: self, staleMs })
   }
 
   async start(): Promise<void> {
@@ -132,29 +134,13 @@ export class PrivateContent implements Startable {
       }),
     )
     await this.#filter.worker.start()
+    await this.announcer?.start()
   }
 
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
     this.#stopped.abort(new Error('the peer is stopping'))
-    await this.#filter.worker.stop()
-  }
-
-  /** Call this before the first block of an upload without a pin. Throws the same errors as `Consensus.logPin`. */
-  async announceUpload({ signal }: AbortOptions): Promise<void> {
-    const { access, consensus, rpc } = this.#components
-    if (access === undefined || Math.abs(Date.now() - this.#announcedMs) < ANNOUNCEMENT_MS) return
-
-    const { revision } = await consensus.logChange(UPLOADERS_EXTENSION, { peerId: this.#self }, { signal })
-
-    // The client may send its pin to any member next. A member responds when it has applied this revision.
-    const request = { cids: [], minRevision: revision }
-    const calls = consensus
-      .peers()
-      .membership.members.map(({ peerId }) => rpc.call(peerId, PROVENANCE, request, { signal }))
-    // A member that does not respond relies on its old state, and then on its filter, for at most this time.
-    await Promise.all(calls).catch(() => delay(CURRENT_MS + BLOCK_LIST_LIMITS.validMs, undefined, { signal }))
-    this.#announcedMs = Date.now()
+    await Promise.all([this.#filter.worker.stop(), this.announcer?.stop()])
   }
 
   /** False if a request for this CID needs no `check`. Reads only memory. */
@@ -261,7 +247,7 @@ export class PrivateContent implements Startable {
     const { consensus } = this.#components
     const { membership, index } = consensus.peers()
     const silent = membership.members.filter(({ peerId }) => !peerIds.includes(peerId))
-    if (silent.some(({ peerId }) => hasAnnounced(consensus, peerId, REMOVED_MS))) return Infinity
+    if (silent.some(({ peerId }) => hasUnpinnedUpload(consensus, peerId, REMOVED_MS))) return Infinity
     if (silent.length > 0) {
       // A silent member may be the only one that knows the blocks of a removed pin.
       const knowAll = (await this.#copies.areAllOn(peerIds)) && this.#copies.wereRemovedOn(peerIds)

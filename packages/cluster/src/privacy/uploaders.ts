@@ -1,7 +1,4 @@
-/**
- * An upload without a pin is private, but only one IPFS node knows its blocks. So its peer first tells the cluster that
- * it has such content. Other members then ask this peer before they take a CID for foreign.
- */
+/** The table of the peers that have stored uploads. `UploadAnnouncer` writes it, and `PrivateContent` reads it. */
 import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
 import type { PeerId } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
@@ -12,8 +9,9 @@ import { pinset as pb } from '../../generated/messages.js'
 
 const MAX_UPLOADERS = 512
 
-const announcement = z.object({ peerId: field.text({ max: 128 }) })
-const uploader = announcement.extend({ timeMs: field.int() })
+const peer = z.object({ peerId: field.text({ max: 128 }) })
+const announcement = peer.extend({ isUnpinned: z.boolean() })
+const uploader = peer.extend({ unpinnedMs: field.int().nullable() })
 const row = createCodec('uploaders', pb.Uploaders, z.object({ peers: field.list(uploader, MAX_UPLOADERS) }))
 
 type Uploader = ValueOf<typeof uploader>
@@ -27,19 +25,24 @@ export const UPLOADERS_EXTENSION: Extension<ValueOf<typeof announcement>> = {
   tables: [UPLOADERS],
   codec: createCodec('announce upload', pb.AnnounceUpload, announcement),
 
-  apply({ peerId }, { rows, timeMs }) {
-    const others = rows.get(UPLOADERS, '')?.peers.filter((each) => each.peerId !== peerId) ?? []
-    rows.set(UPLOADERS, '', { peers: [...others, { peerId, timeMs }].slice(-MAX_UPLOADERS) })
+  apply({ peerId, isUnpinned }, { rows, timeMs }) {
+    const peers = rows.get(UPLOADERS, '')?.peers ?? []
+    const before = peers.find((each) => each.peerId === peerId)
+    const others = peers.filter((each) => each !== before)
+
+    const unpinnedMs = isUnpinned ? timeMs : (before?.unpinnedMs ?? null)
+    rows.set(UPLOADERS, '', { peers: [...others, { peerId, unpinnedMs }].slice(-MAX_UPLOADERS) })
     return { kind: 'done' }
   },
 }
 
-/** The peers that have stored an upload without a pin, and when they last said so. A change replaces the array. */
+/** The peers that have stored an upload. A change replaces the array. */
 export function listUploaders(consensus: Pick<ExtensionHost, 'all'>): readonly Uploader[] {
   return consensus.all(UPLOADERS).get('')?.peers ?? NOBODY
 }
 
-/** Whether this peer has announced an upload within the last `maxAgeMs`. */
-export function hasAnnounced(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId, maxAgeMs: number): boolean {
-  return listUploaders(consensus).some((each) => each.peerId === peerId && Date.now() - each.timeMs < maxAgeMs)
+/** Whether this peer has announced an upload without a pin within the last `maxAgeMs`. */
+export function hasUnpinnedUpload(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId, maxAgeMs: number): boolean {
+  const unpinnedMs = listUploaders(consensus).find((each) => each.peerId === peerId)?.unpinnedMs ?? -Infinity
+  return Date.now() - unpinnedMs < maxAgeMs
 }

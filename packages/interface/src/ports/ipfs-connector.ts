@@ -216,9 +216,11 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 export interface ImportOptions extends AddOptions {
   /**
    * The caller will not pin the content. The peer tells the cluster, so that a later pin by CID does not publish the
-   * content. This may need a quorum.
+   * content. This may need a quorum, and so does the first upload to a peer.
    */
   readonly noPin?: boolean
+  /** The blocks are not from a user, so the peer tells the cluster nothing about them. No API passes this on. */
+  readonly isFeature?: boolean
   /**
    * Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the
    * stream does so at its end.

@@ -96,7 +96,8 @@ export class Poll {
   /** Stores a CAR file without roots. */
   async store(content: readonly Uint8Array[]): Promise<void> {
     const { peer, signal } = this
-    await Array.fromAsync(peer.cluster.createImportStream([{ path: '', content }], { format: 'car', signal }))
+    const options = { format: 'car', isFeature: true, signal } as const
+    await Array.fromAsync(peer.cluster.createImportStream([{ path: '', content }], options))
   }
 
   async usage(): Promise<OwnerUsage> {

@@ -93,7 +93,12 @@ export class ListVersions {
     let [newBytes, sentBytes] = [0, 0]
     const upload = async (roots: readonly CID[]): Promise<void> => {
       const content = [carHeader(roots), ...joinSmall(sections.splice(0))]
-      const options: ImportOptions = { format: 'car', signal, onProtected: (lease) => void leases.push(lease) }
+      const options: ImportOptions = {
+        format: 'car',
+        isFeature: true,
+        signal,
+        onProtected: (lease) => void leases.push(lease),
+      }
       sentBytes = newBytes
       await Array.fromAsync(cluster.createImportStream([{ path: '', content }], options))
     }
