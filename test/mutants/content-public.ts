@@ -7,9 +7,9 @@ const file = 'test/rules/public.test.ts'
 export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-uploader-is-not-asked',
-    file: 'packages/cluster/src/privacy/upload-announcer.ts',
-    find: 'this.#hasAnnouncedUnpinned : this.#isUploader',
-    replace: 'this.#hasAnnouncedUnpinned : true',
+    file: 'packages/cluster/src/privacy/private-content.ts',
+    find: '(each.reachable || each.peerId === this.#self ?',
+    replace: '(each.peerId === this.#self ?',
     harm: 'A pin through another peer publishes the blocks of an unfinished upload.',
     test: { file, name: 'when another peer pins them: a part' },
   },

@@ -121,6 +121,12 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
       expect((await holder.ask('root', 'POST /add', car(blocksToCar([cid], others)))).text).toContain(`${first?.cid}`)
       return cid
     },
+    async dropped(holder: TestPeer): Promise<string> {
+      const [site, page] = await Promise.all([folderToCar(SITE), folderToCar({ page: 'harmless' })])
+      const body = blocksToCar([page.cid], [...page.blocks, ...site.blocks])
+      expect((await holder.ask('root', 'POST /add?visibility=public', car(body))).text).toContain('dropped_blocks')
+      return site.cid
+    },
     async 'a part'(holder: TestPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
       expect((await holder.ask('root', 'POST /add', car(blocksToCar([], blocks)))).status).toBe(204)
@@ -141,7 +147,7 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     },
   )
 
-  it.each(['refused', 'incomplete'] as const)('stay hidden while their peer is off: %s', async (kind) => {
+  it.each(['refused', 'incomplete', 'dropped'] as const)('stay hidden while their peer is off: %s', async (kind) => {
     const cluster = await startCluster(3)
     onTestFinished(cluster.stop)
     const [other, , holder = other] = cluster.peers
@@ -156,11 +162,12 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
   })
 
-  it('cause no doubt about a peer whose uploads all have pins', async () => {
+  it('cause no doubt about a peer whose uploads have pins or no blocks', async () => {
     const cluster = await startCluster(3)
     onTestFinished(cluster.stop)
     const [other, , holder = other] = cluster.peers
     await holder.add('root', 'visibility=public', { page: 'for everybody' })
+    expect((await holder.ask('root', 'POST /add', car(Buffer.from('no CAR file')))).status).toBe(400)
     const foreign = await folderToCar({ page: 'from elsewhere' })
 
     await holder.restart({

@@ -181,7 +181,7 @@ describe('PrivateContent.announcer', () => {
       })
     }
 
-    await content.announcer?.begin({})
+    await content.announcer?.announce({})
     expect([...applied.values()]).toEqual([consensus.revision, consensus.revision])
   })
 
@@ -191,7 +191,7 @@ describe('PrivateContent.announcer', () => {
     rpc.respond(SELF.peerId, PROVENANCE, () => [])
 
     const startMs = performance.now()
-    await content.announcer?.begin({})
+    await content.announcer?.announce({})
     expect(performance.now() - startMs).toBeGreaterThan(3_400)
   })
 })
@@ -309,11 +309,16 @@ describe('PrivateContent.mayBePrivate', () => {
     expect(await content.check([twin])).toEqual(['private'])
   })
 
-  it('is true as soon as the first private pin is applied, because only its holder knows its blocks', async () => {
+  it('is true for the blocks of another member, also without private pins', async () => {
+    const { content } = await startWithLists()
+    expect(await vi.waitUntil(() => findSuspects(content, INNER), WAIT)).toEqual([INNER])
+  })
+
+  it('is true as soon as a private pin is applied, because only its holder knows its blocks', async () => {
     const { consensus, content } = await startWithLists()
-    await vi.waitUntil(() => findSuspects(content, INNER)?.length === 0, WAIT)
+    await vi.waitUntil(() => findSuspects(content), WAIT)
     const verdicts: boolean[] = []
-    consensus.events.on('pin:apply', () => verdicts.push(content.mayBePrivate(INNER)))
+    consensus.events.on('pin:apply', () => verdicts.push(content.mayBePrivate(FILM)))
     await consensus.put(DIARY)
     expect(verdicts).toEqual([true])
   })

@@ -27,7 +27,9 @@ export function notePrivate(context: Context, flags: PinFlags, { visibility }: P
 /** Says how the doubt about an undecided pin can end. */
 export function noteUndecided(context: Context, { visibility }: Pick<Pin, 'visibility'>): void {
   if (visibility !== 'undecided' || context.json) return
-  context.note('this pin is undecided: it may be a part of private content, so only members are asked for it')
+  context.note(
+    'this pin is undecided: it may be a part of private content or of an upload without a pin, so only members are asked for it',
+  )
   context.note(
     'start all peers; if `pinset status` shows a private pin without a copy, bring its content back (`pinset state import-blocks`) or remove that pin',
   )

@@ -1,6 +1,7 @@
 /** Stores an upload, protects it until it has its pins, and keeps it private if it gets none. */
-import type { AddedEntry, AddSource, ImportOptions, Lease } from '@pinset/interface'
+import type { AddedEntry, AddSource, ImportOptions, ImportStats, Lease } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import type { ClusterComponents } from '../components.ts'
 import { gatherBlocks } from './gather-blocks.ts'
@@ -13,7 +14,7 @@ export async function* importEntries(
 ): AsyncGenerator<AddedEntry> {
   const { ipfs, privateContent, tracker } = components
   const announcer = options.isFeature === true ? undefined : privateContent.announcer
-  await announcer?.begin(options)
+  if (options.noPin === true) await announcer?.announce(options)
 
   let own: AsyncDisposable | undefined
   const keepProtection = (protection: AsyncDisposable): void => {
@@ -21,27 +22,43 @@ export async function* importEntries(
   }
   const { onProtected = keepProtection } = options
 
-  let isStored = false
+  /** True while the node may have blocks that the roots of the upload will not cover. */
+  let hasLooseBlocks = false
+  async function* meter(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of options.meter?.(chunks) ?? chunks) {
+      hasLooseBlocks = true
+      yield chunk
+    }
+  }
+  // The blocks of a CAR file without roots are not loose. They are a part, and a later upload names its root.
+  const onImported = (stats: ImportStats): void => {
+    hasLooseBlocks = false
+    options.onImported?.(stats)
+  }
+
   const onLease = (lease: Lease): void => {
-    isStored = true
     const endLease = tracker.uploads.begin(lease)
     onProtected({
       async [Symbol.asyncDispose]() {
-        await Promise.all([endLease(), announcer?.end(lease.roots)])
+        await Promise.all([endLease(), announcer?.announceUnlessPinned(lease.roots)])
       },
     })
   }
 
   try {
-    yield* ipfs.add(entriesFromSource(entries), {
+    const gather = (root: CID): AsyncIterable<Uint8Array> => gatherBlocks(components, root, options)
+    for await (const entry of ipfs.add(entriesFromSource(entries), {
       ...options,
+      meter,
+      onImported,
       onLease,
-      gather: (root) => gatherBlocks(components, root, options),
-    })
-    // A CAR file without roots has no lease. It is a part, and a later upload names its root.
-    isStored = true
+      gather,
+    })) {
+      if (entry.droppedBlocks) hasLooseBlocks = true
+      yield entry
+    }
   } finally {
-    if (!isStored) await announcer?.fail()
+    if (hasLooseBlocks) await announcer?.announceLate()
     await own?.[Symbol.asyncDispose]()
   }
 }

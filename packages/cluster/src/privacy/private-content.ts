@@ -30,7 +30,7 @@ import { BlockFilter } from './block-filter.ts'
 import { PrivateCopies, type PrivateCopiesComponents, REMOVED_MS } from './private-copies.ts'
 import { QuickPoll } from './quick-poll.ts'
 import { UploadAnnouncer } from './upload-announcer.ts'
-import { hasUnpinnedUpload, listUploaders } from './uploaders.ts'
+import { hasAnnounced, listUploaders } from './uploaders.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = PinVisibility | 'foreign'
@@ -172,7 +172,7 @@ export class PrivateContent implements Startable {
 
   /**
    * Like `check`, but for undecided pins. The caller must have caught up.
-   * All reachable members are asked, because each of them may have had the doubt.
+   * All reachable members must respond, because each of them may have had the doubt.
    *
    * @param records - at most `MAX_PROVENANCES`.
    */
@@ -219,19 +219,10 @@ export class PrivateContent implements Startable {
     return this.#components.consensus.privatePins().length > 0
   }
 
+  /** Any of their nodes may have the blocks of an upload, also in a cluster without private pins. */
   #listReachable(): readonly PeerId[] {
     const { members } = this.#components.consensus.status()
     return members.flatMap((each) => (each.reachable || each.peerId === this.#self ? each.peerId : []))
-  }
-
-  /** The members to ask about a new CID. */
-  #chooseMembers(): readonly PeerId[] {
-    const hasPrivateContent = this.#hasPrivatePins || this.#copies.listRecentRemovals().length > 0
-    if (hasPrivateContent) return this.#listReachable()
-
-    const uploaders = new Set(listUploaders(this.#components.consensus).map(({ peerId }) => peerId))
-    if (uploaders.size === 0) return [this.#self]
-    return this.#listReachable().filter((peerId) => peerId === this.#self || uploaders.has(peerId))
   }
 
   /**
@@ -247,7 +238,7 @@ export class PrivateContent implements Startable {
     const { consensus } = this.#components
     const { membership, index } = consensus.peers()
     const silent = membership.members.filter(({ peerId }) => !peerIds.includes(peerId))
-    if (silent.some(({ peerId }) => hasUnpinnedUpload(consensus, peerId, REMOVED_MS))) return Infinity
+    if (silent.some(({ peerId }) => hasAnnounced(consensus, peerId, REMOVED_MS))) return Infinity
     if (silent.length > 0) {
       // A silent member may be the only one that knows the blocks of a removed pin.
       const knowAll = (await this.#copies.areAllOn(peerIds)) && this.#copies.wereRemovedOn(peerIds)
@@ -262,7 +253,7 @@ export class PrivateContent implements Startable {
   /** The members whose nodes together know all private blocks. Null: there is doubt. */
   async #chooseWitnesses(signal: AbortSignal): Promise<readonly PeerId[] | null> {
     if (!(await this.#catchUp(signal))) return null
-    const members = this.#chooseMembers()
+    const members = this.#listReachable()
     return (await this.#findCertainAfter(members, NOW)) < NOW ? members : null
   }
 
@@ -287,7 +278,7 @@ export class PrivateContent implements Startable {
     const suspects = cids.filter((cid, at) => pinned[at] === undefined && !this.#filter.lacks(cid))
     const required = this.#components.access === undefined ? [] : [this.#self]
     const questions = suspects.map((cid) => ({ cid, since: NOW, required }))
-    const verdicts = await this.#askMembers(this.#chooseMembers(), questions)
+    const verdicts = await this.#askMembers(this.#listReachable(), questions)
     const asked = new Map(suspects.map((cid, at) => [cid, verdicts[at]]))
     return cids.map((cid, at) => pinned[at] ?? asked.get(cid) ?? 'foreign')
   }

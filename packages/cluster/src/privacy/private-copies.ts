@@ -1,5 +1,5 @@
 /** Finds out whether some members together have all private pins. Then their nodes know all blocks of these pins. */
-import type { Consensus, PeerId, Pin, PinRecord, PrivatePinCount, PrivateRemoval, Rpc } from '@pinset/interface'
+import type { Consensus, PeerId, Pin, PinRecord, PrivatePinCount, Rpc } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -76,14 +76,11 @@ export class PrivateCopies {
     return records.every((record) => record?.pin.visibility !== 'private' || !needsCopy(record) || isHeld(record.pin))
   }
 
-  /** The removals of private pins whose blocks may still be stored. */
-  listRecentRemovals(): readonly PrivateRemoval[] {
-    return this.#components.consensus.privateRemovals().filter(({ timeMs }) => Date.now() - timeMs < REMOVED_MS)
-  }
-
   /** Whether each private pin that was removed lately had a holder among these members. */
   wereRemovedOn(peerIds: readonly PeerId[]): boolean {
-    const removals = this.listRecentRemovals()
+    const removals = this.#components.consensus
+      .privateRemovals()
+      .filter(({ timeMs }) => Date.now() - timeMs < REMOVED_MS)
     return removals.length === 0 || areAllocated(removals, peerIds)
   }
 

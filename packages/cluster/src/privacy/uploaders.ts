@@ -1,4 +1,4 @@
-/** The table of the peers that have stored uploads. `UploadAnnouncer` writes it, and `PrivateContent` reads it. */
+/** The table of the peers that have stored an upload without a pin. `UploadAnnouncer` writes it. */
 import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
 import type { PeerId } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
@@ -9,9 +9,8 @@ import { pinset as pb } from '../../generated/messages.js'
 
 const MAX_UPLOADERS = 512
 
-const peer = z.object({ peerId: field.text({ max: 128 }) })
-const announcement = peer.extend({ isUnpinned: z.boolean() })
-const uploader = peer.extend({ unpinnedMs: field.int().nullable() })
+const announcement = z.object({ peerId: field.text({ max: 128 }) })
+const uploader = announcement.extend({ timeMs: field.int() })
 const row = createCodec('uploaders', pb.Uploaders, z.object({ peers: field.list(uploader, MAX_UPLOADERS) }))
 
 type Uploader = ValueOf<typeof uploader>
@@ -25,24 +24,19 @@ export const UPLOADERS_EXTENSION: Extension<ValueOf<typeof announcement>> = {
   tables: [UPLOADERS],
   codec: createCodec('announce upload', pb.AnnounceUpload, announcement),
 
-  apply({ peerId, isUnpinned }, { rows, timeMs }) {
-    const peers = rows.get(UPLOADERS, '')?.peers ?? []
-    const before = peers.find((each) => each.peerId === peerId)
-    const others = peers.filter((each) => each !== before)
-
-    const unpinnedMs = isUnpinned ? timeMs : (before?.unpinnedMs ?? null)
-    rows.set(UPLOADERS, '', { peers: [...others, { peerId, unpinnedMs }].slice(-MAX_UPLOADERS) })
+  apply({ peerId }, { rows, timeMs }) {
+    const others = rows.get(UPLOADERS, '')?.peers.filter((each) => each.peerId !== peerId) ?? []
+    rows.set(UPLOADERS, '', { peers: [...others, { peerId, timeMs }].slice(-MAX_UPLOADERS) })
     return { kind: 'done' }
   },
 }
 
-/** The peers that have stored an upload. A change replaces the array. */
+/** The peers that have stored an upload without a pin, and when they last said so. A change replaces the array. */
 export function listUploaders(consensus: Pick<ExtensionHost, 'all'>): readonly Uploader[] {
   return consensus.all(UPLOADERS).get('')?.peers ?? NOBODY
 }
 
-/** Whether this peer has announced an upload without a pin within the last `maxAgeMs`. */
-export function hasUnpinnedUpload(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId, maxAgeMs: number): boolean {
-  const unpinnedMs = listUploaders(consensus).find((each) => each.peerId === peerId)?.unpinnedMs ?? -Infinity
-  return Date.now() - unpinnedMs < maxAgeMs
+/** Whether this peer has announced an upload within the last `maxAgeMs`. */
+export function hasAnnounced(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId, maxAgeMs: number): boolean {
+  return listUploaders(consensus).some((each) => each.peerId === peerId && Date.now() - each.timeMs < maxAgeMs)
 }

@@ -216,7 +216,7 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 export interface ImportOptions extends AddOptions {
   /**
    * The caller will not pin the content. The peer tells the cluster, so that a later pin by CID does not publish the
-   * content. This may need a quorum, and so does the first upload to a peer.
+   * content. This may need a quorum.
    */
   readonly noPin?: boolean
   /** The blocks are not from a user, so the peer tells the cluster nothing about them. No API passes this on. */
