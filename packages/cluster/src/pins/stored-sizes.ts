@@ -20,8 +20,8 @@ interface Question extends PromiseWithResolvers<number | undefined> {
 
 /** For larger content, the second write costs little beside the transfer. */
 const MAX_BYTES = 1 << 20
-/** A slow node must not hold up the writes. */
-const WAIT_MS = 100
+/** A hanging node must not hold up the writes. But on a busy peer, a shorter wait would only add the second write. */
+const WAIT_MS = 1_000
 const PAUSE_AFTER_FAILURE_MS = 5_000
 
 export class StoredSizes {
