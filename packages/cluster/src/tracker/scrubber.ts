@@ -1,10 +1,10 @@
 /**
- * The scrub: reads each copy again when its last check is too old, slowly and one at a time.
+ * The scrub: reads each copy again when its last check is too old, slowly. Small copies share one call.
  *
  * A pass goes through the whole pinset, and stores its position. So a restart neither begins a pass nor repeats one.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import type { Pin, PinRecord } from '@pinset/interface'
+import type { Pin, PinRecord, VerifyOptions } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -21,6 +21,7 @@ interface ScrubberContext extends JobContext {
 /** A complete copy, and the time of its last check in Unix milliseconds. */
 interface Checked {
   readonly pin: Pin
+  readonly bytes: number
   readonly checkedMs: number
 }
 
@@ -34,6 +35,8 @@ const MAX_PAUSE_MS = 3_600_000
 const REPAIR_MS = 5_000
 /** Each pin counts as at least this many bytes, so that a million tiny pins are throttled too. */
 const PIN_BYTES = 64 << 10
+/** For a larger copy, a call of its own costs little beside the reading. */
+const MAX_BATCHED_BYTES = 1 << 20
 
 export class Scrubber {
   readonly #context: ScrubberContext
@@ -72,9 +75,13 @@ export class Scrubber {
     let copies = 0
 
     for await (const { records } of pinsetPages(consensus, { after, pagePins: PAGE_PINS, signal })) {
-      for (const { pin, checkedMs } of await this.#findCopies(records, signal)) {
-        const isDue = isOlder(checkedMs, settings.intervalMs * (1 - 1 / PASSES_PER_INTERVAL))
-        const newMs = isDue ? await this.#scrub(pin, settings, signal) : undefined
+      const found = await this.#findCopies(records, signal)
+      const due = new Set(found.filter(({ checkedMs }) => isCheckDue(checkedMs, settings)))
+      const rechecked = await this.#scrubSmall([...due], settings, signal)
+
+      for (const copy of found) {
+        const { pin, checkedMs } = copy
+        const newMs = due.has(copy) ? (rechecked.get(pin) ?? (await this.#scrub(pin, settings, signal))) : undefined
         if (newMs !== undefined) copies += 1
         oldestMs = Math.min(oldestMs, newMs ?? checkedMs)
       }
@@ -100,30 +107,50 @@ export class Scrubber {
       records,
     )
     if (table.failure !== null) throw table.failure
-    const complete = records.flatMap(({ pin }, at) => (rows[at]?.mode ? { pin, checkedMs: rows[at].checkedMs } : []))
-    if (!ipfs.hasIndex) return complete
+    const complete = records.flatMap(({ pin }, at) => (rows[at]?.mode ? { ...rows[at], pin } : []))
+    return ipfs.hasIndex ? await this.#askNode(complete, signal) : complete
+  }
 
-    const copies = await ipfs.copies(
-      complete.map(({ pin }) => pin),
-      { signal },
-    )
-    return complete.flatMap(({ pin }, at) =>
-      copies[at]?.state === 'complete' ? { pin, checkedMs: copies[at].checkedMs } : [],
-    )
+  /** Those of the copies that are complete by the index of the node, with its figures. */
+  async #askNode(asked: readonly Checked[], signal: AbortSignal): Promise<readonly Checked[]> {
+    const pins = asked.map(({ pin }) => pin)
+    const copies = await this.#context.ipfs.copies(pins, { signal })
+    return pins.flatMap((pin, at) => (copies[at]?.state === 'complete' ? { ...copies[at], pin } : []))
+  }
+
+  /**
+   * Checks the small copies together. After damage or an error, the remaining copies need checks of their own.
+   *
+   * @returns the new time of the oldest check in each copy that has passed.
+   */
+  async #scrubSmall(
+    due: readonly Checked[],
+    settings: ScrubSettings,
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<Pin, number>> {
+    const { ipfs, logger } = this.#context
+    const small = due.filter(({ pin, bytes }) => pin.mode === 'recursive' && bytes <= MAX_BATCHED_BYTES)
+    if (ipfs.recheck === undefined || small.length === 0) return new Map()
+
+    const roots = small.map(({ pin }) => pin.cid)
+    await ipfs.recheck(roots, await prepareCheck(roots.length, settings, signal)).catch((err: unknown) => {
+      signal.throwIfAborted()
+      logger.debug('The scrub cannot check many copies together', { err })
+    })
+
+    const passed = (await this.#askNode(small, signal)).filter(({ checkedMs }) => !isCheckDue(checkedMs, settings))
+    return new Map(passed.map(({ pin, checkedMs }) => [pin, checkedMs]))
   }
 
   /** @returns the new time of the oldest check in this copy. Undefined: the copy was not checked. */
   async #scrub(pin: Pin, settings: ScrubSettings, signal: AbortSignal): Promise<number | undefined> {
     const { logger, verifier, watch } = this.#context
-    const { intervalMs, bytesPerSecond: maxBytesPerSecond } = settings
     const { error } = await watch.health()
     if (error !== '') throw new Error(error)
 
-    await delay((PIN_BYTES / maxBytesPerSecond) * 1000, undefined, { signal, ref: false })
-    // Skip the blocks that were read for another version, or before an interruption.
-    const sinceMs = Date.now() - intervalMs / 2
+    const options = await prepareCheck(1, settings, signal)
     try {
-      const { copy } = await verifier.verify(pin, { sinceMs, maxBytesPerSecond, repairTimeoutMs: REPAIR_MS, signal })
+      const { copy } = await verifier.verify(pin, { ...options, repairTimeoutMs: REPAIR_MS })
       return copy.state === 'complete' ? copy.checkedMs : Date.now()
     } catch (err) {
       // One copy must not keep the scrub from the others.
@@ -132,6 +159,21 @@ export class Scrubber {
       return undefined
     }
   }
+}
+
+/** Waits as long as the limit of the speed demands for this many pins, and returns the options of their check. */
+async function prepareCheck(
+  pins: number,
+  { intervalMs, bytesPerSecond }: ScrubSettings,
+  signal: AbortSignal,
+): Promise<Omit<VerifyOptions, 'repairTimeoutMs'>> {
+  await delay(((pins * PIN_BYTES) / bytesPerSecond) * 1000, undefined, { signal, ref: false })
+  // Skip the blocks that were read for another version, or before an interruption.
+  return { sinceMs: Date.now() - intervalMs / 2, maxBytesPerSecond: bytesPerSecond, signal }
+}
+
+function isCheckDue(checkedMs: number, { intervalMs }: ScrubSettings): boolean {
+  return isOlder(checkedMs, intervalMs * (1 - 1 / PASSES_PER_INTERVAL))
 }
 
 /** A time in the future comes from a clock that was wrong, so it counts as old. */

@@ -188,6 +188,11 @@ export interface IpfsCopies {
    */
   verify(pin: WantedPin, options: VerifyOptions): Promise<IpfsVerification & { readonly copy: IpfsCopy }>
   /**
+   * Reads and hashes many small DAGs with one call. Afterwards, `copies` shows the time of each check that has passed.
+   * Repairs nothing, and may end at the first damage. Undefined without `hasIndex`.
+   */
+  recheck?(roots: readonly CID[], options: Omit<VerifyOptions, 'repairTimeoutMs'>): Promise<void>
+  /**
    * Says that the node has all pins that it should have. Before this, the built-in node collects no garbage, and
    * abandoned leases stay.
    *

@@ -159,6 +159,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly verify: IpfsConnector['verify'] = ({ cid, mode }, { sinceMs, maxBytesPerSecond, repairTimeoutMs, signal }) =>
     this.#call('verify', { owner: this.#owner, cid, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs }, { signal })
 
+  readonly recheck: NonNullable<IpfsConnector['recheck']> = (cids, { sinceMs, maxBytesPerSecond, signal }) =>
+    this.#call('recheck', { cids, sinceMs, maxBytesPerSecond }, { signal })
+
   readonly reconciled: IpfsConnector['reconciled'] = (instance, options) =>
     this.#call('reconciled', { instance }, options)
 

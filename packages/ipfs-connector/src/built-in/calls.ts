@@ -78,6 +78,7 @@ export interface NodeCalls {
   sizes(request: Pins & { readonly maxBytes?: number | undefined }): readonly (number | undefined)[]
   storedBytes(request: Pins): readonly number[]
   verify(request: Owned<NodePin & Omit<VerifyOptions, 'signal'>>): IpfsVerification & { readonly copy: IpfsCopy }
+  recheck(request: Cids & Omit<VerifyOptions, 'repairTimeoutMs' | 'signal'>): void
   reconciled(request: { readonly instance: string }): void
   nextCollection(request: object): void
   runCollection(request: object): void

@@ -9,10 +9,19 @@ import type { IpfsNode } from '../node.ts'
 import { dagSize, storedBytes } from '../pins/dag-size.ts'
 import type { Pin } from '../pins/pin-table.ts'
 import type { PinProgress, PinToAdd } from '../pins/pins.ts'
-import { verifyPin } from '../pins/verify.ts'
+import { recheckDags, verifyPin } from '../pins/verify.ts'
 import type { Call, Handlers } from './call-server.ts'
 
-type Questions = 'findPins' | 'copies' | 'ownPins' | 'stat' | 'askOrigins' | 'sizes' | 'storedBytes' | 'verify'
+type Questions =
+  | 'findPins'
+  | 'copies'
+  | 'ownPins'
+  | 'stat'
+  | 'askOrigins'
+  | 'sizes'
+  | 'storedBytes'
+  | 'verify'
+  | 'recheck'
 
 const PAGE_PINS = 256
 /** `stat` has this many first blocks in memory at a time. */
@@ -104,6 +113,11 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
       return await pLimit(1).map(wanted, (pin) => storedBytes(store, toPin(pin, ''), call.signal))
     },
     verify: (request, call) => verify(node, request, call),
+    async recheck({ cids, sinceMs, maxBytesPerSecond }, call) {
+      await store.check()
+      call.report()
+      await recheckDags(store, cids, { sinceMs, maxBytesPerSecond, signal: call.signal })
+    },
   }
 }
 

@@ -2,6 +2,7 @@
 import { type CheckedStore, DagCheck, type DagCheckInit, storedLinks } from '@pinset/dag'
 import type { IpfsVerification } from '@pinset/interface'
 import { allocate } from '@pinset/resources'
+import type { CID } from 'multiformats/cid'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import { Session } from '../bitswap/wants.ts'
@@ -16,25 +17,46 @@ export async function verifyPin(
   { cid: root, isRecursive }: Omit<Pin, 'owner'>,
   init: Omit<DagCheckInit, 'batchBlocks'> & { readonly signal: AbortSignal },
 ): Promise<IpfsVerification> {
-  const { db, index } = store
   using transfer = store.begin(root)
   const session = new Session(root)
-  const checked: CheckedStore = {
+  const repair: CheckedStore['repair'] = async (cid, timeoutMs) => {
+    const timeout = AbortSignal.timeout(timeoutMs)
+    const signal = AbortSignal.any([init.signal, timeout])
+    const bytes = await bitswap.get(cid, { transfer, session, signal }).catch((err: unknown) => {
+      if (!timeout.aborted) throw err
+      return undefined
+    })
+    await transfer.flush()
+    return bytes
+  }
+
+  const checked = { ...createReader(store, { isRecursive }), repair }
+  const check = new DagCheck(checked, { ...init, batchBlocks: BATCH_BLOCKS })
+  await check.run([root])
+  await store.sync()
+  return { blocks: check.blocks, repaired: check.repaired, lost: check.lost }
+}
+
+/** See `IpfsCopies.recheck`. */
+export async function recheckDags(
+  store: BlockStore,
+  roots: readonly CID[],
+  init: Pick<DagCheckInit, 'maxBytesPerSecond' | 'signal' | 'sinceMs'>,
+): Promise<void> {
+  // Garbage collection must not take a DAG apart during its check.
+  using _ = store.begin(...roots)
+  const checked = { ...createReader(store, { isRecursive: true }), repair: async () => undefined }
+  await new DagCheck(checked, { ...init, repairTimeoutMs: 0, batchBlocks: BATCH_BLOCKS }).run(roots)
+}
+
+function createReader(store: BlockStore, { isRecursive }: Pick<Pin, 'isRecursive'>): Omit<CheckedStore, 'repair'> {
+  const { db, index } = store
+  return {
     async read(cid, parent) {
       const bytes = await store.get(cid, allocate(store.size(cid) ?? 0))
       if (bytes === undefined && parent !== undefined && store.isComplete(parent) && !store.isComplete(cid)) {
         db.discard(new Error(`the index lacks a link of ${parent.toString()}`))
       }
-      return bytes
-    },
-    async repair(cid, timeoutMs) {
-      const timeout = AbortSignal.timeout(timeoutMs)
-      const signal = AbortSignal.any([init.signal, timeout])
-      const bytes = await bitswap.get(cid, { transfer, session, signal }).catch((err: unknown) => {
-        if (!timeout.aborted) throw err
-        return undefined
-      })
-      await transfer.flush()
       return bytes
     },
     links: (cid, bytes) => (isRecursive ? storedLinks(cid, bytes) : []),
@@ -46,8 +68,4 @@ export async function verifyPin(
     remember: (dags) =>
       db.transaction(() => dags.map(({ cid, checkedMs }) => !isRecursive || index.setChecked(cid, checkedMs))),
   }
-  const check = new DagCheck(checked, { ...init, batchBlocks: BATCH_BLOCKS })
-  await check.run([root])
-  await store.sync()
-  return { blocks: check.blocks, repaired: check.repaired, lost: check.lost }
 }
