@@ -27,6 +27,7 @@ import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { StoredSizes } from './pins/stored-sizes.ts'
+import { WriteThrottle } from './pins/write-throttle.ts'
 import { isHidden } from './privacy/private-content.ts'
 import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
@@ -112,6 +113,7 @@ function createWrites(
   const { consensus, counters, gate } = components
   const reserve = new LogReserve(components, init.peerId)
   const sizes = new StoredSizes(components)
+  const throttle = new WriteThrottle(components)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
   const addSize = (request: PinRequest, options: PinWriteOptions): PinRequest | Promise<PinRequest> => {
@@ -126,6 +128,9 @@ function createWrites(
     async record(given, options) {
       if (isReservedOwner(given.owner)) await checkReservedOwners(consensus, [given], options)
       const checked = validatePinRequest(given, options.keepsExpiry === true ? 0 : undefined)
+      const pause = throttle.admit(1, options)
+      if (pause !== undefined) await pause
+
       const sized = addSize(checked, options)
       const valid = sized instanceof Promise ? await sized : sized
       if (!reserve.hasRoom()) await reserve.check(options)
@@ -157,6 +162,7 @@ function createWrites(
         logPins: async (pins, writing) => {
           await checkReservedOwners(consensus, pins, options)
           await checkListNotEmpty(components, pins, writing)
+          await throttle.admit(pins.length, options)
           await reserve.check(options)
           const sized = await Promise.all(pins.map(async (pin) => await sizes.complete(pin)))
           return await counters.write(gate.logPins(sized, writing))

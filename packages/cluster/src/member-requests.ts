@@ -102,6 +102,7 @@ export async function describePeer(
     pins,
     addedPins: tracker.uploads.roots,
     queuedBytes: tracker.queuedBytes,
+    backlog: tracker.backlog,
     revision,
     logFreeBytes,
     connectedMembers: connected.map((member) => member.peerId),

@@ -5,6 +5,7 @@ import { describe, expect, it, vi } from 'vitest'
 
 import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
+import { BATCH_ROWS } from '../src/tracker/jobs.ts'
 import { HAS_ROOTS } from '../src/tracker/sources.ts'
 import type { PinTrackerInit } from '../src/tracker/tracker-settings.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
@@ -277,5 +278,25 @@ describe('a rollback', () => {
     expect(await tracker.complete([pin.cid])).toEqual([])
     await eventually(() => expect(ipfs.fetching.size).toBe(1))
     expect(await responseFor(pin)).toMatchObject({ status: 'pinning', copy: { state: 'fetching' } })
+  })
+})
+
+describe('the backlog', () => {
+  it('counts the pins that wait for a member, and no absent pins', async () => {
+    addBob(1)
+    ipfs.immediate = false
+    await startTracker({ firstSliceMs: 3_600_000 })
+
+    // Two batches run.
+    await consensus.putAll(sizedPins(2 * BATCH_ROWS + 100))
+    await eventually(() => expect(tracker.backlog).toBeGreaterThanOrEqual(100))
+    await eventually(() => expect(tracker.backlog + ipfs.fetching.size).toBe(2 * BATCH_ROWS + 100))
+    const { backlog } = tracker
+
+    rpc.respond(BOB.peerId, HAS_ROOTS, () => ({ ipfsId: 'bob', usedBytes: 0, found: [] }))
+    const absent = pinOf('absent')
+    await consensus.put(absent)
+    await becomes(absent, 'pinning')
+    expect(tracker.backlog).toBe(backlog)
   })
 })

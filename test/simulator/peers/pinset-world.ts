@@ -75,6 +75,7 @@ function infoOf(world: World, peer: SimulatedPeer): PeerResponse {
     pins: { byStatus: {}, arrivingBytes: 0 },
     addedPins: 0,
     queuedBytes: 0,
+    backlog: 0,
     logFreeBytes: null,
     connectedMembers: [],
     ipfsNeighbours: [],

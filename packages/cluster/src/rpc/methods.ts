@@ -114,6 +114,8 @@ const peerResponse = z.object({
   addedPins: count,
   /** Bytes that this peer still has to fetch for pins of known size. */
   queuedBytes: count,
+  /** New pins that a member has, and that wait to be fetched. See `WriteThrottle`. */
+  backlog: count,
   /** `pins` contains all changes of the pinset up to this revision. 0: not known. */
   revision: count,
   /** The free space on the disk of the log. Null: not known. */

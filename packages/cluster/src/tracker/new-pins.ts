@@ -86,6 +86,11 @@ export class NewPins {
     return Array.from(this.#all.values(), ({ row }) => row)
   }
 
+  /** The number of pins that have a source, and wait for their batch. */
+  get backlog(): number {
+    return this.#waiting.batch.size
+  }
+
   /** All changes up to this revision have left the memory. */
   get settledRevision(): number {
     const [oldest] = this.#all.values()

@@ -229,6 +229,12 @@ export class PinTracker implements Startable {
     return countQueuedBytes([...countRows(cursor.newPins.rows), ...table.lastCounts], attempts.running.values())
   }
 
+  /** The number of new pins that a member has, and that wait to be fetched. Repairs and absent pins do not count. */
+  get backlog(): number {
+    const { cursor, watch } = this.#parts
+    return watch.error === null ? cursor.newPins.backlog : 0
+  }
+
   /**
    * Those of the CIDs whose content nobody ever had, as far as this peer can tell. See `Search`. None if the IPFS node
    * does not work.

@@ -66,6 +66,7 @@ export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
     pins: { byStatus: {}, arrivingBytes: 0 },
     addedPins: 0,
     queuedBytes: 0,
+    backlog: 0,
     revision: 1,
     logFreeBytes: null,
     connectedMembers: [],
