@@ -86,9 +86,10 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   await using pinRoot = createRootPinner(call)
   const toEntries = wrapWithDirectory ? keepUnnamed : nameUnnamed
   const entries = addedFrom(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
-  for await (const { path, cid, dagBytes, isRoot } of entries) {
+  for await (const { path, cid, dagBytes, isRoot, pinBytes } of entries) {
     if (pin && isRoot && !onlyHash) {
-      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }, { path })
+      const root = { cid, bytes: pinBytes, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }
+      await pinRoot(root, { path })
     }
     if (query.silent !== true) {
       yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }

@@ -1,6 +1,6 @@
 /** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
 import { type AddedRoot, chosenUnixfsOptions, type CONTENT, type QueryOf } from '@pinset/endpoints'
-import type { AddedEntry, AddEntry, AddOptions, ImportOptions } from '@pinset/interface'
+import type { AddedEntry, AddEntry, AddOptions, ImportOptions, ImportStats } from '@pinset/interface'
 import { CAR_TYPE, DEFAULT_PIN_OPTIONS, InvalidRequestError } from '@pinset/interface'
 import { freeAfterUse } from '@pinset/resources'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
@@ -21,6 +21,9 @@ import { createRootPinner } from '../upload/pin-roots.ts'
 import { readAhead } from '../upload/read-ahead.ts'
 import { checkCanPinFiles } from './readiness.ts'
 import { chosenOptions } from './requests.ts'
+
+/** Without a reason, each upload would create an exception with a stack trace. */
+const ENDED = new DOMException('the upload has ended', 'AbortError')
 
 export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
   add(call) {
@@ -51,9 +54,9 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         onProtected: pinRoot.onProtected,
         signal: call.signal,
       }
-      for await (const entry of addedFrom(call, options)) {
+      for await (const { pinBytes, ...entry } of addedFrom(call, options)) {
         const isPinned = !noPin && entry.isRoot
-        const root = { ...pinOptions, cid: entry.cid }
+        const root = { ...pinOptions, cid: entry.cid, bytes: pinBytes }
         const pinned = isPinned ? await pinRoot(root, { allowEmpty: query.allowEmpty, path: entry.path }) : undefined
         // For a CAR file, IPFS Cluster has the sum of its blocks in the field `bytes`.
         const contentBytes = addOptions.format === 'car' ? entry.dagBytes : entry.contentBytes
@@ -131,16 +134,23 @@ export async function* addedFrom(
   }
 
   async function* uploaded(): AsyncGenerator<Uploaded> {
+    // The only block of a small file is its whole DAG. The only block of a CAR file may link to stored blocks.
+    let pinBytes: number | undefined
+    const onImported = (stats: ImportStats): void => {
+      pinBytes = stats.blocks === 1 && options.format !== 'car' ? stats.blockBytes : undefined
+      options.onImported?.(stats)
+    }
+
     const added = onlyHash
       ? buildTree(entries(), options, () => {})
-      : call.cluster.createImportStream(entries(), { ...options, expectedBytes, joinsRoots: isOneVersion })
-    for await (const entry of added) yield { ...entry, isRoot: isRoot(entry, options) }
+      : call.cluster.createImportStream(entries(), { ...options, expectedBytes, joinsRoots: isOneVersion, onImported })
+    for await (const entry of added) yield { ...entry, isRoot: isRoot(entry, options), pinBytes }
   }
 
   try {
     yield* isOneVersion ? withOneRoot(uploaded()) : uploaded()
   } finally {
-    reading.abort()
+    reading.abort(ENDED)
   }
 }
 

@@ -13,6 +13,8 @@ export interface UploadName {
 export interface Uploaded extends AddedEntry {
   /** The entry is not inside of another one, so it needs a pin. */
   readonly isRoot: boolean
+  /** For `PinRequest.bytes`. Undefined: the IPFS node has to measure the DAG. */
+  readonly pinBytes: number | undefined
 }
 
 /**
