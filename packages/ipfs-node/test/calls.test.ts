@@ -266,6 +266,24 @@ describe('blocks', () => {
     await until(async () => (await node.collectGarbage(), storedBlocks(node) === 0))
   })
 
+  it('end many leases with one call', async () => {
+    const node = await nodes.start()
+    const leases: Lease[] = []
+    for (const block of [leaf(), leaf(), leaf()]) {
+      const car = file('a.car', carOf([block], [block]))
+      await collect(node.ipfs.add(streamOf([car]), { format: 'car', onLease: (lease) => leases.push(lease) }))
+    }
+    const send = vi.spyOn(FrameSocket.prototype, 'send')
+
+    await Promise.all(leases.slice(1).map((lease) => lease.release()))
+
+    expect(send.mock.calls.filter(([message]) => message.kind === 'call')).toHaveLength(1)
+    expect(await node.collectGarbage()).toHaveLength(2)
+
+    await must(leases[0]).release()
+    expect(await node.collectGarbage()).toHaveLength(1)
+  })
+
   it('keep their lease until the peer disconnects', async () => {
     const [node, block] = [await nodes.start(), leaf()]
     const leases: Lease[] = []

@@ -38,6 +38,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly #clusterId: () => string | null
   readonly #pinset: BuiltInConnectorInit['pinset']
   #hasToldStart = false
+  /** The call `release` that is about to be sent. */
+  #nextRelease: { readonly leases: string[]; readonly done: Promise<void> } | undefined
 
   constructor(init: BuiltInConnectorInit) {
     super(init)
@@ -223,10 +225,25 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       yield* sections
     }
     const stats = await this.#client.importBlocks(request, { car: car(), roots }, { idleTimeoutMs: stallMs, signal })
-    const end = (): Promise<void> => this.#call('release', request)
+    const end = (): Promise<void> => this.#release(request.lease)
     const abandon = (): void => void setTimeout(() => void end().catch(() => {}), abandonedMs).unref()
     const lease = { roots: roots(), release: () => end().catch(abandon), abandon }
     return { ...stats, lease: lease.roots.length === 0 ? undefined : lease }
+  }
+
+  /** The tracker ends many leases at once. They share one call. */
+  #release(lease: string): Promise<void> {
+    if (this.#nextRelease === undefined) {
+      const leases: string[] = []
+      const done = Promise.resolve().then(() => {
+        this.#nextRelease = undefined
+        return this.#call('release', { leases })
+      })
+      this.#nextRelease = { leases, done }
+    }
+
+    this.#nextRelease.leases.push(lease)
+    return this.#nextRelease.done
   }
 
   get #revision(): number | undefined {

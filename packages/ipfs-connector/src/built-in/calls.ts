@@ -95,7 +95,7 @@ export interface NodeCalls {
    * Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`.
    */
   importBlocks(request: { readonly lease: string; readonly expectedBytes?: number | undefined }): ImportStats
-  release(request: { readonly lease: string }): void
+  release(request: { readonly leases: readonly string[] }): void
 
   beginRoots(request: object): PinsetPosition | undefined
   setRoots(

@@ -59,7 +59,9 @@ export function createBlockHandlers(
       if (ranges === undefined) await sendBlocks(node, request, call)
       return ranges
     },
-    release: ({ lease }) => leases.release(lease),
+    release(request) {
+      for (const lease of request.leases) leases.release(lease)
+    },
     async importBlocks({ lease, expectedBytes }, call) {
       using _ = await node.blockLists.admitBlocks()
       using transfer = store.begin()
