@@ -29,15 +29,11 @@ import { writeList } from './support/pin-list.ts'
 import { etcdSystem, pinsetSystem, type PinSystem } from './support/pin-systems.ts'
 import { cidOfNumber } from './support/pins.ts'
 import { say } from './support/script.ts'
-import { measureCost } from './support/usage.ts'
+import { measureCost, untilQuiet } from './support/usage.ts'
 
 /** The most that etcd allows by default. */
 const PUTS_IN_TRANSACTION = 128
 const TRANSACTIONS_UNDER_WAY = 4
-/** The nodes never stop searching for absent CIDs, so a quiet cluster still uses this part of a core. */
-const QUIET_CORES = 0.25
-/** After an import, peers put their work off for up to four seconds. */
-const QUIET_SECONDS = 5
 
 const { values } = parseArgs({
   options: {
@@ -89,7 +85,7 @@ async function measureRun({
     return (cpuSeconds * 1e6) / pins
   }
   const imported = await measure('import', pids, importAll)
-  const settled = imported + (await measure('afterwards', pids, () => untilQuiet(pids)))
+  const settled = imported + (await measure('afterwards', pids, () => untilQuiet(pids, waitSeconds)))
   const nodes = machines.flatMap((machine) => machine.pids.slice(1))
   const listed = await whileSuspended(nodes, async () => {
     const microseconds = await measure('list', machines[0]?.pids ?? [], () => runToEnd(...listCommand))
@@ -167,13 +163,4 @@ async function whileSuspended<Result>(pids: readonly number[], work: () => Promi
 async function runToEnd(program: string, ...args: readonly string[]): Promise<void> {
   const [code] = (await once(spawn(program, args, { stdio: ['ignore', 'ignore', 'inherit'] }), 'close')) as [number]
   if (code !== 0) throw new Error(`${[program, ...args].join(' ')} has ended with ${code}`)
-}
-
-async function untilQuiet(pids: readonly number[]): Promise<void> {
-  for (let second = 0, quietSeconds = 0; second < waitSeconds; second += 1) {
-    const { cpuSeconds } = await measureCost(pids, () => delay(1000))
-    quietSeconds = cpuSeconds < QUIET_CORES ? quietSeconds + 1 : 0
-    if (quietSeconds === QUIET_SECONDS) return
-  }
-  say(`  the machines are still busy after ${waitSeconds} s`)
 }

@@ -1,10 +1,10 @@
 /** Three machines that keep content: Pinset and plain Kubo nodes behind one interface. */
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { ipfsNodeOf, TestCluster, until } from '../../test/end-to-end/harness.ts'
+import { ipfsNodeOf, TestCluster } from '../../test/end-to-end/harness.ts'
 import { TestKubo } from '../../test/kubo/test-kubo.ts'
 import { upload } from './http-content.ts'
-import { countPinned } from './pin-systems.ts'
+import { countPinned, untilPinned } from './pin-systems.ts'
 
 /** Without this pause and a full mesh, one of the new Kubo nodes often fetched only a few blocks per second. */
 const KUBO_SETTLE_MS = 2_000
@@ -57,10 +57,7 @@ export async function startPinset(stack: AsyncDisposableStack, program: string):
       const wanted = (await countPinned(first)) + files.length
       const url = kind === 'rest' ? `${api}/add` : `${ipfsProxy}/api/v0/add`
       await inParallel(files, callers, (file) => upload(url, file))
-      for (const peer of peers) {
-        const isDone = async (): Promise<boolean> => (await countPinned(peer)) >= wanted
-        await until(`${peer.name} has all uploads`, isDone, { timeoutMs: MAX_COPY_SECONDS * 1000 })
-      }
+      await untilPinned(peers, wanted, MAX_COPY_SECONDS)
     },
   }
 }

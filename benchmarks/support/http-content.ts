@@ -43,6 +43,15 @@ export async function pin(peer: TestPeer, cid: string, query = ''): Promise<void
   await post(`${peer.runFile.api}/pins/${cid}?replication=-1${query}`)
 }
 
+/** Pins a list of CIDs on all peers, with one request. */
+export async function pinList(peer: TestPeer, cids: readonly string[]): Promise<void> {
+  const init = { method: 'POST', body: `${cids.join('\n')}\n`, headers: { 'content-type': 'application/octet-stream' } }
+  const response = await peer.host.fetch(`${peer.runFile.api}/pins?replication=-1`, init)
+
+  const text = await response.text()
+  if (!text.includes(`"recorded":${cids.length},`)) throw new Error(`${peer.name} has refused a list: ${text}`)
+}
+
 export async function download(url: string, options: RequestOptions = {}): Promise<AsyncIterable<Buffer>> {
   const [response] = (await once(request(url, options).end(), 'response')) as [IncomingMessage]
   if (![200, 206].includes(response.statusCode ?? 0)) {

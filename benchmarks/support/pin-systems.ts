@@ -89,6 +89,14 @@ export async function countPinned(peer: TestPeer): Promise<number> {
   return pins.pinned ?? 0
 }
 
+/** Waits until each of these peers has verified at least this many pins. */
+export async function untilPinned(peers: readonly TestPeer[], pins: number, maxSeconds: number): Promise<void> {
+  for (const peer of peers) {
+    const isDone = async (): Promise<boolean> => (await countPinned(peer)) >= pins
+    await until(`${peer.name} has ${pins} pins`, isDone, { timeoutMs: maxSeconds * 1000 })
+  }
+}
+
 function leaderFirst<Member>(members: readonly Member[], leader: Member): readonly Member[] {
   return [leader, ...members.filter((member) => member !== leader)]
 }

@@ -5,11 +5,17 @@ import { readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { setTimeout as delay } from 'node:timers/promises'
 
 import { ipfsNodeOf, type TestPeer } from '../../test/end-to-end/harness.ts'
+import { say } from './script.ts'
 
 /** Linux counts CPU time in hundredths of a second. */
 const TICKS_PER_SECOND = 100
+/** A quiet cluster still uses this part of a core. */
+const QUIET_CORES = 0.25
+/** The peers of a baseline may put their work off for up to four seconds. */
+const QUIET_SECONDS = 5
 
 export interface CommandUsage {
   readonly seconds: number
@@ -115,6 +121,16 @@ export async function measureCost(pids: readonly number[], work: () => Promise<u
   const seconds = (performance.now() - beginMs) / 1000
   const cpuParts = read().map((after, at) => after - (before[at] ?? 0))
   return { seconds, cpuSeconds: cpuParts.reduce((sum, part) => sum + part), cpuParts }
+}
+
+/** Waits until these processes have used little CPU time for some seconds, but at most `maxSeconds`. */
+export async function untilQuiet(pids: readonly number[], maxSeconds: number): Promise<void> {
+  for (let second = 0, quietSeconds = 0; second < maxSeconds; second += 1) {
+    const { cpuSeconds } = await measureCost(pids, () => delay(1000))
+    quietSeconds = cpuSeconds < QUIET_CORES ? quietSeconds + 1 : 0
+    if (quietSeconds === QUIET_SECONDS) return
+  }
+  say(`  the machines are still busy after ${maxSeconds} s`)
 }
 
 /** utime and stime, or cutime and cstime of the children that have ended. See proc_pid_stat(5). */
