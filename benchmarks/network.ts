@@ -3,6 +3,7 @@
  *
  * ```
  * npm run bench -- network
+ * npm run bench -- network --only list --pins 500 --callers 16
  * npm run bench -- network --only slow --megabits 2 --queue 2000 --no-kubo
  * npm run bench -- network --only slow --megabits 10 --limit 100000 --megabytes 4 --behind-kubo
  * ```
@@ -11,6 +12,9 @@
  * one file, then 40 pins of one block. `--limit` sets `cluster.uploadBytesPerSecond`; `--behind-kubo` gives each peer a
  * Kubo. `far`: the time for one copy at a round trip of 100 ms, as the median of `--runs`. Pinset's time includes the
  * write to the pinset.
+ *
+ * `list`: the time until all three machines have a list of `--pins` files of 70 kB, at a round trip of 40 ms. Only the
+ * leader has their blocks. Pinset gets one request. Each Kubo gets `pin/add` for each CID, from `--callers` callers.
  *
  * Needs root, iproute2, nftables, and Python for the delay. The machines are network namespaces; the source uses CUBIC.
  */
@@ -26,18 +30,28 @@ import { BINARY, hasKubo } from '../test/kubo/test-kubo.ts'
 import { canMakeMachines } from '../test/machines/machines.ts'
 import { bytesWhenQuiet, delayLine, limitUplink, uplinkOf } from '../test/machines/slow-line.ts'
 import { UplinkLayout } from '../test/machines/uplink-layout.ts'
+import { count, median, spreadText, takeTurns } from './support/comparison.ts'
+import { inParallel } from './support/content-systems.ts'
+import { pinList } from './support/http-content.ts'
+import { countPinned, untilPinned } from './support/pin-systems.ts'
+import { printTable } from './support/script.ts'
 
 const PINS = 40
 const PIN_BYTES = 100_000
+const LISTED_BYTES = 70_000
+const LIST_TARGET = 0.6
+const KUBO_API = 'http://127.0.0.1:5101/api/v0'
 
 const { values } = parseArgs({
   allowNegative: true,
   options: {
-    only: { type: 'string', default: 'slow,far' },
+    only: { type: 'string', default: 'slow,far,list' },
     megabits: { type: 'string', default: '10,2' },
     megabytes: { type: 'string' },
     queue: { type: 'string', default: '2000' },
     runs: { type: 'string', default: '3' },
+    pins: { type: 'string', default: '500' },
+    callers: { type: 'string', default: '16' },
     limit: { type: 'string' },
     kubo: { type: 'boolean', default: true },
     'behind-kubo': { type: 'boolean', default: false },
@@ -53,16 +67,22 @@ interface System {
    */
   store(path: string): Promise<string>
   copy(cids: readonly string[], peers: readonly TestPeer[]): Promise<unknown>
+  /** The URL on `nas` that stores a file without a pin. */
+  readonly addUrl: string
+  /** Resolves when all machines have pinned the CIDs. */
+  pinEverywhere(cids: readonly string[]): Promise<unknown>
 }
 
 if (!canMakeMachines()) process.exit(1)
 if (values.only.includes('slow')) await slow()
 if (values.only.includes('far')) await far()
+if (values.only.includes('list')) await list()
 
 async function slow(): Promise<void> {
   await using layout = new UplinkLayout()
-  const { router, server, office } = layout
+  const { router, nas, server, office } = layout
   const systems = await start(layout)
+  const onlyOnNas = `${nas.runFile.api}/add?replication=1&user-allocations=${nas.runFile.peerId}`
   say('', 'sent ÷ size', 's', 'queue, ms', 'elections')
   for (const megabits of values.megabits.split(',').map(Number)) {
     const fileBytes = 1e6 * Number(values.megabytes ?? (megabits < 10 ? 8 : 30))
@@ -72,7 +92,7 @@ async function slow(): Promise<void> {
         const cids: string[] = []
         for (const size of sizes) {
           writeFileSync(join(layout.directoryOf('nas'), 'file'), randomBytes(size))
-          cids.push(await (sizes.length > 1 && system === layout ? storeQuickly(layout, size) : system.store('file')))
+          cids.push(await (sizes.length > 1 && name === 'Pinset' ? upload(nas, onlyOnNas, size) : system.store('file')))
         }
         await layout.lead(layout.nas)
         const [before, term] = [await bytesWhenQuiet(router), await layout.term()]
@@ -87,7 +107,7 @@ async function slow(): Promise<void> {
           (((await bytesWhenQuiet(router)) - before) / bytes).toFixed(2),
           seconds.toFixed(1),
           (backlog / megabits / 125).toFixed(0),
-          system === layout ? `${(await layout.term()) - term}` : '-',
+          name === 'Pinset' ? `${(await layout.term()) - term}` : '-',
         )
       }
     }
@@ -125,29 +145,70 @@ async function far(): Promise<void> {
   }
 }
 
+async function list(): Promise<void> {
+  const pins = count('--pins', values.pins, 100_000)
+  await using layout = new UplinkLayout()
+  await delayLine(layout.router, { roundTripMs: 40 })
+  const systems = await start(layout)
+
+  const results = await takeTurns([...systems.values()], count('--runs', values.runs, 100), async (system) => {
+    const cids: string[] = []
+    while (cids.length < pins) cids.push(await upload(layout.nas, system.addUrl, LISTED_BYTES))
+    await layout.lead(layout.nas)
+    return await time(() => system.pinEverywhere(cids))
+  })
+
+  const times = Array.from(systems.values(), results)
+  const [ours = NaN, theirs] = times.map(median)
+  const ratio = theirs === undefined ? [] : [(ours / theirs).toFixed(2), `≤ ${LIST_TARGET}`]
+  printTable([
+    ['40 ms', ...Array.from(systems.keys(), (name) => `${name}, s`), ...(ratio.length > 0 ? ['ratio', 'target'] : [])],
+    [`a list of ${pins} pins of ${LISTED_BYTES / 1000} kB`, ...times.map(spreadText), ...ratio],
+  ])
+}
+
 async function start(layout: UplinkLayout): Promise<Map<string, System>> {
   if (values.limit !== undefined) layout.configure(layout.nas, { PINSET_CLUSTER_UPLOAD_BYTES_PER_SECOND: values.limit })
   if (values['behind-kubo']) await Promise.all(layout.peers.map((peer) => layout.startKubo(peer)))
   await layout.form()
-  const systems = new Map<string, System>([['Pinset', layout]])
+  const systems = new Map<string, System>([['Pinset', layoutToSystem(layout)]])
   return values.kubo && hasKubo ? systems.set('Kubo', await startKubos(layout)) : systems
 }
 
-/** Adds a small file without starting a command. */
-async function storeQuickly({ nas }: UplinkLayout, size: number): Promise<string> {
+function layoutToSystem(layout: UplinkLayout): System {
+  const { nas, peers } = layout
+  return {
+    store: (path) => layout.store(path),
+    copy: (cids, receivers) => layout.copy(cids, receivers),
+    addUrl: `${nas.runFile.api}/add?no-pin=true`,
+    async pinEverywhere(cids) {
+      const before = await Promise.all(peers.map(countPinned))
+      await pinList(nas, cids)
+      for (const [at, peer] of peers.entries()) await untilPinned([peer], (before[at] ?? 0) + cids.length, 900)
+    },
+  }
+}
+
+/**
+ * Adds a small file without starting a command.
+ *
+ * @returns its CID.
+ */
+async function upload({ host }: TestPeer, url: string, size: number): Promise<string> {
   const content = randomBytes(size / 2).toString('hex')
   const body = `--part\r\nContent-Disposition: form-data; name="file"; filename="file"\r\n\r\n${content}\r\n--part--\r\n`
-  const url = `${nas.runFile.api}/add?replication=1&user-allocations=${nas.runFile.peerId}`
   const headers = { 'content-type': 'multipart/form-data; boundary=part' }
-  const response = await (await nas.host.fetch(url, { method: 'POST', body, headers })).text()
-  return (JSON.parse(response) as { cid: string }).cid
+  const response = await (await host.fetch(url, { method: 'POST', body, headers })).text()
+  const [, cid] = /"(?:cid|Hash)":"(\w+)"/u.exec(response) ?? []
+  if (cid === undefined) throw new Error(`${url} has refused an upload: ${response}`)
+  return cid
 }
 
 /** The Kubos are connected to each other directly. They end with their machines. */
 async function startKubos({ nas, server, office }: UplinkLayout): Promise<System> {
   const call = async (peer: TestPeer, command: string): Promise<string> => {
     const init = { method: 'POST', timeoutMs: 600_000 }
-    const response = await peer.host.fetch(`http://127.0.0.1:5101/api/v0/${command}`, init)
+    const response = await peer.host.fetch(`${KUBO_API}/${command}`, init)
     if (!response.ok) throw new Error(`${command}: ${await response.text()}`)
     return await response.text()
   }
@@ -173,6 +234,13 @@ async function startKubos({ nas, server, office }: UplinkLayout): Promise<System
     store: async (path) => (await text(spawn(nas, 'add', '--recursive', '--quieter', path))).trim(),
     copy: (cids, peers) =>
       Promise.all(peers.flatMap((peer) => cids.map((cid) => call(peer, `pin/add?progress=true&arg=${cid}`)))),
+    addUrl: `${KUBO_API}/add?pin=false&cid-version=1`,
+    pinEverywhere(cids) {
+      const callers = count('--callers', values.callers, 1000)
+      const pinAll = (peer: TestPeer): Promise<void> =>
+        inParallel(cids, callers, (cid) => call(peer, `pin/add?arg=${cid}`))
+      return Promise.all([nas, server, office].map(pinAll))
+    },
   }
 }
 
