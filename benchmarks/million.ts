@@ -6,27 +6,45 @@
  * npm run bench -- million
  * npm run bench -- million --pins 100000
  * npm run bench -- million --copies 1           each pin on one peer; then one of the peers is removed
+ * npm run bench -- million --real               pins with content; see below
  * ```
  *
- * It needs Linux, and ends after 6 minutes at the latest. The peers, their IPFS nodes and this program share the cores
- * of this machine.
+ * With `--real`, each pin is a block of 36 bytes that only the first peer has. Each step lasts until the copies are
+ * verified: the import, a restart, and a fourth peer. Each step prints the CPU time, the memory and the disk space.
+ *
+ * It needs Linux. Without `--real`, it ends after 6 minutes at the latest. The peers, their IPFS nodes and this program
+ * share the cores of this machine.
  */
 import { parseArgs } from 'node:util'
 
+import { count } from './support/comparison.ts'
 import { cidOfNumber } from './support/pins.ts'
+import { measureRealPins } from './support/real-pins.ts'
 import { say, secondsSince, WatchedCluster, type WatchedPeer } from './support/watched-cluster.ts'
 
 const REMOVAL_MS = 20_000
 const PINS_IN_CHUNK = 1000
 
 const { values } = parseArgs({
-  options: { pins: { type: 'string', default: '1000000' }, copies: { type: 'string', default: '-1' } },
+  options: {
+    pins: { type: 'string', default: '1000000' },
+    copies: { type: 'string', default: '-1' },
+    real: { type: 'boolean', default: false },
+  },
 })
-const pins = Number(values.pins)
+const pins = count('--pins', values.pins, 100_000_000)
 const copies = Number(values.copies)
 
-// No node has the content, so the IPFS node should search for only one pin at a time.
-await WatchedCluster.run({ maxSeconds: 360, ipfs: { concurrentPins: 1 } }, async (cluster, [first, , third]) => {
+if (values.real && copies !== -1) throw new Error('--real keeps each pin on all peers; leave out --copies')
+
+// No node has the content of absent pins, so the IPFS node should search for only one pin at a time.
+if (values.real) await measureRealPins(pins)
+else await WatchedCluster.run({ maxSeconds: 360, ipfs: { concurrentPins: 1 } }, measureAbsentPins)
+
+async function measureAbsentPins(
+  cluster: WatchedCluster,
+  [first, , third]: readonly [WatchedPeer, WatchedPeer, WatchedPeer],
+): Promise<void> {
   const { signal } = cluster
   const list = Array.from({ length: Math.ceil(pins / PINS_IN_CHUNK) }, (_, chunk) => chunkOf(chunk * PINS_IN_CHUNK))
   const beginMs = performance.now()
@@ -40,7 +58,7 @@ await WatchedCluster.run({ maxSeconds: 360, ipfs: { concurrentPins: 1 } }, async
   if (copies === -1) await restartAndJoin(cluster, first, third, revision)
   else await remove(cluster, first, third)
   await cluster.print()
-})
+}
 
 async function restartAndJoin(
   cluster: WatchedCluster,

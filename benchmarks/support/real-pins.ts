@@ -1,0 +1,109 @@
+/** The steps of `million --real`. */
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+
+import { ipfsNodeOf, PINSET, type TestCluster, type TestPeer } from '../../test/end-to-end/harness.ts'
+import { figureText } from './comparison.ts'
+import { startCluster } from './content-systems.ts'
+import { storeBlocks } from './http-content.ts'
+import { writeList } from './pin-list.ts'
+import { untilPinned } from './pin-systems.ts'
+import { printTable, say, withCleanUp } from './script.ts'
+import { cpuSecondsOfProcess, machineMebibytes, mebibytesOf, runCommand, untilQuiet } from './usage.ts'
+import { secondsSince } from './watched-cluster.ts'
+
+const BLOCKS_IN_UPLOAD = 10_000
+const MAX_COPY_SECONDS = 4 * 3600
+const MAX_QUIET_SECONDS = 300
+
+/** The bytes that a machine uses. The memory is without mapped files. */
+interface Footprint {
+  readonly memory: number
+  readonly disk: number
+}
+
+export async function measureRealPins(pins: number): Promise<void> {
+  await withCleanUp(async (stack, directory) => {
+    const cluster = await startCluster(stack, PINSET)
+    const [first, third] = [cluster.peer(1), cluster.peer(3)]
+    await untilQuiet(cluster.peers.flatMap(processesOf), MAX_QUIET_SECONDS)
+    const empty = readFootprint(third)
+
+    const step = async (work: (beginMs: number) => Promise<void>): Promise<void> => {
+      const before = new Map(cluster.peers.flatMap(processesOf).map((pid) => [pid, cpuSecondsOfProcess(pid)]))
+      say('')
+      await work(performance.now())
+      await untilQuiet(cluster.peers.flatMap(processesOf), MAX_QUIET_SECONDS)
+      printMachines(cluster, pins, empty, before)
+    }
+
+    const list = join(directory, 'pins.ndjson')
+    await storeContent(first, pins, list)
+
+    await step(async (beginMs) => {
+      say(`pinset state import: ${(await runCommand(first, ['state', 'import', list])).text}`)
+      await untilPinned(cluster.peers, pins, MAX_COPY_SECONDS)
+      say(`${pins} pins are verified on three peers after ${secondsSince(beginMs)}`)
+    })
+
+    await step(async () => {
+      await third.stop()
+      const beginMs = performance.now()
+      await third.start()
+      say(`Restart of ${third.name}: ready after ${secondsSince(beginMs)}`)
+      await untilPinned([third], pins, MAX_COPY_SECONDS)
+      say(`It reports all copies after ${secondsSince(beginMs)}`)
+    })
+
+    say(`\npinset status: ${(await runCommand(third, ['status'])).text}`)
+
+    await step(async (beginMs) => {
+      await untilPinned([await cluster.add()], pins, MAX_COPY_SECONDS)
+      say(`A fourth peer has verified all copies after ${secondsSince(beginMs)}`)
+    })
+  })
+}
+
+/** Stores the blocks without pins, and writes the list of their CIDs. */
+async function storeContent(peer: TestPeer, pins: number, list: string): Promise<void> {
+  const beginMs = performance.now()
+  const cids: string[] = []
+  while (cids.length < pins) cids.push(...(await storeBlocks(peer, Math.min(BLOCKS_IN_UPLOAD, pins - cids.length))))
+  say(`${peer.name} has stored ${pins} blocks: ${secondsSince(beginMs)}`)
+
+  await writeList(list, pins, (number) => cids[number] ?? '')
+}
+
+/**
+ * @param empty - a machine without pins. The bytes for each pin leave this part out.
+ * @param cpuBefore - the CPU seconds of each process before the step.
+ */
+function printMachines(
+  { peers }: TestCluster,
+  pins: number,
+  empty: Footprint,
+  cpuBefore: ReadonlyMap<number, number>,
+): void {
+  const lines = peers.map((peer) => {
+    const pids = processesOf(peer)
+    const cpuSeconds = pids.map((pid) => cpuSecondsOfProcess(pid) - (cpuBefore.get(pid) ?? 0))
+    const used = readFootprint(peer)
+    const sizes = (part: keyof Footprint): number[] => [used[part] / 2 ** 20, (used[part] - empty[part]) / pins]
+    const figures = [...sizes('memory'), machineMebibytes(pids, 'VmHWM'), ...sizes('disk')]
+    return [peer.name, cpuSeconds.map(figureText).join(' + '), ...figures.map(figureText)]
+  })
+
+  printTable([
+    ['until quiet', 'CPU s, peer + node', 'memory, MiB', 'B/pin', 'peak with mapped files', 'disk, MiB', 'B/pin'],
+    ...lines,
+  ])
+}
+
+function readFootprint(peer: TestPeer): Footprint {
+  const [disk] = execFileSync('du', ['-s', '--block-size=1', peer.directory], { encoding: 'utf8' }).split('\t')
+  return { memory: mebibytesOf(processesOf(peer), 'RssAnon') * 2 ** 20, disk: Number(disk) }
+}
+
+function processesOf(peer: TestPeer): readonly number[] {
+  return [peer.runFile.pid, ipfsNodeOf(peer)]
+}
