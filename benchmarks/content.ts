@@ -6,6 +6,7 @@
  * npm run bench -- content
  * npm run bench -- content --baseline main                   also measures a commit or a built checkout, like `compare`
  * npm run bench -- content --rows get,gateway --runs 1       the names are in the table below
+ * npm run bench -- content --rows gateway,rpc-cat,add        the three targets for a large file
  * npm run bench -- content --mebibytes 4096 --files 100 --uploads 100
  * ```
  *
@@ -49,8 +50,8 @@ const idleMs = values.quick ? 1000 : 60_000
 
 /** The lines of the result: a title, and the rows with their targets. */
 const TABLE = [
-  [`CPU: add ${mebibytes} MiB`, { add: 1 }],
-  ['CPU: get it; through the gateway', { get: 1, gateway: 1.5 }],
+  [`CPU for ${mebibytes} MiB: gateway; cat with Kubo's RPC API; add`, { gateway: 1, 'rpc-cat': 1.3, add: 1 }],
+  ["CPU: get it; add it with Kubo's RPC API", { get: 1, 'rpc-add': 1 }],
   [`CPU: add ${figureText(files)} files; get them`, { 'add-files': 0.7, 'get-files': 1.4 }],
   [`CPU: ${figureText(uploads)} separate small uploads`, { uploads: 1.5 }],
   ['memory of a machine: idle; peak', { idle: 1.9, peak: 1.7 }],
@@ -58,7 +59,6 @@ const TABLE = [
   ['CPU: add the files again; each through the gateway', { 'add-again': null, 'gateway-files': null }],
   ['CPU: multipart upload; import of a CAR file', { multipart: 1, 'car-import': 1 }],
   [`CPU: export of a CAR file; ${READERS} readers at once`, { 'car-export': 1.5, readers: 1.5 }],
-  ["CPU: add; cat with Kubo's RPC API", { 'rpc-add': 1, 'rpc-cat': 1.5 }],
 ] as const
 type Row = (typeof TABLE)[number] extends readonly [string, infer Rows]
   ? Rows extends unknown
