@@ -76,7 +76,7 @@ async function peerWithNewcomer(
   const init = { peerId: SELF, name: 'first', tags: {}, version: '1', newcomerWaitMs }
   const privateContent = {
     check: async (cids: readonly unknown[]) => cids.map(() => 'foreign' as const),
-    announceUpload: async () => {},
+    announcer: undefined,
     mayBePrivate: () => true,
     isOnNoMember: () => true,
   }
