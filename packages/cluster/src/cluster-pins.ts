@@ -1,4 +1,5 @@
 /** Checks requests for pins and content, and passes them on. */
+import { IDENTITY } from '@pinset/dag'
 import {
   type AbortOptions,
   type Cluster,
@@ -134,7 +135,10 @@ function createWrites(
       const sized = addSize(checked, options)
       const valid = sized instanceof Promise ? await sized : sized
       if (!reserve.hasRoom()) await reserve.check(options)
-      const written = await counters.write(gate.logPin(valid, options))
+
+      const isMeasuredHere = valid !== checked && valid.cid.multihash.code !== IDENTITY
+      const writing = options.isUpload === true || isMeasuredHere ? { ...options, holder: init.peerId } : options
+      const written = await counters.write(gate.logPin(valid, writing))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written
     },

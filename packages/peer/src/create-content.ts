@@ -74,7 +74,7 @@ export async function createContent(
 
   const { every, bytesPerSecond } = config.scrub
   const tracker = new PinTracker(
-    { consensus, rpc, ipfs, watch, ipfsConnections, logger },
+    { consensus, rpc, ipfs, watch, ipfsConnections, reports, logger },
     {
       directory: join(directory.path, 'tracker'),
       concurrency: config.ipfs.concurrentPins,

@@ -28,7 +28,8 @@ export class PinPacker {
     if (event.kind !== 'pin' || !event.isNew || event.isUpload === true || event.requests?.length !== 1) return event
     const model = this.#model
     const request = event.requests[0] as StoredRequest
-    if (model === undefined || model.event.actor !== event.actor || !areAlike(model.request, request)) {
+    const isSameWriter = model?.event.actor === event.actor && model?.event.holder === event.holder
+    if (model === undefined || !isSameWriter || !areAlike(model.request, request)) {
       this.#model = { event, request }
       return event
     }

@@ -3,6 +3,7 @@ import type { CompleteCopy, PinStatus } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setTimeout } from 'node:timers/promises'
 
+import { MAX_BATCHED_BYTES } from './batch-fetcher.ts'
 import type { Row, RowChange } from './copy-row.ts'
 import { BATCH_ROWS, type BatchStep, type Job, type JobContext, type Step } from './jobs.ts'
 import type { NewPins } from './new-pins.ts'
@@ -39,22 +40,35 @@ export async function pinAndUnpin(context: JobContext, newPins: NewPins, signal:
 }
 
 async function pinStored(
-  { ipfs, jobs, logger, quotas, table }: JobContext,
+  context: JobContext,
   batch: readonly Job[],
   signal: AbortSignal,
 ): Promise<readonly RowChange[]> {
+  const { ipfs, jobs, logger, quotas, table } = context
   const areLimited = await quotas.areLimited(batch.map(({ record }) => record))
+  const sources = findHolders(
+    context,
+    batch.filter((_, at) => areLimited[at] === false),
+  )
+
   // A quota never costs a copy.
-  const allowed = batch.filter(({ row }, at) => areLimited[at] === false || row.mode === 'recursive')
+  const allowed = batch.filter(
+    (job, at) => !sources.has(job) && (areLimited[at] === false || job.row.mode === 'recursive'),
+  )
   const pins = allowed.map((job) => jobs.toMake(job))
   // After an error, each pin gets an attempt of its own, which reports the reason.
-  const found = await ipfs.pinStored(pins, { signal }).catch((err: unknown) => {
+  const giveUp = (err: unknown): [] => {
     signal.throwIfAborted()
     logger.debug('Cannot pin stored content', { err })
     return []
-  })
+  }
+  const found = pins.length === 0 ? [] : await ipfs.pinStored(pins, { signal }).catch(giveUp)
+
   const copies = new Map(found.map((copy, at) => [allowed[at], copy]))
   return batch.map((job) => {
+    const source = sources.get(job)
+    if (source !== undefined) return { queue: 'batch', search: 'unknown', ...source }
+
     const copy = copies.get(job)
     // The node keeps all blocks of a pin that has become direct, until the peer has caught up.
     if (job.pin.mode === 'direct' && !jobs.hasCaughtUp && mayBeRecursive(job.row, copy)) {
@@ -63,6 +77,29 @@ async function pinStored(
 
     return copy === undefined ? { queue: 'ask' } : jobs.complete(job, copy)
   })
+}
+
+/**
+ * The sources of the small new pins whose holder is another member that works. The fetch of such a pin needs no call
+ * before it, and also finds stored content.
+ */
+function findHolders(
+  { consensus, jobs, reports }: JobContext,
+  batch: readonly Job[],
+): ReadonlyMap<Job, Pick<Row, 'source' | 'sourceBytes'>> {
+  const sources = new Map<Job, Pick<Row, 'source' | 'sourceBytes'>>()
+  const named = batch.filter(({ holder }) => holder !== undefined && holder !== jobs.peerId)
+  // A peer that catches up sees old holders.
+  if (named.length === 0 || !jobs.hasCaughtUp) return sources
+
+  const reachable = consensus.status().members.filter((member) => member.reachable)
+  const nodes = new Map(reachable.map(({ peerId }) => [peerId, reports?.get(peerId).response?.ipfs?.id]))
+  for (const job of named) {
+    const source = job.holder && nodes.get(job.holder)
+    const sourceBytes = job.pin.bytes ?? Infinity
+    if (source !== undefined && sourceBytes <= MAX_BATCHED_BYTES) sources.set(job, { source, sourceBytes })
+  }
+  return sources
 }
 
 /** After a missed change, a row of the table does not know the mode of the copy that the node has. */

@@ -2,6 +2,7 @@
 import type { Consensus, IpfsConnector, Logger, PinRecord, Rpc } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
@@ -14,6 +15,8 @@ export interface PinTrackerComponents {
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
   readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
+  /** Without the reports, the tracker asks the members about every pin. */
+  readonly reports?: Pick<MemberReports, 'get'>
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
   readonly logger: Logger
 }

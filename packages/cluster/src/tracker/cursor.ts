@@ -198,7 +198,7 @@ export class Cursor {
     const completeMode = earlier === undefined ? this.#completeModeOf(change.before) : earlier.completeMode
     if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin', completeMode })
 
-    const { pin, requests = [], revision, before, isNew, isUpload = false } = change
+    const { pin, requests = [], revision, before, holder, isNew, isUpload = false } = change
     if (!this.#context.settings.isAllocatedHere(pin)) {
       const wasMoved = before !== undefined && before.pin.allocations.join() !== pin.allocations.join()
       const mayBeStored = wasMoved || isUploaded(pin.cid) || (!jobs.hasCaughtUp && this.#unapplied.has(key))
@@ -213,7 +213,7 @@ export class Cursor {
     const work = { cid: key, queue: 'new', pinBytes: pin.bytes, search, isUrgent, completeMode } as const
 
     const isFirstWork = isNew && earlier === undefined
-    if (!isFirstWork || !this.newPins.add(work, { pin, requests, modifiedIndex: revision })) this.#add(work)
+    if (!isFirstWork || !this.newPins.add(work, { pin, requests, modifiedIndex: revision }, holder)) this.#add(work)
   }
 
   #add(work: KeyedWork): void {

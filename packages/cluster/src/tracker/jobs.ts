@@ -30,6 +30,8 @@ export interface Job {
   readonly row: Row
   readonly record: PinRecord
   readonly pin: Pin
+  /** Only for a new pin. See `PinWriteOptions.holder`. */
+  readonly holder?: PeerId | undefined
 }
 
 /**

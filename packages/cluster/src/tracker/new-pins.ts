@@ -4,7 +4,7 @@
  * These rows take the same steps as the rows of the table. They move there when they fail, need an attempt of their
  * own, or their pin changes. A crash loses them, so the stored revision stays before the oldest one.
  */
-import type { PinRecord } from '@pinset/interface'
+import type { PeerId, PinRecord } from '@pinset/interface'
 
 import type { Queue, Row, RowChange } from './copy-row.ts'
 import type { NewWork } from './copy-table.ts'
@@ -20,6 +20,7 @@ export type KeyedWork = NewWork & { readonly cid: string }
 interface NewPin {
   readonly work: KeyedWork
   readonly record: PinRecord
+  readonly holder: PeerId | undefined
   row: Row
   /** Undefined while the pin waits. */
   running: RunningStep | undefined
@@ -49,11 +50,15 @@ export class NewPins {
     this.#onChange = onChange
   }
 
-  /** @returns false if the memory is full. */
-  add(work: KeyedWork, record: PinRecord): boolean {
+  /**
+   * @param holder - see `PinWriteOptions.holder`.
+   * @returns false if the memory is full.
+   */
+  add(work: KeyedWork, record: PinRecord, holder: PeerId | undefined): boolean {
     if (this.#all.size >= MAX_NEW_PINS) return false
 
-    const pin = { work, record, row: this.#context.table.createRow(record.pin.cid, work), running: undefined }
+    const row = this.#context.table.createRow(record.pin.cid, work)
+    const pin = { work, record, holder, row, running: undefined }
     this.#all.set(work.cid, pin)
     this.#waiting.new.add(pin)
     return true
@@ -115,7 +120,7 @@ export class NewPins {
       const pins = queue === 'new' ? await this.#leaveToTable(running.pins) : running.pins
       signal.throwIfAborted()
 
-      const jobs = pins.map(({ row, record }) => ({ row, record, pin: record.pin }))
+      const jobs = pins.map(({ row, record, holder }) => ({ row, record, holder, pin: record.pin }))
       const changes = jobs.length === 0 ? [] : await step(jobs, signal)
       signal.throwIfAborted()
       this.#finish(pins, changes)

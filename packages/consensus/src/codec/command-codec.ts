@@ -22,6 +22,7 @@ export const commandCodec = createCodec(
     actor,
     isNew: z.boolean(),
     isUpload: z.boolean(),
+    holder: optional(field.peerId),
     denied: optional(field.bytes({ max: PIN_MANY_LIMITS.maxPins })),
   }),
 )
@@ -37,8 +38,9 @@ export function toCommand(request: PinsetRequest, options: PinWriteOptions & Pin
   }
   if (request.kind.endsWith('-many') || request.kind === 'rename') checkMany(listCids(request))
 
-  const { names = [], original, isAttempt = false } = options
-  const command = { request, idempotency: null, ifModifiedIndex, ifNameUnchangedSince, names, actor, isNew, isUpload }
+  const { names = [], original, isAttempt = false, holder } = options
+  const conditions = { ifModifiedIndex, ifNameUnchangedSince, names }
+  const command = { request, idempotency: null, ...conditions, actor, isNew, isUpload, holder }
   if (key === undefined) return command
 
   const asked = original && {

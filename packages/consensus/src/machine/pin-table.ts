@@ -259,12 +259,13 @@ export class PinWriter {
     if (after !== undefined) countPin(rows, after.pin, 1)
     if (owners === null) return
 
-    const { actor, isUpload } = this.#command
+    const { actor, holder, isUpload } = this.#command
     const change: Mutable<PinsetChange> =
       after === undefined
         ? { kind: 'unpin', revision, owners, cid, name: (before as PinRecord).pin.name }
         : { kind: 'pin', revision, owners, pin: after.pin, requests: after.requests, isNew: before === undefined }
     if (isUpload && change.kind === 'pin') change.isUpload = true
+    if (holder !== undefined && change.kind === 'pin') change.holder = holder
     if (before !== undefined) change.before = before
     if (actor !== '') change.actor = actor
     this.#onChange(change)

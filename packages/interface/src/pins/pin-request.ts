@@ -100,6 +100,8 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
+  /** A member that has the whole content now. Other members fetch from it without asking first. It is not stored. */
+  readonly holder?: PeerId | undefined
   /** For an upload: the known paths of its root, for the check for files such as `.env`. They are not stored. */
   readonly paths?: readonly string[] | undefined
   /** A feature of the cluster writes for itself, so it may add requests of a reserved owner. No API passes this on. */
