@@ -23,7 +23,9 @@ export interface UndecidedPinsComponents {
 }
 
 const ROUND_MS = 2_000
-/** A round reads all undecided pins, so the rounds may take only this share of the time. */
+/** A doubt may last for days. So a round ends after this many pages without a decision, and the next one continues. */
+const FRUITLESS_PAGES = 8
+/** The rounds may take only this share of the time. */
 const TIME_SHARE = 0.25
 /** The decisions for one page fit into one operation, also with the longest CIDs. */
 const PAGE_PINS = Math.floor(PIN_MANY_LIMITS.maxBytes / (PIN_LIMITS.maxCidBytes + 10))
@@ -31,20 +33,29 @@ const PAGE_PINS = Math.floor(PIN_MANY_LIMITS.maxBytes / (PIN_LIMITS.maxCidBytes 
 export function decideUndecidedPins(components: UndecidedPinsComponents): LeaderTask {
   const { consensus, logger } = components
   return async ({ signal: leading }) => {
+    let after: CID | undefined
     const worker = new Worker({ task: 'decide the visibility of pins', logger, share: () => TIME_SHARE }, async () => {
-      const pages = pinsetPages(consensus, { select: { by: 'undecided' }, pagePins: PAGE_PINS, signal: leading })
-      for await (const { records } of pages) await decidePage(components, records, leading)
+      const range = { select: { by: 'undecided' }, after, pagePins: PAGE_PINS, signal: leading } as const
+      let fruitless = 0
+      for await (const { records } of pinsetPages(consensus, range)) {
+        if (!(await decidePage(components, records, leading))) fruitless += 1
+        after = records.at(-1)?.pin.cid
+        if (fruitless === FRUITLESS_PAGES) return ROUND_MS
+      }
+
+      after = undefined
       return ROUND_MS
     })
     await worker.runUntil(leading)
   }
 }
 
+/** @returns whether it has decided any pin. */
 async function decidePage(
   components: UndecidedPinsComponents,
   records: readonly PinRecord[],
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const { consensus, privateContent } = components
   const cids = records.map(({ pin }) => pin.cid)
   const { revision } = await consensus.find([], { consistency: 'linearizable', signal })
@@ -62,6 +73,7 @@ async function decidePage(
   updates.push(...(await decideStored(components, stored, signal)))
 
   if (updates.length > 0) await consensus.logUpdates(updates, { ifUnchangedSince: revision, signal })
+  return updates.length > 0
 }
 
 /**
