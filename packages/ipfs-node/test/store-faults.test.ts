@@ -244,6 +244,25 @@ describe('garbage collection', () => {
     expect(await disk.collectOnRequest()).toHaveLength(blocksOf(root).length)
   })
 
+  it('compares all links and pins only if a lease may end', async () => {
+    const disk = await Disk.create(root)
+    await disk.addGarbage()
+    const read = vi.spyOn(disk.store.db, 'all')
+    const countComparisons = (): number => read.mock.calls.filter(([sql]) => sql.includes('isIndexed')).length
+
+    expect(await disk.collectOnRequest({ expiredMs: -Infinity })).toHaveLength(0)
+    expect(countComparisons()).toBe(0)
+
+    const oldest = disk.store.index.find(dagOf('garbage').cid)
+    expect(await disk.collectOnRequest({ expiredMs: must(oldest).leasedMs })).toHaveLength(1)
+    expect(countComparisons()).toBeGreaterThan(0)
+
+    await disk.addGarbage()
+    read.mockClear()
+    expect(await disk.collectOnRequest({ expiredMs: -Infinity, neededBytes: Infinity })).toHaveLength(1)
+    expect(countComparisons()).toBeGreaterThan(0)
+  })
+
   it('searches all blocks if space is needed', async () => {
     const disk = await Disk.create(root)
     await disk.collectOnRequest()

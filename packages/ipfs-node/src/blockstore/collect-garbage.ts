@@ -117,8 +117,7 @@ export async function* collectGarbage(
   options: CollectOptions,
 ): AsyncGenerator<MultihashDigest, Collected> {
   await findLeases(store, options)
-  // An empty queue stays empty, so no block can be deleted by mistake.
-  if (store.db.get('SELECT 1 FROM garbage') !== undefined) await checkReferences(store, options.signal)
+  if (mayEndLease(store, options)) await checkReferences(store, options.signal)
   return yield* new Collection(store, options).run()
 }
 
@@ -291,6 +290,12 @@ async function findLeases(store: BlockStore, { neededBytes = 0, signal }: Collec
   if (recentParts !== undefined) {
     db.run('UPDATE garbage SET endsFirst = 0 WHERE leasedMs BETWEEN ? AND ?', recentParts.fromMs, recentParts.toMs)
   }
+}
+
+/** Only the end of a lease adds blocks to the queue. So if this is false, no block can be deleted by mistake. */
+function mayEndLease({ db }: BlockStore, { expiredMs = Infinity, neededBytes = 0 }: CollectOptions): boolean {
+  const sql = 'SELECT 1 FROM garbage WHERE leasedMs <= ?'
+  return db.get(sql, neededBytes > 0 ? Infinity : expiredMs) !== undefined
 }
 
 /**
