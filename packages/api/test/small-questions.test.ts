@@ -30,7 +30,7 @@ async function pinAll(requests: readonly Partial<PinRequest>[]): Promise<void> {
 }
 
 /** Counts the rows and index keys of the views that the APIs open. Work in the background does not count. */
-function countRows(): { rows: number } {
+function countRows(watchedCluster = cluster): { rows: number } {
   const read = { rows: 0 }
   const inApi = new AsyncLocalStorage<true>()
   async function* counted<Chunk extends readonly unknown[]>(chunks: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
@@ -49,7 +49,7 @@ function countRows(): { rows: number } {
     },
   })
 
-  override(cluster, 'state', (state) => (options) => inApi.run(true, state, options))
+  override(watchedCluster, 'state', (state) => (options) => inApi.run(true, state, options))
   override(SnapshotView, 'open', (open) => (snapshot) => open(inApi.getStore() ? watched(snapshot) : snapshot))
   return read
 }
@@ -122,6 +122,13 @@ describe('with many complete pins', () => {
   ])('a search for %s reads few pins without a name', async (search, found) => {
     const read = countRows()
     expect(await Array.fromAsync(admin.names({ search }))).toHaveLength(found)
+    expect(read.rows).toBeLessThan(FEW_ROWS)
+  })
+
+  it('the first pins of an owner with most of the pinset come from few rows', async () => {
+    const first = await Array.fromAsync(admin.pins({ limit: 10 }), ({ cid }) => String(cid))
+    const read = countRows()
+    expect(await Array.fromAsync(peer.client('alice').pins({ limit: 10 }), ({ cid }) => String(cid))).toEqual(first)
     expect(read.rows).toBeLessThan(FEW_ROWS)
   })
 
@@ -220,5 +227,23 @@ describe('with many absent pins too', () => {
     const read = countRows()
     expect(await Array.fromAsync(admin.requests({ owner: 'bob' }), ({ name }) => name)).toEqual(['site', ''])
     expect(read.rows).toBeLessThan(20)
+  })
+})
+
+describe('with many versions of a name', () => {
+  const VERSIONS = 700
+
+  it('the list of names reads no pin of an old version if all requests have a name', async () => {
+    await using other = await startPeer()
+    const versions = Array.from({ length: VERSIONS }, (_, at) => ({ cid: completeCid(at), name: 'site' }))
+    const requests = versions.map((version) => ({ ...DEFAULT_PIN_OPTIONS, ...version }))
+    await Array.fromAsync(other.cluster.pinMany(Readable.from(requests)))
+
+    const read = countRows(other.cluster)
+    expect(await Array.fromAsync(other.admin.names({}))).toMatchObject([{ name: 'site', versions: VERSIONS }])
+    expect(read.rows).toBeLessThan(VERSIONS + 20)
+
+    await other.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: absent })
+    expect(await Array.fromAsync(other.admin.names({}), ({ name }) => name)).toEqual(['site', ''])
   })
 })

@@ -29,6 +29,8 @@ import { findSum, NO_TOTALS, TOTALS, type Totals } from './machine/totals.ts'
  */
 const MAX_SORTED = 20_000
 const ROWS_PER_READ = 256
+/** An owner with this share of the pinset gets a page sooner from the rows than from sorting all its CIDs. */
+const LARGE_SHARE = 0.25
 
 /**
  * The pinset at one revision, from one snapshot of the database. Rows are read in chunks, so memory does not grow with
@@ -224,6 +226,10 @@ export class SnapshotView implements PinsetView {
     after: CID | undefined,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<readonly Uint8Array[]> {
+    if (select.by === 'owner' && (await this.#hasLargeShare(select.owner))) {
+      return yield* this.#rows(after, Infinity, signal)
+    }
+
     const cids = new Map<string, CID>()
     for await (const { cid } of this.requests(select, { signal })) {
       if (cids.set(bytesKey(cid.bytes), cid).size > MAX_SORTED) return yield* this.#rows(after, Infinity, signal)
@@ -233,6 +239,10 @@ export class SnapshotView implements PinsetView {
     for (let at = 0; at < keys.length; at += ROWS_PER_READ) {
       yield await this.#values(keys.slice(at, at + ROWS_PER_READ).map((key) => cids.get(key) as CID))
     }
+  }
+
+  async #hasLargeShare(owner: string): Promise<boolean> {
+    return (await this.usage(owner)).pins > Math.max(ROWS_PER_READ, LARGE_SHARE * this.count)
   }
 
   async #values(cids: readonly CID[]): Promise<readonly Uint8Array[]> {

@@ -42,7 +42,7 @@ export async function ownVisibility(owned: Owned, cid: CID, options?: ReadOption
   return record?.requests.some((each) => visibilityOf(each) === 'public') === true ? { ...found, publicPin } : found
 }
 
-/** Like `Cluster.state`. Lists use the index of owners or of names, so they never read the whole pinset. */
+/** Like `Cluster.state`. Lists use the index of owners or of names, unless the owner has very many pins. */
 export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<PinsetView> {
   const { cluster, owner } = owned
   const view = await cluster.state(options)

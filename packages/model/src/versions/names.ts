@@ -26,9 +26,12 @@ export interface NameFilter extends AbortOptions {
  */
 export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGenerator<ListedName> {
   const { search = '', after, signal } = filter
-  if (after === undefined || 'name' in after) yield* named(view, filter, after)
+  const namedRequests = after === undefined || 'name' in after ? yield* named(view, filter, after) : 0
   // A single letter is more likely a part of a name than the beginning of a CID.
   if (!/^(?:|ba[a-z2-7]+|Qm\w*)$/u.test(search)) return
+  // No index has the requests without a name, so the search for them reads all pins.
+  if (after === undefined && search === '' && namedRequests === (await countRequests(view, filter))) return
+
   for await (const record of view.pins({
     signal,
     ...(search !== '' && { select: { by: 'cid', prefix: search } }),
@@ -51,11 +54,18 @@ export function namesOf(record: PinRecord): ListedName[] {
   return Array.from(groups.values(), ({ request, versions }) => toListedName({ request, record }, versions))
 }
 
+async function countRequests(view: PinsetView, { signal }: AbortOptions): Promise<number> {
+  let count = 0
+  for await (const { pins } of view.usages({ signal })) count += pins
+  return count
+}
+
+/** @returns how many requests it has read from the index. */
 async function* named(
   view: PinsetView,
   { search = '', signal }: NameFilter,
   after: { readonly name: string; readonly owner: string } | undefined,
-): AsyncGenerator<ListedName> {
+): AsyncGenerator<ListedName, number> {
   const wanted = search.toLowerCase()
   const page: { readonly newest: IndexedRequest; versions: number }[] = []
   const flush = async (): Promise<ListedName[]> => {
@@ -67,7 +77,9 @@ async function* named(
       return record === undefined || request === undefined ? [] : toListedName({ request, record }, versions)
     })
   }
+  let count = 0
   for await (const request of view.requests({ by: 'name', fromName: after?.name }, { signal })) {
+    count += 1
     const { name, owner } = request
     if ((name === after?.name && owner <= after.owner) || !name.toLowerCase().includes(wanted)) continue
     const last = page.at(-1)
@@ -79,6 +91,7 @@ async function* named(
     }
   }
   yield* await flush()
+  return count
 }
 
 function toListedName({ request, record: { pin } }: FoundRequest, versions: number): ListedName {
