@@ -77,13 +77,15 @@ async function measure(stack: AsyncDisposableStack, program: string, pins: numbe
   await fill(peer, pins)
   await untilQuiet(peer, pins)
 
-  await peer.stop()
-  await peer.start()
-  await untilQuiet(peer, pins)
-  const figures = new Map([
-    ['clean start until quiet: CPU ms', 1000 * sumOf(peer, cpuSecondsOfProcess)],
-    ['clean start until quiet: kB written', sumOf(peer, writtenBytesOf) / 1000],
-  ])
+  // The first start also pays for the last writes: LevelDB turns its write-ahead logs into tables, and merges them.
+  const figures = new Map<string, number>()
+  for (const title of ['start after the import', 'next start']) {
+    await peer.stop()
+    await peer.start()
+    await untilQuiet(peer, pins)
+    figures.set(`${title}, until quiet: CPU ms`, 1000 * sumOf(peer, cpuSecondsOfProcess))
+    figures.set(`${title}, until quiet: kB written`, sumOf(peer, writtenBytesOf) / 1000)
+  }
 
   for (const [title, ask] of Object.entries(QUESTIONS)) {
     await ask(peer) // The first call also loads and compiles code.
