@@ -118,7 +118,9 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     async incomplete(holder: TestPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
       const [first, ...others] = blocks
-      expect((await holder.ask('root', 'POST /add', car(blocksToCar([cid], others)))).text).toContain(`${first?.cid}`)
+      expect((await holder.ask('root', 'POST /add', car(blocksToCar([cid], others)))).text).toContain(
+        String(first?.cid),
+      )
       return cid
     },
     async dropped(holder: TestPeer): Promise<string> {
@@ -153,12 +155,14 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     const [other, , holder = other] = cluster.peers
     const cid = await UPLOADS[kind](holder)
 
+    let pinned: unknown
     await holder.restart({
       async whileStopped() {
-        expect(json(await other.ask('root', `POST /pins/${cid}`))).toMatchObject({ visibility: 'undecided' })
+        pinned = json(await other.ask('root', `POST /pins/${cid}`))
       },
     })
 
+    expect(pinned).toMatchObject({ visibility: 'undecided' })
     await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
   })
 

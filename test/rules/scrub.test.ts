@@ -59,5 +59,6 @@ describe('the scrub @long', () => {
 
     await until(async () => countCheckedSince(peer, roots, sinceMs) === PINS - 1)
     await until(async () => (await peer.ask('root', `GET /pins/${String(roots[7])}`)).text.includes('damaged'))
+    expect(peer.node.pins.table.damaged(PINS)).toEqual([String(roots[7])])
   })
 })
