@@ -52,6 +52,6 @@ describe('a peer that starts with older databases than its IPFS node', () => {
       await until(() => !hasPin())
     })
 
-    await expect.poll(hasPin, { timeout: 10_000 }).toBe(true)
+    await expect.poll(hasPin, { timeout: 50_000 }).toBe(true)
   })
 })

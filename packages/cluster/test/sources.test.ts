@@ -13,6 +13,7 @@ import {
   pinSome,
   responseFor,
   rpc,
+  stallQueues,
   startTracker,
   tracker,
   useTracker,
@@ -170,7 +171,11 @@ describe('PinTracker: what somebody has comes first', () => {
     respond('small')
     await startTracker()
     const fetch = vi.spyOn(ipfs, 'fetch')
-    for (const { cid } of await pinSome(1_000, 'small')) ipfs.available.add(cid.toString())
+    {
+      using _ = stallQueues()
+      for (const { cid } of await pinSome(1_000, 'small')) ipfs.available.add(cid.toString())
+    }
+
     await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
     expect([fetch.mock.calls.length, rpc.calls.length]).toEqual([2, 2])
   })

@@ -17,6 +17,7 @@ import {
   ipfs,
   responseFor,
   rpc,
+  stallQueues,
   startTracker,
   stopTracker,
   tracker,
@@ -48,6 +49,12 @@ async function startQuietly(init?: Partial<PinTrackerInit>): Promise<void> {
   await tracker.reconciled(signal)
 }
 
+/** The tracker gets all pins at once, however slow the writes are. */
+async function putTogether(pins: readonly Pin[]): Promise<void> {
+  using _ = stallQueues()
+  await consensus.putAll(pins)
+}
+
 async function untilAllPinned(count: number): Promise<void> {
   await eventually(async () => expect((await tracker.counts(count)).byStatus).toEqual({ pinned: count }))
 }
@@ -70,7 +77,7 @@ describe('a pin that succeeds', () => {
     using begin = vi.spyOn(CopyTable.prototype, 'begin')
     using add = vi.spyOn(CopyTable.prototype, 'add')
 
-    await consensus.putAll(pins)
+    await putTogether(pins)
     await untilAllPinned(600)
 
     expect(pinStored.mock.calls.flatMap(([batch]) => batch)).toHaveLength(600)
@@ -83,7 +90,7 @@ describe('a pin that succeeds', () => {
     await startQuietly()
     const fetch = vi.spyOn(ipfs, 'fetch')
 
-    await consensus.putAll(sizedPins(100, 1 << 20))
+    await putTogether(sizedPins(100, 1 << 20))
     await untilAllPinned(100)
 
     const batches = fetch.mock.calls.map(([batch]) => batch.length)
@@ -285,7 +292,7 @@ describe('the backlog', () => {
   it('counts the pins that wait for a member, and no absent pins', async () => {
     addBob(1)
     ipfs.immediate = false
-    await startTracker({ firstSliceMs: 3_600_000 })
+    await startQuietly({ firstSliceMs: 3_600_000 })
 
     // Two batches run.
     await consensus.putAll(sizedPins(2 * BATCH_ROWS + 100))
