@@ -129,7 +129,7 @@ function createWrites(
     async record(given, options) {
       if (isReservedOwner(given.owner)) await checkReservedOwners(consensus, [given], options)
       const checked = validatePinRequest(given, options.keepsExpiry === true ? 0 : undefined)
-      const pause = throttle.admit(1, options)
+      const pause = options.isFeature === true ? undefined : throttle.admit(1, options)
       if (pause !== undefined) await pause
 
       const sized = addSize(checked, options)

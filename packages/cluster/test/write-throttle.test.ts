@@ -51,6 +51,7 @@ describe('WriteThrottle', () => {
 
   it.each([
     ['one slow member', [0, 0, BEHIND]],
+    ['one of two members', [0, BEHIND]],
     ['a slow and a silent member', [0, null, BEHIND]],
   ])('lets no pin wait for %s', async (_, backlogs) => {
     const { throttle, rpc } = await createThrottle(backlogs)

@@ -70,7 +70,7 @@ export class WriteThrottle {
     this.#isChecking = false
   }
 
-  /** Whether at least half of the voters are behind. A silent voter is not. */
+  /** Whether most voters are behind. A silent voter is not. */
   async #areBehind(signal: AbortSignal): Promise<boolean> {
     const { consensus, reports } = this.#components
     const { maxBacklog, maxPauseMs } = this.#settings
@@ -78,6 +78,6 @@ export class WriteThrottle {
 
     const results = await Promise.all(voters.map((voter) => reports.ask(voter, { timeoutMs: maxPauseMs / 2, signal })))
     const behind = results.filter(({ response }) => response !== null && response.backlog > maxBacklog)
-    return behind.length > 0 && 2 * behind.length >= voters.length
+    return 2 * behind.length > voters.length
   }
 }

@@ -80,8 +80,8 @@ async function pinStored(
 }
 
 /**
- * The sources of the small new pins whose holder is another member that works. The fetch of such a pin needs no call
- * before it, and also finds stored content.
+ * The sources of the small new pins whose holder is another member with a working node, by its last report. The fetch
+ * of such a pin needs no call before it, and also finds stored content.
  */
 function findHolders(
   { consensus, jobs, reports }: JobContext,
@@ -93,7 +93,8 @@ function findHolders(
   if (named.length === 0 || !jobs.hasCaughtUp) return sources
 
   const reachable = consensus.status().members.filter((member) => member.reachable)
-  const nodes = new Map(reachable.map(({ peerId }) => [peerId, reports?.get(peerId).response?.ipfs?.id]))
+  const reported = new Map(reports?.current.map(({ peerId, ipfs }) => [peerId, ipfs?.id]))
+  const nodes = new Map(reachable.map(({ peerId }) => [peerId, reported.get(peerId)]))
   for (const job of named) {
     const source = job.holder && nodes.get(job.holder)
     const sourceBytes = job.pin.bytes ?? Infinity

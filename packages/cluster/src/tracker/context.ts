@@ -16,7 +16,7 @@ export interface PinTrackerComponents {
   readonly watch: IpfsWatch
   readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
   /** Without the reports, the tracker asks the members about every pin. */
-  readonly reports?: Pick<MemberReports, 'get'>
+  readonly reports?: Pick<MemberReports, 'current'>
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
   readonly logger: Logger
 }

@@ -292,7 +292,7 @@ async function findLeases(store: BlockStore, { neededBytes = 0, signal }: Collec
   }
 }
 
-/** Only the end of a lease adds blocks to the queue. So if this is false, no block can be deleted by mistake. */
+/** If no lease can end, the collection deletes nothing. */
 function mayEndLease({ db }: BlockStore, { expiredMs = Infinity, neededBytes = 0 }: CollectOptions): boolean {
   const sql = 'SELECT 1 FROM garbage WHERE leasedMs <= ?'
   return db.get(sql, neededBytes > 0 ? Infinity : expiredMs) !== undefined
