@@ -16,7 +16,7 @@ export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-refused-upload-is-not-announced',
     file: 'packages/cluster/src/privacy/upload-announcer.ts',
-    find: 'found.records.includes(undefined)',
+    find: 'found?.records.every(coversBlocks) !== true',
     replace: 'false',
     harm: 'A pin publishes a refused upload while its peer is off.',
     test: { file, name: 'while their peer is off: refused' },

@@ -2,6 +2,7 @@
 import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { UploadAnnouncer } from '../../packages/cluster/src/privacy/upload-announcer.ts'
 import {
   blocksToCar,
   type Files,
@@ -105,7 +106,8 @@ describe('an upload without a pin, in a cluster without private pins', () => {
 })
 
 describe('the blocks of an upload that got no pin, in a cluster without private pins @long', () => {
-  const SITE = { 'index.html': 'not yet', '.env': 'SECRET=1' }
+  // The first block is two links below the root.
+  const SITE = { '.drafts/next.html': 'not yet', '.env': 'SECRET=1' }
   const car = (body: Uint8Array) => ({ body, headers: { 'content-type': 'application/vnd.ipld.car' } })
 
   /** Each leaves blocks on the peer, and returns a CID of them. */
@@ -114,6 +116,12 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
       const folder = await folderToCar(SITE)
       expect((await holder.ask('root', 'POST /add?visibility=public', car(folder.car))).text).toContain('.env')
       return folder.cid
+    },
+    async 'refused beside a direct pin'(holder: TestPeer): Promise<string> {
+      const folder = await folderToCar(SITE)
+      await holder.ask('root', `POST /pins/${folder.cid}?mode=direct`)
+      await UPLOADS.refused(holder)
+      return String(folder.blocks[0]?.cid)
     },
     async incomplete(holder: TestPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
@@ -149,22 +157,28 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     },
   )
 
-  it.each(['refused', 'incomplete', 'dropped'] as const)('stay hidden while their peer is off: %s', async (kind) => {
-    const cluster = await startCluster(3)
-    onTestFinished(cluster.stop)
-    const [other, , holder = other] = cluster.peers
-    const cid = await UPLOADS[kind](holder)
+  it.each(['refused', 'refused beside a direct pin', 'incomplete', 'dropped'] as const)(
+    'stay hidden while their peer is off: %s',
+    async (kind) => {
+      const cluster = await startCluster(3)
+      onTestFinished(cluster.stop)
+      const [other, , holder = other] = cluster.peers
+      using announce = vi.spyOn(UploadAnnouncer.prototype, 'announce')
+      const cid = await UPLOADS[kind](holder)
+      // The response waits only briefly for the announcement.
+      await announce.mock.results[0]?.value
 
-    let pinned: unknown
-    await holder.restart({
-      async whileStopped() {
-        pinned = json(await other.ask('root', `POST /pins/${cid}`))
-      },
-    })
+      let pinned: unknown
+      await holder.restart({
+        async whileStopped() {
+          pinned = json(await other.ask('root', `POST /pins/${cid}`))
+        },
+      })
 
-    expect(pinned).toMatchObject({ visibility: 'undecided' })
-    await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
-  })
+      expect(pinned).toMatchObject({ visibility: 'undecided' })
+      await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
+    },
+  )
 
   it('cause no doubt about a peer whose uploads have pins or no blocks', async () => {
     const cluster = await startCluster(3)

@@ -332,6 +332,22 @@ describe('PrivateContent.mayBePrivate', () => {
     await expectDoubt(content, consensus)
   })
 
+  it('is false although the node of another member is broken, if nothing private can be there', async () => {
+    const { rpc, content } = await startWithLists()
+    rpc.respond(HOLDER.peerId, LIST_BLOCKS, () => Promise.reject(new Error('the node is broken')))
+    expect(await vi.waitUntil(() => findSuspects(content, INNER), WAIT)).toEqual([])
+  })
+
+  it.each([
+    ['of the only holder of a private pin', HOLDER, [DIARY]],
+    ['of this peer', SELF, []],
+  ])('is true while the node %s is broken', async (_, { peerId }, pins) => {
+    const { consensus, rpc, content } = await startWithLists()
+    await consensus.putAll(pins)
+    rpc.respond(peerId, LIST_BLOCKS, () => Promise.reject(new Error('the node is broken')))
+    await expectDoubt(content, consensus)
+  })
+
   it('is true while a member gets an upload', async () => {
     const { consensus, rpc, content } = await startWithLists()
     await consensus.put(DIARY)

@@ -30,7 +30,7 @@ export async function* importEntries(
       yield chunk
     }
   }
-  // The blocks of a CAR file without roots are not loose. They are a part, and a later upload names its root.
+  // This includes a CAR file without roots, because a later request usually names its root.
   const onImported = (stats: ImportStats): void => {
     hasLooseBlocks = false
     options.onImported?.(stats)

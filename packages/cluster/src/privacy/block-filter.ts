@@ -11,6 +11,9 @@ import { crc32 } from 'node:zlib'
 
 import { LIST_BLOCKS } from '../rpc/methods.ts'
 
+/** The members, except those that have `failed`, if their nodes together know all private blocks. Null: there is doubt. */
+type ChooseMembers = (failed: readonly PeerId[], signal: AbortSignal) => Promise<readonly PeerId[] | null>
+
 /** 4 MiB. A new CID is a false positive in 0.3 % of the cases with a million blocks, and in 20 % with ten million. */
 const INDEX_BITS = 25
 /** The filter is renewed once in each window that has this many lookups. */
@@ -22,6 +25,7 @@ const PAGES_PER_ROUND = 16
 export class BlockFilter {
   readonly worker: Worker
   readonly #rpc: Pick<Rpc, 'call'>
+  readonly #chooseMembers: ChooseMembers
   readonly #bits = new Uint8Array(2 ** (INDEX_BITS - 3))
   readonly #positions = new Map<PeerId, string>()
   /**
@@ -31,20 +35,17 @@ export class BlockFilter {
   #asked = { monotonicMs: -Infinity, unixMs: 0 }
   #window = { untilMs: 0, lookups: 0 }
 
-  /** @param chooseMembers - the members whose nodes together know all private blocks. Null: there is doubt. */
   constructor(
     { rpc, logger }: { readonly rpc: Pick<Rpc, 'call'>; readonly logger: Logger },
-    chooseMembers: (signal: AbortSignal) => Promise<readonly PeerId[] | null>,
+    chooseMembers: ChooseMembers,
   ) {
+    this.#chooseMembers = chooseMembers
     this.#rpc = rpc
     const init = { task: 'list the blocks of the members', logger, firstAfterMs: Infinity, retryMs: Infinity }
     this.worker = new Worker({ ...init, share: () => 0.5 }, async (signal) => {
       const asked = this.#asked
       const now = { monotonicMs: performance.now(), unixMs: Date.now() }
-      const members = await chooseMembers(signal)
-      if (members === null) return Infinity
-      const areComplete = await Promise.all(members.map((peerId) => this.#addBlocks(peerId, signal)))
-      if (areComplete.every(Boolean)) Object.assign(asked, now)
+      if (await this.#renew([], signal)) Object.assign(asked, now)
       return Infinity
     })
   }
@@ -72,6 +73,21 @@ export class BlockFilter {
   /** Call this when `chooseMembers` may have another result. */
   invalidate(): void {
     this.#asked = { monotonicMs: -Infinity, unixMs: 0 }
+  }
+
+  /** @returns whether the filter has all private blocks now. */
+  async #renew(failed: readonly PeerId[], signal: AbortSignal): Promise<boolean> {
+    const members = await this.#chooseMembers(failed, signal)
+    if (members === null) return false
+
+    const areComplete = await Promise.all(
+      members.map((peerId) => this.#addBlocks(peerId, signal).catch(() => undefined)),
+    )
+    signal.throwIfAborted()
+
+    // A broken node must not slow down every pin. The other members may know enough.
+    const newlyFailed = members.filter((_, at) => areComplete[at] === undefined)
+    return newlyFailed.length > 0 ? await this.#renew([...failed, ...newlyFailed], signal) : areComplete.every(Boolean)
   }
 
   /** @returns whether the list of this member is complete. */

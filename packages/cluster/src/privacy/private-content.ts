@@ -93,7 +93,7 @@ export class PrivateContent implements Startable {
     this.#components = components
     this.#self = self
     this.#copies = new PrivateCopies(components, this.#stopped.signal)
-    this.#filter = new BlockFilter(components, (signal) => this.#chooseWitnesses(signal))
+    this.#filter = new BlockFilter(components, (failed, signal) => this.#chooseWitnesses(failed, signal))
 
     // A member relies on its old state, and then on its filter.
     const staleMs = CURRENT_MS + BLOCK_LIST_LIMITS.validMs
@@ -215,6 +215,11 @@ export class PrivateContent implements Startable {
     return true
   }
 
+  /** `Question.required` for a new CID. */
+  get #required(): readonly PeerId[] {
+    return this.#components.access === undefined ? [] : [this.#self]
+  }
+
   get #hasPrivatePins(): boolean {
     return this.#components.consensus.privatePins().length > 0
   }
@@ -250,10 +255,11 @@ export class PrivateContent implements Startable {
     return oldest > index || (await this.#copies.areAllOn(peerIds)) ? 0 : index
   }
 
-  /** The members whose nodes together know all private blocks. Null: there is doubt. */
-  async #chooseWitnesses(signal: AbortSignal): Promise<readonly PeerId[] | null> {
-    if (!(await this.#catchUp(signal))) return null
-    const members = this.#listReachable()
+  /** See `ChooseMembers` in block-filter.ts. */
+  async #chooseWitnesses(failed: readonly PeerId[], signal: AbortSignal): Promise<readonly PeerId[] | null> {
+    if (this.#required.some((peerId) => failed.includes(peerId)) || !(await this.#catchUp(signal))) return null
+
+    const members = this.#listReachable().filter((peerId) => !failed.includes(peerId))
     return (await this.#findCertainAfter(members, NOW)) < NOW ? members : null
   }
 
@@ -276,7 +282,7 @@ export class PrivateContent implements Startable {
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
     const pinned = await findVisibilities(this.#components.consensus, cids, this.#stopped.signal)
     const suspects = cids.filter((cid, at) => pinned[at] === undefined && !this.#filter.lacks(cid))
-    const required = this.#components.access === undefined ? [] : [this.#self]
+    const required = this.#required
     const questions = suspects.map((cid) => ({ cid, since: NOW, required }))
     const verdicts = await this.#askMembers(this.#listReachable(), questions)
     const asked = new Map(suspects.map((cid, at) => [cid, verdicts[at]]))

@@ -1,9 +1,9 @@
 /**
  * Tells the cluster when this peer has uploaded blocks without a pin. They are private, but only its IPFS node knows
- * them. So other members take no CID for foreign while this peer is silent.
+ * them. While this peer is silent, other members then leave new pins of unknown CIDs undecided.
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
-import type { AbortOptions, Consensus, Logger, PeerId, Rpc, Startable } from '@pinset/interface'
+import type { AbortOptions, Consensus, Logger, PeerId, PinRecord, Rpc, Startable } from '@pinset/interface'
 import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -81,12 +81,12 @@ export class UploadAnnouncer implements Startable {
     await waitBriefly(this.#nextAttempt.promise, WAIT_MS)
   }
 
-  /** Like `announceLate`, unless all these roots of an upload have pins. */
+  /** Like `announceLate`, unless each root of an upload has a pin that covers its blocks. */
   async announceUnlessPinned(roots: readonly CID[]): Promise<void> {
     if (this.#hasAnnounced) return
 
     const found = await this.#components.consensus.find(roots).catch(() => undefined)
-    if (found === undefined || found.records.includes(undefined)) await this.announceLate()
+    if (found?.records.every(coversBlocks) !== true) await this.announceLate()
   }
 
   get #hasAnnounced(): boolean {
@@ -102,4 +102,9 @@ export class UploadAnnouncer implements Startable {
       this.#nextAttempt = Promise.withResolvers()
     }
   }
+}
+
+/** An earlier pin of the root may be direct. And an undecided pin does not count as a private pin. */
+function coversBlocks(record: PinRecord | undefined): boolean {
+  return record?.pin.mode === 'recursive' && record.pin.visibility !== 'undecided'
 }
