@@ -11,7 +11,7 @@ import { crc32 } from 'node:zlib'
 
 import { LIST_BLOCKS } from '../rpc/methods.ts'
 
-/** The members, except those that have `failed`, if their nodes together know all private blocks. Null: there is doubt. */
+/** The members that have not `failed`, if their nodes together know all private blocks. Null: there is doubt. */
 type ChooseMembers = (failed: readonly PeerId[], signal: AbortSignal) => Promise<readonly PeerId[] | null>
 
 /** 4 MiB. A new CID is a false positive in 0.3 % of the cases with a million blocks, and in 20 % with ten million. */

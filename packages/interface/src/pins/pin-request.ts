@@ -100,7 +100,7 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
-  /** A member that has the whole content now. Other members fetch from it without asking first. Only the log keeps it. */
+  /** A member that has the whole content now, so that others need not ask. Only the log keeps it. */
   readonly holder?: PeerId | undefined
   /** For an upload: the known paths of its root, for the check for files such as `.env`. They are not stored. */
   readonly paths?: readonly string[] | undefined
