@@ -1,4 +1,4 @@
-import { DEFAULT_PIN_OPTIONS, type PeerId, type Provenance, silentLogger } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, type PeerId, type PinStatus, type Provenance, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -30,7 +30,7 @@ async function start(
     provenance: async (cids: readonly CID[]) => cids.map(() => node.provenance),
     listBlocks: () => Promise.reject(new Error('the tests respond for the nodes')),
   }
-  const tracker = { isBehind: false, unfinished: async () => [] }
+  const tracker = { isBehind: false, statuses: async () => [], unfinished: async () => [] }
   const content = new PrivateContent(
     {
       consensus,
@@ -248,13 +248,43 @@ describe('PrivateCopies', () => {
     await consensus.put(DIARY)
     const firstPage = Array.from({ length: MAX_UNFINISHED }, (_, n) => cidOf(`absent ${n}`))
     const unfinished = async (_: unknown, after: CID | null) => (after === null ? firstPage : [DIARY.cid])
-    const tracker = { isBehind: true, unfinished }
+    const tracker = { isBehind: true, statuses: async () => [], unfinished }
     const { signal } = new AbortController()
     const copies = new PrivateCopies({ consensus, rpc: new FakeRpc(), tracker }, signal)
     expect(await copies.listLacking(0, signal)).toBeNull()
 
     tracker.isBehind = false
     expect(await copies.listLacking(0, signal)).toEqual([DIARY.cid])
+  })
+
+  it('asks only about a changed private pin, and does not read the unfinished pins again', async () => {
+    const consensus = await startConsensus()
+    const letter = pinOf('letter', { visibility: 'private' })
+    await consensus.put(DIARY)
+    const info = { timestampMs: 0, error: '', attemptCount: 0, ipfsPeerId: '', ipfsAddresses: [] }
+    let status: PinStatus = 'pin_queued'
+    const tracker = {
+      isBehind: false,
+      statuses: async (subjects: readonly unknown[]) => subjects.map(() => ({ ...info, status })),
+      unfinished: vi.fn<() => Promise<readonly CID[]>>(async () => [DIARY.cid]),
+    }
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
+    onTestFinished(() => clock.mockRestore())
+    const { signal } = new AbortController()
+    const copies = new PrivateCopies({ consensus, rpc: new FakeRpc(), tracker }, signal)
+    const listLacking = async () => (await copies.listLacking(0, signal))?.map(String)
+    expect(await listLacking()).toEqual([String(DIARY.cid)])
+
+    await consensus.put(letter)
+    copies.noteChange(letter.cid)
+    expect(await listLacking()).toEqual([String(DIARY.cid), String(letter.cid)])
+    status = 'pinned'
+    expect(await listLacking()).toEqual([String(DIARY.cid)])
+
+    await consensus.logUnpin(DIARY.cid)
+    copies.noteChange(DIARY.cid)
+    expect(await listLacking()).toEqual([])
+    expect(tracker.unfinished).toHaveBeenCalledTimes(1)
   })
 })
 

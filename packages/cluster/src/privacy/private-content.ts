@@ -197,7 +197,7 @@ export class PrivateContent implements Startable {
       // The node learns of a removed pin later than this peer.
       this.#filter.addPin(pin.cid)
       this.#filter.invalidate()
-      this.#copies.invalidate()
+      this.#copies.noteChange(pin.cid)
     }
   }
 

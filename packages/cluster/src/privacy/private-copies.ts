@@ -10,10 +10,13 @@ import { QuickPoll } from './quick-poll.ts'
 export interface PrivateCopiesComponents {
   readonly consensus: Pick<Consensus, 'find' | 'privatePins' | 'privateRemovals' | 'status'>
   readonly rpc: Pick<Rpc, 'call'>
-  readonly tracker: Pick<PinTracker, 'isBehind' | 'unfinished'>
+  readonly tracker: Pick<PinTracker, 'isBehind' | 'statuses' | 'unfinished'>
 }
 
-/** A search reads all unfinished pins of this peer. So its result is used for a multiple of its duration. */
+/**
+ * A search reads all unfinished pins of this peer. So its result is used for a multiple of its duration, also while
+ * private pins change.
+ */
 const REUSE = { factor: 10, maxMs: 30_000 }
 /** By default, a node keeps removed content for this time. */
 export const REMOVED_MS = 7 * 86_400_000
@@ -22,6 +25,8 @@ interface Search {
   readonly lacking: Promise<readonly CID[] | null>
   /** As in `performance.now()`. */
   validUntilMs: number
+  /** The private pins that have changed since the search began, by `cidKey`. */
+  readonly changed: Map<string, CID>
 }
 
 export class PrivateCopies {
@@ -93,10 +98,24 @@ export class PrivateCopies {
     if (this.#search === undefined || performance.now() > this.#search.validUntilMs) {
       this.#search = this.#beginSearch()
     }
-    return await this.#search.lacking
+
+    const search = this.#search
+    const found = await search.lacking
+    if (found === null) return null
+
+    const changed = new Map(search.changed)
+    const unchanged = found.filter((cid) => !changed.has(cidKey(cid)))
+    const lacking = [...unchanged, ...(await this.#selectLacking([...changed.values()], signal))]
+    return lacking.length > MAX_UNFINISHED ? null : lacking
   }
 
-  /** Call this when a private pin may have changed. */
+  /** Call this when a private pin has changed. */
+  noteChange(cid: CID): void {
+    const changed = this.#search?.changed.set(cidKey(cid), cid)
+    if (changed?.size === MAX_UNFINISHED) this.invalidate()
+  }
+
+  /** Call this when any private pin may have changed. */
   invalidate(): void {
     this.#search = undefined
   }
@@ -105,12 +124,25 @@ export class PrivateCopies {
     const startMs = performance.now()
     const search: Search = {
       validUntilMs: Infinity,
+      changed: new Map(),
       lacking: this.#findLacking().finally(() => {
         const nowMs = performance.now()
         search.validUntilMs = nowMs + Math.min(REUSE.factor * (nowMs - startMs), REUSE.maxMs)
       }),
     }
     return search
+  }
+
+  async #selectLacking(cids: readonly CID[], signal: AbortSignal): Promise<readonly CID[]> {
+    if (cids.length === 0) return []
+
+    const { consensus, tracker } = this.#components
+    const { records } = await consensus.find(cids, { signal })
+    const subjects = records.flatMap((record) =>
+      record?.pin.visibility === 'private' ? { cid: record.pin.cid, record } : [],
+    )
+    const infos = await tracker.statuses(subjects)
+    return subjects.flatMap(({ cid }, at) => (FETCHING_STATUSES.includes(infos[at]?.status ?? 'pin_queued') ? cid : []))
   }
 
   async #findLacking(): Promise<readonly CID[] | null> {
