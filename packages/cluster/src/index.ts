@@ -5,7 +5,7 @@
  */
 export { Allocator } from './allocator/allocator.ts'
 export { createCluster } from './create-cluster.ts'
-export { ANY_DENY_RULE, DENY_EXTENSION, readDenylist, watchDenylist } from './deny/deny-table.ts'
+export { ANY_DENY_RULE, DENY_EXTENSION, readDenylist } from './deny/deny-table.ts'
 export { AwayCopies } from './members/away-copies.ts'
 export { watchMembers } from './members/watch-members.ts'
 export { MemberReports } from './members/member-reports.ts'

@@ -1,12 +1,20 @@
 /**
  * On the leader: keeps the public list equal to the public pins. It reads the whole pinset once, and then only the
- * changed pins.
+ * changed pins. A deny rule may be a hash, so after a change of the rules it reads all pins again, but writes only the
+ * difference.
  *
  * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
  */
-import { readDenylist, watchDenylist } from '@pinset/cluster'
+import { readDenylist } from '@pinset/cluster'
 import { LIST_NAME } from '@pinset/endpoints'
-import { MAX_CIDS_ASKED, messageOf, type PinRecord, type PinsetChange, type Startable } from '@pinset/interface'
+import {
+  type Denylist,
+  MAX_CIDS_ASKED,
+  messageOf,
+  type PinRecord,
+  type PinsetChange,
+  type Startable,
+} from '@pinset/interface'
 import { cidText, inBatches, isReservedOwner, parseCid, visibilityOf } from '@pinset/model'
 import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -43,6 +51,8 @@ export class ListBuilder implements Startable {
   /** The CIDs that may have changed since `#version`. Undefined: all. */
   #changed: Set<string> | undefined
   #version: ListVersion | undefined
+  /** The rules of `#version`. */
+  #denylist: Denylist | undefined
   #dueMs = performance.now()
 
   /** @param isPublished - the builder works only while this is true. */
@@ -54,7 +64,6 @@ export class ListBuilder implements Startable {
       consensus.events.on('size:apply', ({ cids }) => cids.forEach((cid) => this.#note(cid))),
       consensus.events.on('pin:apply', ({ changes }) => this.#noteChanges(changes)),
       consensus.events.on('leader:change', () => this.#noteAll()),
-      watchDenylist(consensus, () => this.#noteAll()),
     ]
 
     const task = 'update the public list'
@@ -85,7 +94,7 @@ export class ListBuilder implements Startable {
     for (const change of changes) {
       if (this.#endsList(change)) this.#noteAll()
       else if (change.kind === 'unpin') this.#note(change.cid)
-      else if (this.#listedBytes(change.before) !== this.#listedBytes(change)) this.#note(change.pin.cid)
+      else if (publicBytes(change.before) !== publicBytes(change)) this.#note(change.pin.cid)
     }
   }
 
@@ -105,20 +114,26 @@ export class ListBuilder implements Startable {
 
   /** Adds a version if one is due. */
   async #update(signal: AbortSignal): Promise<void> {
-    const { pace } = this.#peer.tracker
+    const { consensus, tracker } = this.#peer
     const beginMs = performance.now()
-    const isStream = pace.gatherMs() > 0
-    if (this.#changed?.size === 0) this.#dueMs = Math.max(this.#dueMs, beginMs)
-    if (this.#changed?.size === 0 || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
+    const isStream = tracker.pace.gatherMs() > 0
+    const isCurrent = this.#changed?.size === 0 && this.#denylist === readDenylist(consensus)
+    if (isCurrent) this.#dueMs = Math.max(this.#dueMs, beginMs)
+    if (isCurrent || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
 
     const versions = this.#versions
     const stored = await versions.newest(signal)
     const base = stored?.index.equals(this.#version?.index) ? stored : undefined
     const changed = base && this.#changed
+    const [oldDenylist, denylist] = [this.#denylist, readDenylist(consensus)]
     this.#changed = new Set()
+    this.#denylist = denylist
 
     try {
-      const changes = await (changed ? this.#readChanged(changed, signal) : this.#readAll(signal))
+      if (changed && oldDenylist && oldDenylist !== denylist) {
+        for await (const cid of this.#findAffected(oldDenylist, denylist, signal)) changed.add(cidText(cid))
+      }
+      const changes = await (changed ? this.#readChanged(changed, denylist, signal) : this.#readAll(denylist, signal))
       this.#version = await versions.add({ base: changed && base, changes }, signal)
       this.problem = ''
     } catch (error) {
@@ -132,37 +147,51 @@ export class ListBuilder implements Startable {
     }
   }
 
-  async #readChanged(changed: ReadonlySet<string>, signal: AbortSignal): Promise<ListChanges> {
+  /** The public pins that only one of these lists denies. */
+  async *#findAffected(before: Denylist, after: Denylist, signal: AbortSignal): AsyncGenerator<CID> {
+    await using view = await this.#peer.consensus.state({ signal })
+    for await (const page of view.pages({ signal })) {
+      const cids = page.flatMap((record) => (publicBytes(record) === null ? [] : record.pin.cid))
+      yield* cids.filter((cid) => before.denies(cid) !== after.denies(cid))
+    }
+  }
+
+  async #readChanged(changed: ReadonlySet<string>, denylist: Denylist, signal: AbortSignal): Promise<ListChanges> {
     const changes: ListChanges = new Map()
     for await (const names of inBatches(changed, MAX_CIDS_ASKED)) {
       const cids = names.map((name) => parseCid(name))
       const { records } = await this.#peer.consensus.find(cids, { signal })
-      for (const [at, name] of names.entries()) changes.set(name, this.#listedBytes(records[at]))
+      for (const [at, name] of names.entries()) changes.set(name, listedBytes(records[at], denylist))
       await pause()
     }
     return changes
   }
 
-  async #readAll(signal: AbortSignal): Promise<ListChanges> {
+  async #readAll(denylist: Denylist, signal: AbortSignal): Promise<ListChanges> {
     const changes: ListChanges = new Map()
     await using view = await this.#peer.consensus.state({ consistency: 'linearizable', signal })
     for await (const page of view.pages({ signal })) {
       for (const record of page) {
-        const bytes = this.#listedBytes(record)
+        const bytes = listedBytes(record, denylist)
         if (bytes !== null) changes.set(cidText(record.pin.cid), bytes)
       }
       checkSize({ pins: changes.size })
     }
     return changes
   }
+}
 
-  /**
-   * Null if the pin is not in the list. Direct pins are left out, because a mirror would ask for the blocks below them.
-   * So are the pins of follows, because two clusters that follow each other would keep them for ever.
-   */
-  #listedBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
-    if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
-    if (readDenylist(this.#peer.consensus).denies(pin.cid)) return null
-    return requests.some(({ owner }) => !isReservedOwner(owner)) ? pin.bytes : null
-  }
+/** Null if the pin is not in the list. */
+function listedBytes(record: PinRecord | undefined, denylist: Denylist): number | null {
+  const bytes = publicBytes(record)
+  return record === undefined || bytes === null || denylist.denies(record.pin.cid) ? null : bytes
+}
+
+/**
+ * Null if the pin is not for volunteers. Direct pins are left out, because a mirror would ask for the blocks below
+ * them. So are the pins of follows, because two clusters that follow each other would keep them for ever.
+ */
+function publicBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
+  if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null
+  return requests.some(({ owner }) => !isReservedOwner(owner)) ? pin.bytes : null
 }
