@@ -13,6 +13,7 @@ type AnyMethod = (...given: unknown[]) => unknown
 const LOCAL_METHODS = new Set([
   'alerts',
   'catchUp',
+  'changes',
   'checkPinOptions',
   'clusterStatus',
   'denylist',

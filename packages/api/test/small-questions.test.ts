@@ -1,13 +1,13 @@
 /** A small question reads few rows of a large pinset. */
 import { DEFAULT_PIN_OPTIONS, type PinRequest, type StateSnapshot } from '@pinset/interface'
-import { FETCHING_STATUSES } from '@pinset/model'
+import { FETCHING_STATUSES, UNFINISHED_STATUSES } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidOf, json, startPeer, until } from '../../../test/peers/index.ts'
+import { cidOf, json, startCluster, startPeer, type TestPeer, until } from '../../../test/peers/index.ts'
 import { hang, override, recordCalls } from '../../../test/peers/overrides.ts'
 import { SnapshotView } from '../../consensus/src/snapshot-view.ts'
 
@@ -156,14 +156,10 @@ describe('with many complete pins', () => {
     expect(asked.map(([filter]) => filter?.cids?.map(String))).toEqual([[String(absent)], [String(absent)]])
   })
 
-  it('the counts of an owner read all pins again after a peer has lost a copy, and after a write', async () => {
+  it('the counts of an owner list the unfinished pins again after a peer has lost a copy', async () => {
     const alice = peer.client('alice')
+    await alice.copies()
     const asked = recordCalls(cluster, 'statusAll')
-    const countAsked = async (): Promise<number> => {
-      await alice.copies()
-      return asked.splice(0).reduce((sum, [filter]) => sum + (filter?.cids?.length ?? Infinity), 0)
-    }
-    await countAsked()
 
     override(cluster, 'peers', (peers) => {
       return async function* (options) {
@@ -171,11 +167,49 @@ describe('with many complete pins', () => {
         for await (const info of peers(options)) yield { ...info, pins }
       }
     })
-    expect(await countAsked()).toBeGreaterThan(COMPLETE)
-    expect(await countAsked()).toBe(1)
+    await alice.copies()
+    await alice.copies()
+    expect(asked.map(([filter]) => filter?.statuses ?? filter?.cids?.length)).toEqual([UNFINISHED_STATUSES, 1])
+  })
 
-    await cluster.users.setQuota('bob', { maxPins: 1000 })
-    expect(await countAsked()).toBeGreaterThan(COMPLETE)
+  it('the counts of an owner follow new and removed pins, and read no others', async () => {
+    const alice = peer.client('alice')
+    const cid = completeCid(COMPLETE + 1)
+    await alice.copies()
+    const read = countRows()
+    const asked = recordCalls(cluster, 'statusAll')
+
+    await pinAll([
+      { cid, bytes: 6 },
+      { cid, bytes: 6, owner: 'bob' },
+    ])
+    await peer.untilPinned(cid)
+    expect(await alice.copies()).toMatchObject({ total: COMPLETE + 3, incomplete: 1 })
+
+    await cluster.unpin(cid, { owner: 'alice' })
+    expect(await alice.copies()).toMatchObject({ total: COMPLETE + 2, incomplete: 1 })
+    await cluster.unpin(cid)
+
+    expect(read.rows).toBeLessThan(50)
+    expect(asked.filter(([filter]) => (filter?.cids ?? filter?.statuses) === undefined)).toEqual([])
+  })
+
+  it('the counts of an owner read each pin while a peer cannot list its unfinished pins', async () => {
+    override(cluster, 'peers', (peers) => {
+      return async function* (options) {
+        for await (const { revision: _revision, ...info } of peers(options)) yield info
+      }
+    })
+    const asked = recordCalls(cluster, 'statusAll')
+    expect(await peer.client('alice').copies()).toMatchObject({ total: COMPLETE + 2, incomplete: 1 })
+    expect(asked.flatMap(([filter]) => filter?.cids ?? [])).toHaveLength(COMPLETE + 2)
+  })
+
+  it('an owner finds the unfinished pin from few rows', async () => {
+    const read = countRows()
+    const infos = peer.client('alice').statusAll({ filter: ['error', 'pinning', 'queued'] })
+    expect(await Array.fromAsync(infos, ({ cid }) => String(cid))).toEqual([String(absent)])
+    expect(read.rows).toBeLessThan(20)
   })
 
   it('the count of the Pinning Service leaves out a replaced request', async () => {
@@ -202,6 +236,26 @@ describe('with many absent pins too', () => {
     const asked = recordCalls(cluster, 'statusAll')
     expect(await list(`before=${time(2000)}`)).toMatchObject({ count: COMPLETE })
     expect(asked.flatMap(([filter]) => filter?.cids ?? [])).toHaveLength(10)
+  })
+
+  it('the Pinning Service reads the unfinished pins again only after a change', async () => {
+    const query = `limit=3&before=${time(1999)}`
+    const asked = recordCalls(cluster, 'statusAll')
+    // The peer may still write to the log by itself.
+    await until(async () => {
+      asked.length = 0
+      expect(await list(query)).toMatchObject({ count: COMPLETE })
+      return asked.length === 1 && asked[0]?.[0]?.cids?.length === 3
+    })
+
+    override(cluster, 'peers', (peers) => {
+      return async function* (options) {
+        const pins = { byStatus: { pinned: 1, pin_queued: ABSENT + 1 }, arrivingBytes: 0 }
+        for await (const info of peers(options)) yield { ...info, pins }
+      }
+    })
+    await list(query)
+    expect(asked.filter(([filter]) => filter?.statuses !== undefined)).toHaveLength(1)
   })
 
   it('the Pinning Service reads no unfinished pins if any status fits', async () => {
@@ -245,5 +299,54 @@ describe('with many versions of a name', () => {
 
     await other.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: absent })
     expect(await Array.fromAsync(other.admin.names({}), ({ name }) => name)).toEqual(['site', ''])
+  })
+})
+
+describe('with a silent peer', () => {
+  const PINS = 700
+
+  it('the counts of an owner and of the Pinning Service read few rows after their first time @long', async () => {
+    await using three = await startCluster(3)
+    const [first, second, silent] = three.peers as readonly [TestPeer, TestPeer, TestPeer]
+    const pinOn = async (holders: readonly TestPeer[], numbers: readonly number[]): Promise<void> => {
+      const factors = { replicationFactorMin: holders.length, replicationFactorMax: holders.length }
+      const options = { ...DEFAULT_PIN_OPTIONS, ...factors, userAllocations: holders.map(({ peerId }) => peerId) }
+      const requests = numbers.map((at) => ({
+        ...options,
+        owner: 'alice',
+        cid: completeCid(at),
+        bytes: 6,
+        createdMs: BEGIN_MS + at,
+      }))
+      await Array.fromAsync(first.cluster.pinMany(Readable.from(requests)))
+      await until(async () => (await first.cluster.copies()).incomplete === 0)
+    }
+    const listPinned = async (): Promise<unknown> =>
+      json(await first.ask('alice', 'GET /pins', { api: 'pinningService' }))['count']
+    await pinOn(
+      [first, silent],
+      Array.from({ length: PINS }, (_, at) => at),
+    )
+    await pinOn([first, second], [PINS])
+    await pinOn([silent], [PINS + 1])
+    await silent.shutDown()
+    await first.cluster.catchUp()
+
+    const alice = first.client('alice')
+    const counts = { total: PINS + 2, incomplete: PINS + 1, withoutCopy: 1, unreachable: 1 }
+    expect(await alice.copies()).toMatchObject({ ...counts, silentPeers: [silent.peerId] })
+    expect(await listPinned()).toBe(PINS + 1)
+
+    await first.cluster.unpin(completeCid(PINS + 1))
+    const read = countRows(first.cluster)
+    const peers = await Array.fromAsync(alice.peers())
+    const byStatus = ({ peerId }: TestPeer): unknown => peers.find(({ id }) => id === peerId)?.pins?.byStatus
+    expect([first, second, silent].map(byStatus)).toEqual([
+      { pinned: PINS + 1 },
+      { pinned: 1, remote: PINS },
+      undefined,
+    ])
+    expect(await listPinned()).toBe(PINS + 1)
+    expect(read.rows).toBeLessThan(FEW_ROWS)
   })
 })

@@ -76,12 +76,13 @@ function leaderOf({ consensus, advise }: ClusterComponents): PeerId {
 type Description = Omit<PeerInfo, 'id' | 'error' | 'rpcProtocol' | 'clusterPeers' | 'clusterPeersAddresses'>
 
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
-  const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins } = described
+  const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins, revision = 0 } = described
   const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins, ...(gateway && { gateway }) }
   const { members } = consensus.peers().membership
   const clusterPeers = members.map(({ peerId }) => peerId)
   const clusterPeersAddresses = members.flatMap((member) => member.addresses)
-  return { ...description, id, error, rpcProtocol: PROTOCOLS.rpc, clusterPeers, clusterPeersAddresses }
+  const known = revision > 0 ? { revision } : {}
+  return { ...description, ...known, id, error, rpcProtocol: PROTOCOLS.rpc, clusterPeers, clusterPeersAddresses }
 }
 
 type Contact = Pick<Member, 'peerId' | 'name' | 'addresses'>

@@ -86,6 +86,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     },
     metrics: components.metrics,
     watch: (options) => feed.watch(options),
+    changes: (after, until) => feed.changes(after, until),
     catchUp: (options) => catchUp(consensus, options),
     ready: (options) => consensus.ready(options),
   }

@@ -62,7 +62,7 @@ function fieldsToPeer({ ipfs: { error, ...node }, servesEverybody, storage, pins
   return { ...peer, ipfs, ipfsError: error, storage: storage ?? null, pins: pins === undefined ? null : counts }
 }
 
-function peerToFields({ ipfs, ipfsError, storage, pins, ...peer }: PeerInfo): PeerFields {
+function peerToFields({ ipfs, ipfsError, storage, pins, revision: _revision, ...peer }: PeerInfo): PeerFields {
   return {
     ...peer,
     ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },

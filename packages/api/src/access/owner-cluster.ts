@@ -57,6 +57,9 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     },
     metrics: () => Promise.reject(needsAllPins()),
     watch: (options) => ownEvents(cluster.watch(options), owner),
+    changes() {
+      throw needsAllPins()
+    },
   }
 }
 

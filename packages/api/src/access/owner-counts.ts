@@ -1,7 +1,6 @@
 /**
- * Counts the pins of one owner by their status. The peers have counters only for the whole pinset, so this reads the
- * status of each pin of the owner. While the pinset and these counters stay the same, later counts read only the pins
- * that were not complete.
+ * Counts the pins of one owner by their status. The peers have counters only for the whole pinset. So this reads the
+ * status of the unfinished pins, and counts the other pins by their allocations.
  */
 import type {
   AbortOptions,
@@ -14,18 +13,27 @@ import type {
   PinInfo,
   PinStatusOptions,
 } from '@pinset/interface'
-import { countCopies, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
+import {
+  cidKey,
+  countCopies,
+  FETCHING_STATUSES,
+  inBatches,
+  isAllocatedTo,
+  ownedBy,
+  UNFINISHED_STATUSES,
+} from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
-import { ownStatuses } from './owner-status.ts'
+import { listsUnfinished, situationKey } from '../situation.ts'
+import { type AllocationCount, allocationKey, countAllocations } from './owner-allocations.ts'
+import { askPeers, FEW_PINS, ownStatuses } from './owner-status.ts'
 import type { Owned } from './owner-view.ts'
 
 const COUNT_TIMEOUT_MS = 60_000
-/** It is quicker to read so many pins than to ask the peers for their counters first. */
-const FEW_PINS = 256
+const PINS_IN_BATCH = 128
 /** Each needs about 300 bytes of memory. */
-const MAX_KNOWN_OTHERS = 10_000
+const MAX_KNOWN_PINS = 10_000
 
 type Mutable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
 
@@ -41,12 +49,11 @@ interface Tally {
   readonly byPeer: Map<PeerId, PinCounts>
 }
 
-/** What a count of all pins of the owner has found. */
+/** What the last count has found. */
 interface Known {
-  /** From `findSituation`, before that count. */
+  /** From `situationKey`, before that count. */
   readonly situation: string
-  readonly complete: Tally
-  readonly others: readonly CID[]
+  readonly unfinished: readonly CID[]
 }
 
 /**
@@ -88,59 +95,101 @@ export function withOwnCounts(info: PeerInfo, { copies, byPeer }: OwnCounts): Pe
 }
 
 async function count(owned: Owned, queue: Queue, options: PinStatusOptions): Promise<OwnCounts> {
-  const situation = await findSituation(owned, options)
-  const known = situation !== undefined && queue.known?.situation === situation.key ? queue.known : undefined
-  const all = known === undefined ? createTally() : structuredClone(known.complete)
+  const tally = (await countFromAllocations(owned, queue, options)) ?? (await countEach(owned, options))
+  return { copies: { ...tally.copies, silentPeers: [...tally.silentPeers], isExact: true }, byPeer: tally.byPeer }
+}
 
-  if (known === undefined) {
-    queue.known = undefined
-    const complete = createTally()
-    const others: CID[] = []
-    for await (const info of ownStatuses(owned, options)) {
-      addPin(all, info)
-      if (situation === undefined || others.length > MAX_KNOWN_OTHERS) continue
-      if (isComplete(info, situation.peers)) addPin(complete, info)
-      else others.push(info.cid)
-    }
+async function countEach(owned: Owned, options: PinStatusOptions): Promise<Tally> {
+  const tally = createTally()
+  for await (const info of ownStatuses(owned, options)) addPin(tally, info)
+  return tally
+}
 
-    if (situation !== undefined && others.length <= MAX_KNOWN_OTHERS) {
-      queue.known = { situation: situation.key, complete, others }
-    }
-  } else if (known.others.length > 0) {
-    for await (const info of ownStatuses(owned, { ...options, cids: known.others })) {
+/** Undefined if the owner has few pins, or if a peer cannot tell which pins are finished. */
+async function countFromAllocations(owned: Owned, queue: Queue, options: PinStatusOptions): Promise<Tally | undefined> {
+  await using view = await owned.cluster.state({ signal: options.signal })
+  if ((await view.usage(owned.owner)).pins <= FEW_PINS) return undefined
+
+  const peers = await askPeers(owned.cluster, options)
+  const recent = findRecent(owned, peers, view.revision)
+  if (recent === undefined) return undefined
+
+  const tally = createTally()
+  const finished = new Map<string, AllocationCount>()
+  for (const group of await countAllocations(owned, view, options)) finished.set(allocationKey(group), group)
+
+  const situation = situationKey(view.revision, peers)
+  const known = queue.known?.situation === situation ? queue.known.unfinished : undefined
+  const unfinished: CID[] = []
+  for await (const infos of inBatches(unfinishedStatuses(owned, known, recent, options), PINS_IN_BATCH)) {
+    const records = await view.find(infos.map(({ cid }) => cid))
+    for (const [at, info] of infos.entries()) {
+      const pin = ownedBy(records[at], owned.owner)?.pin
+      const group = pin && finished.get(allocationKey(pin))
+      if (group === undefined) continue // The pin is newer than the view.
+
+      finished.set(allocationKey(group), { ...group, pins: group.pins - 1 })
+      if (unfinished.length <= MAX_KNOWN_PINS) unfinished.push(info.cid)
       // The owner may have removed the pin just now.
-      if (info.peers.some(({ status }) => status !== 'unpinned')) addPin(all, info)
+      if (info.peers.some(({ status }) => status !== 'unpinned')) addPin(tally, info)
     }
   }
+  queue.known = unfinished.length <= MAX_KNOWN_PINS ? { situation, unfinished } : undefined
 
-  return { copies: { ...all.copies, silentPeers: [...all.silentPeers], isExact: true }, byPeer: all.byPeer }
+  for (const { allocations, pins } of finished.values()) {
+    if (pins > 0) addPin(tally, { allocations, peers: peers.map((peer) => finishedOn(peer, allocations)) }, pins)
+  }
+  return tally
 }
 
 /**
- * The key changes with the pinset, and when a peer gains or loses a copy.
+ * The pins of the owner that a peer may not know yet.
  *
- * @returns undefined if the owner has few pins, or if a peer does not respond.
+ * @returns undefined if a peer cannot list its unfinished pins, or is away. Then its copies depend on each pin.
  */
-async function findSituation(
-  { cluster, owner }: Owned,
-  { local, signal }: PinStatusOptions,
-): Promise<{ readonly key: string; readonly peers: number } | undefined> {
-  const readPinset = async (): Promise<{ readonly revision: number; readonly pins: number }> => {
-    await using view = await cluster.state({ signal })
-    return { revision: view.revision, pins: (await view.usage(owner)).pins }
-  }
-  const { revision, pins: ownPins } = await readPinset()
-  if (ownPins <= FEW_PINS) return undefined
+function findRecent({ cluster, owner }: Owned, peers: readonly PeerInfo[], revision: number): CID[] | undefined {
+  const { members } = cluster.clusterStatus()
+  const isUnclear = (peer: PeerInfo): boolean =>
+    peer.pins === null
+      ? members.some(({ peerId, mayBeAway }) => peerId === peer.id && mayBeAway)
+      : !listsUnfinished(peer)
+  if (peers.some(isUnclear)) return undefined
 
-  const peers = local === true ? [await cluster.id({ signal })] : await Array.fromAsync(cluster.peers({ signal }))
-  if (peers.some(({ ipfs, pins }) => ipfs === null || pins === null)) return undefined
-
-  const parts = peers.map(({ id, ipfs, pins }) => [id, ipfs?.id, pins?.byStatus.pinned, pins?.damaged, pins?.missing])
-  return { key: [revision, ...parts.map(String).sort()].join(' '), peers: peers.length }
+  const knownToAll = Math.min(revision, ...peers.flatMap((peer) => peer.revision ?? []))
+  return cluster
+    .changes(knownToAll, revision)
+    ?.flatMap((change) =>
+      change.kind === 'pin' && change.requests?.some((request) => request.owner === owner) ? change.pin.cid : [],
+    )
 }
 
-function isComplete({ peers }: GlobalPinInfo, peerCount: number): boolean {
-  return peers.length === peerCount && peers.every(({ status }) => status === 'pinned' || status === 'remote')
+/**
+ * The status of each pin of the owner that may be unfinished, once.
+ *
+ * @param known - replaces the lists of the peers.
+ */
+async function* unfinishedStatuses(
+  owned: Owned,
+  known: readonly CID[] | undefined,
+  recent: readonly CID[],
+  options: PinStatusOptions,
+): AsyncGenerator<GlobalPinInfo> {
+  const rest = new Map([...(known ?? []), ...recent].map((cid) => [cidKey(cid), cid]))
+  if (known === undefined) {
+    for await (const info of ownStatuses(owned, { ...options, statuses: UNFINISHED_STATUSES })) {
+      rest.delete(cidKey(info.cid))
+      yield info
+    }
+  }
+
+  if (rest.size > 0) yield* ownStatuses(owned, { ...options, cids: [...rest.values()] })
+}
+
+function finishedOn({ id, name, ipfs, pins }: PeerInfo, allocations: readonly PeerId[]): PinInfo {
+  const own = isAllocatedTo({ allocations }, id) ? 'pinned' : 'remote'
+  const node = { peerId: id, peerName: name, ipfsPeerId: ipfs?.id ?? '', ipfsAddresses: [] }
+  const details = { timestampMs: 0, error: '', attemptCount: 0, priorityPin: false }
+  return { ...node, ...details, status: pins === null ? 'cluster_error' : own }
 }
 
 function createTally(): Tally {
@@ -148,29 +197,30 @@ function createTally(): Tally {
   return { copies, silentPeers: new Set(), byPeer: new Map() }
 }
 
-function addPin({ copies, silentPeers, byPeer }: Tally, info: GlobalPinInfo): void {
+/** @param pins - how many pins have this status. */
+function addPin({ copies, silentPeers, byPeer }: Tally, info: Parameters<typeof countCopies>[0], pins = 1): void {
   const { peers } = info
   const holders = peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
   const silent = holders.filter(({ status }) => status === 'cluster_error')
   const isUnfinished = peers.some(({ status }) => FETCHING_STATUSES.includes(status))
-  copies.total += 1
-  if (isUnfinished) copies.unfinished += 1
-  if (isUnfinished || silent.length > 0) copies.incomplete += 1
-  if (peers.some(({ status }) => status === 'pin_error')) copies.failed += 1
+  copies.total += pins
+  if (isUnfinished) copies.unfinished += pins
+  if (isUnfinished || silent.length > 0) copies.incomplete += pins
+  if (peers.some(({ status }) => status === 'pin_error')) copies.failed += pins
   const { isReachable, onlyOn } = countCopies(info)
-  if (onlyOn.length > 0) copies.onOneDisk += 1
+  if (onlyOn.length > 0) copies.onOneDisk += pins
   if (!isReachable) {
-    copies.withoutCopy += 1
-    if (silent.length === holders.length) copies.unreachable += 1
+    copies.withoutCopy += pins
+    if (silent.length === holders.length) copies.unreachable += pins
   }
   for (const { peerId } of silent) silentPeers.add(peerId)
   for (const peer of peers) {
-    if (peer.status !== 'cluster_error') byPeer.set(peer.peerId, plus(byPeer.get(peer.peerId), peer))
+    if (peer.status !== 'cluster_error') byPeer.set(peer.peerId, plus(byPeer.get(peer.peerId), peer, pins))
   }
 }
 
-function plus(before: PinCounts | undefined, { status, copy, progress }: PinInfo): PinCounts {
-  const byStatus = { ...before?.byStatus, [status]: (before?.byStatus[status] ?? 0) + 1 }
+function plus(before: PinCounts | undefined, { status, copy, progress }: PinInfo, pins: number): PinCounts {
+  const byStatus = { ...before?.byStatus, [status]: (before?.byStatus[status] ?? 0) + pins }
   const counts: Mutable<PinCounts> = { arrivingBytes: 0, ...before, byStatus }
   if (copy?.state === 'damaged' || copy?.state === 'missing') counts[copy.state] = (counts[copy.state] ?? 0) + 1
   counts.arrivingBytes += progress?.bytes ?? 0

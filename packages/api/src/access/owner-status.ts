@@ -1,6 +1,6 @@
 /** The status of the pins of one owner. */
-import type { GlobalPinInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
-import { inBatches } from '@pinset/model'
+import type { Cluster, GlobalPinInfo, PeerInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
+import { countStatuses, inBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { findOwn, openOwnView, type Owned } from './owner-view.ts'
@@ -8,6 +8,8 @@ import { findOwn, openOwnView, type Owned } from './owner-view.ts'
 /** Each page waits once for a member that does not respond. */
 const CIDS_IN_PAGE = 2048
 const INFOS_IN_BATCH = 128
+/** It is quicker to read so many pins than to ask the peers for their counters first. */
+export const FEW_PINS = 256
 /**
  * The list of all pins needs no request to the members for a complete pin. So it is quicker for an owner with this
  * share of the pinset.
@@ -51,7 +53,7 @@ async function* candidates(owned: Owned, filter: StatusFilter): AsyncGenerator<G
   // Whether a given CID is listed must not depend on the status of another owner's pin.
   const { statuses: _statuses, ...unfiltered } = filter
   if (filter.cids !== undefined) return yield* cluster.statusAll(unfiltered)
-  if (await hasLargeShare(owned, filter)) return yield* cluster.statusAll(filter)
+  if (await isWholeListQuicker(owned, filter)) return yield* cluster.statusAll(filter)
   for (let after: CID | undefined; ;) {
     const cids = await pageOf(owned, after, filter)
     if (cids.length > 0) yield* cluster.statusAll({ ...filter, cids })
@@ -60,9 +62,24 @@ async function* candidates(owned: Owned, filter: StatusFilter): AsyncGenerator<G
   }
 }
 
-async function hasLargeShare({ cluster, owner }: Owned, options: PinStatusOptions): Promise<boolean> {
-  await using view = await cluster.state(options)
-  return (await view.usage(owner)).pins > Math.max(CIDS_IN_PAGE, LARGE_SHARE * view.count)
+/** Whether the list with the pins of all owners is less work than a request about each pin of this owner. */
+async function isWholeListQuicker({ cluster, owner }: Owned, filter: StatusFilter): Promise<boolean> {
+  const { statuses } = filter
+  await using view = await cluster.state(filter)
+  const { pins: ownPins } = await view.usage(owner)
+  if (ownPins > Math.max(CIDS_IN_PAGE, LARGE_SHARE * view.count)) return true
+  if (ownPins <= FEW_PINS || statuses === undefined) return false
+  if (statuses.includes('pinned') || statuses.includes('remote')) return false
+
+  const peers = await askPeers(cluster, filter)
+  return peers.every(({ pins }) =>
+    pins === null ? !statuses.includes('cluster_error') : countStatuses(pins, statuses) < ownPins,
+  )
+}
+
+/** @param options.local - ask only this peer. */
+export async function askPeers(cluster: Cluster, { local, signal }: PinStatusOptions): Promise<readonly PeerInfo[]> {
+  return local === true ? [await cluster.id({ signal })] : await Array.fromAsync(cluster.peers({ signal }))
 }
 
 async function pageOf(owned: Owned, after: CID | undefined, options: PinStatusOptions): Promise<readonly CID[]> {

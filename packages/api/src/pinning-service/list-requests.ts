@@ -6,12 +6,23 @@
  * millisecond.
  */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
-import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
+import type { Cluster, IndexedRequest, PeerInfo, PinsetView } from '@pinset/interface'
 import { cidText, findRequests, inBatches, parseCid, requestIdOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 
-import { knownStatus, pinsOf, statusOf, type Unfinished, unfinishedPins } from './request-status.ts'
+import { countAllocations } from '../access/owner-allocations.ts'
+import { listsUnfinished, situationKey } from '../situation.ts'
+import {
+  countUnfinished,
+  FEW_COPIES,
+  isOutOfReach,
+  knownStatus,
+  pinsOf,
+  statusOf,
+  type Unfinished,
+  unfinishedPins,
+} from './request-status.ts'
 
 type Query = QueryOf<(typeof PINNING_SERVICE)['requests']['query']>
 
@@ -36,6 +47,7 @@ interface Exceptions {
 }
 
 const ALL_STATUSES: readonly RequestStatus[] = ['queued', 'pinning', 'pinned', 'failed']
+const ALL_FINISHED: Unfinished = { statuses: new Map(), silent: new Set() }
 const DEFAULT_LIMIT = 10
 const DEFAULT_STATUS: readonly RequestStatus[] = ['pinned']
 /** A page is longer than its limit if all its requests have the same time, but not longer than this. */
@@ -51,6 +63,11 @@ const MAX_COUNTS = 1000
 export class RequestLister {
   /** By everything on which the number depends, except the status of pins. */
   readonly #counts = new LRUCache<string, number>({ max: MAX_COUNTS })
+  /** Lists of pinned requests that had to read many unfinished pins, by their query and `situationKey`. */
+  readonly #lists = new LRUCache<string, RequestList>({
+    maxSize: MAX_PAGE_SIZE,
+    sizeCalculation: ({ page }) => page.length + 1,
+  })
   readonly #whole: Cluster
 
   /**
@@ -62,7 +79,30 @@ export class RequestLister {
   }
 
   async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
-    const { owner, query } = asked
+    const { owner, query, signal } = asked
+    const { status = DEFAULT_STATUS } = query
+    if (ALL_STATUSES.every((each) => status.includes(each))) return await this.#read(cluster, view, asked, undefined)
+
+    const peers = await Array.fromAsync(this.#whole.peers({ signal }))
+    // The other statuses change without a change of the situation.
+    const isStable = status.every((each) => each === 'pinned') && peers.every(isSilentOrListing)
+    if (!isStable || countUnfinished(peers) <= FEW_COPIES) return await this.#read(cluster, view, asked, peers)
+
+    const question = [situationKey(view.revision, peers), owner, { ...query, cid: query.cid?.map(String) }]
+    const key = hash('sha256', JSON.stringify(question))
+    const list = this.#lists.get(key) ?? (await this.#read(cluster, view, asked, peers))
+    this.#lists.set(key, list)
+    return list
+  }
+
+  /** @param peers - undefined: the query accepts every status, so all pins may count as finished. */
+  async #read(
+    cluster: Cluster,
+    view: PinsetView,
+    asked: Asked,
+    peers: readonly PeerInfo[] | undefined,
+  ): Promise<RequestList> {
+    const { owner, query, signal } = asked
     const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = DEFAULT_STATUS } = query
     const basis = JSON.stringify([view.revision, owner, after, name, match, meta, status, cid?.map(String)])
     const keyOf = (beforeMs: number | undefined): string => hash('sha256', `${basis}${beforeMs}`)
@@ -71,9 +111,12 @@ export class RequestLister {
     const { pins: total } = await view.usage(owner)
     const isSearch = (cid ?? name ?? meta) !== undefined
     const countsAll = !isSearch && after === undefined && known === undefined
-    const unfinished = await this.#findUnfinished(asked, countsAll ? total : 0)
-    // With a silent peer, the status also depends on the allocations, which no index has.
-    const statuses = unfinished?.silent.size === 0 ? unfinished.statuses : null
+    const unfinished =
+      peers === undefined
+        ? ALL_FINISHED
+        : await unfinishedPins(this.#whole, peers, { otherwisePins: countsAll ? total : 0, signal })
+    const statuses =
+      unfinished === null || (await this.#needsAllocations(view, asked, unfinished)) ? null : unfinished.statuses
     const exceptions = { statuses, replaced: await findReplaced(view, asked) }
 
     const indexed = byIndex(view, asked, exceptions)
@@ -109,13 +152,19 @@ export class RequestLister {
     return { count, page }
   }
 
-  /** If the query accepts every status, all pins may count as finished. */
-  async #findUnfinished({ query, signal }: Asked, otherwisePins: number): Promise<Unfinished | null> {
-    if (ALL_STATUSES.every((status) => query.status?.includes(status))) {
-      return { statuses: new Map(), silent: new Set() }
-    }
-    return await unfinishedPins(this.#whole, { otherwisePins, signal })
+  /** The status of a pin that only silent peers hold depends on its allocations, which no index has. */
+  async #needsAllocations(view: PinsetView, { owner, query, signal }: Asked, unfinished: Unfinished): Promise<boolean> {
+    if (unfinished.silent.size === 0) return false
+    // Such a search has few pins, which are quicker to read than the counts.
+    if ((query.cid ?? query.name) !== undefined) return true
+
+    const groups = await countAllocations({ cluster: this.#whole, owner }, view, { signal })
+    return groups.some((group) => isOutOfReach(unfinished, group))
   }
+}
+
+function isSilentOrListing(peer: PeerInfo): boolean {
+  return peer.pins === null || listsUnfinished(peer)
 }
 
 /**

@@ -5,13 +5,22 @@
  * also stays pinned while a new or repaired peer fetches its copy.
  */
 import type { RequestStatus } from '@pinset/endpoints'
-import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
+import type {
+  Cluster,
+  GlobalPinInfo,
+  IndexedRequest,
+  PeerId,
+  PeerInfo,
+  Pin,
+  PinInfo,
+  PinStatus,
+} from '@pinset/interface'
 import { cidText, countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress } from '@pinset/model'
 
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
 /** So many unfinished copies are always worth a list. */
-const FEW_COPIES = 1000
+export const FEW_COPIES = 1000
 /** Each needs about 150 bytes of memory. */
 const MAX_UNFINISHED_PINS = 200_000
 
@@ -72,14 +81,17 @@ export interface Unfinished {
 }
 
 /**
+ * @param peers - what the peers have just said about themselves.
  * @param options.otherwisePins - how many pins the caller would ask about without this list.
  * @returns null if that is less work, or if the peers cannot list their unfinished pins.
  */
 export async function unfinishedPins(
   cluster: Cluster,
+  peers: readonly PeerInfo[],
   { otherwisePins, signal }: { readonly otherwisePins: number; readonly signal: AbortSignal },
 ): Promise<Unfinished | null> {
-  const { responding, count } = await countUnfinished(cluster, signal)
+  const responding = new Set(peers.flatMap(({ id, pins }) => (pins === null ? [] : id)))
+  const count = countUnfinished(peers)
   const maxCopies = Math.max(FEW_COPIES, Math.min(otherwisePins, MAX_UNFINISHED_PINS) * responding.size)
   if (responding.size === 0 || count > maxCopies) return null
 
@@ -97,27 +109,22 @@ export async function unfinishedPins(
 
   // A peer that has just started also counts pins as queued that it cannot list yet. The second count tells them
   // from the copies that were finished meanwhile.
-  if (count > FEW_COPIES && listed < count && listed < (await countUnfinished(cluster, signal)).count) return null
+  const isShort = count > FEW_COPIES && listed < count
+  if (isShort && listed < countUnfinished(await Array.fromAsync(cluster.peers({ signal })))) return null
   return { statuses, silent: new Set(silent.map(({ peerId }) => peerId)) }
 }
 
 /** Counts the unfinished copies on the peers that respond. */
-async function countUnfinished(
-  cluster: Cluster,
-  signal: AbortSignal,
-): Promise<{ readonly responding: ReadonlySet<PeerId>; readonly count: number }> {
-  const responding = new Set<PeerId>()
-  let count = 0
-  for await (const { id, pins } of cluster.peers({ signal })) {
-    if (pins === null) continue
-    responding.add(id)
-    count += countStatuses(pins, FETCHING_STATUSES)
-  }
-  return { responding, count }
+export function countUnfinished(peers: readonly PeerInfo[]): number {
+  return peers.reduce((sum, { pins }) => sum + (pins === null ? 0 : countStatuses(pins, FETCHING_STATUSES)), 0)
 }
 
 /** The status of a pin, without a question to any peer. */
-export function knownStatus({ statuses, silent }: Unfinished, { cid, allocations }: Pin): RequestStatus {
-  const isOutOfReach = allocations.length > 0 && allocations.every((peerId) => silent.has(peerId))
-  return (statuses.size > 0 ? statuses.get(cidText(cid)) : undefined) ?? (isOutOfReach ? 'queued' : 'pinned')
+export function knownStatus(unfinished: Unfinished, pin: Pin): RequestStatus {
+  const present = unfinished.statuses.size > 0 ? unfinished.statuses.get(cidText(pin.cid)) : undefined
+  return present ?? (isOutOfReach(unfinished, pin) ? 'queued' : 'pinned')
+}
+
+export function isOutOfReach({ silent }: Unfinished, { allocations }: Pick<Pin, 'allocations'>): boolean {
+  return allocations.length > 0 && allocations.every((peerId) => silent.has(peerId))
 }

@@ -4,7 +4,7 @@
  * The oldest events leave the buffer when it is full, or when they are old and it has many. A reader that still needs
  * one of them gets a `RevisionGoneError`.
  */
-import { type AbortOptions, type ClusterEvent, RevisionGoneError } from '@pinset/interface'
+import { type AbortOptions, type ClusterEvent, type PinsetChange, RevisionGoneError } from '@pinset/interface'
 import { addAbortListener } from 'node:events'
 
 import { type PackedPin, PinPacker, unpack } from './packed-pins.ts'
@@ -101,10 +101,28 @@ export class EventBuffer {
     return this.#read(revision, present, signal)
   }
 
+  /** See `Cluster.changes`. */
+  changes(after: number, until: number): readonly PinsetChange[] | undefined {
+    if (after < this.#completeFrom || until < after) return undefined
+
+    const batches: Batch[] = []
+    for (let at = this.#findFirstAfter(after); at < this.#end; at += 1) batches.push(this.#kept.get(at) as Batch)
+    return batches
+      .flatMap(({ events }) => events.map(unpack))
+      .filter((event) => event.kind === 'pin' || event.kind === 'unpin')
+      .filter(({ revision }) => revision > after && revision <= until)
+  }
+
+  /** The number of the first batch that has a later revision. */
+  #findFirstAfter(revision: number): number {
+    let first = this.#end
+    while ((this.#kept.get(first - 1)?.revision ?? 0) > revision) first -= 1
+    return first
+  }
+
   async *#read(revision: number, present: readonly ClusterEvent[], signal?: AbortSignal): AsyncGenerator<ClusterEvent> {
     const now = this.#end
-    let next = now
-    while ((this.#kept.get(next - 1)?.revision ?? 0) > revision) next -= 1
+    let next = this.#findFirstAfter(revision)
     yield* present
     for (;;) {
       signal?.throwIfAborted()

@@ -7,6 +7,7 @@
 import {
   type ClusterEvent,
   type ClusterStatus,
+  type PinsetChange,
   type Rpc,
   type Startable,
   StoppedError,
@@ -97,6 +98,11 @@ export class EventFeed implements Startable {
       this.#readers -= 1
       if (this.#readers === 0) this.#following.abort()
     }
+  }
+
+  /** See `Cluster.changes`. */
+  changes(after: number, until: number): readonly PinsetChange[] | undefined {
+    return this.#buffer.changes(after, until)
   }
 
   /** Reports the members or the leader if a reader can see a difference. */

@@ -1,7 +1,7 @@
 /** A running peer, for the HTTP API and other programs. */
 import type { CID } from 'multiformats/cid'
 
-import type { ClusterEvent, WatchOptions } from '../events.ts'
+import type { ClusterEvent, PinsetChange, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, Written } from '../options.ts'
 import type { MultiaddrText, PeerId } from '../peer.ts'
@@ -50,6 +50,11 @@ export interface PeerInfo {
   readonly gateway?: string
   /** Null if the peer did not respond. */
   readonly pins: PinCounts | null
+  /**
+   * The peer can list its unfinished pins up to this revision. Missing if it still searches for missed changes or lost
+   * copies, if it did not respond, and in the HTTP API.
+   */
+  readonly revision?: number
   /** Why this peer did not respond. Empty if it did. */
   readonly error: string
 }
@@ -458,6 +463,13 @@ export interface Cluster
    * @throws {StoppedError} when this peer stops.
    */
   watch(options?: WatchOptions): AsyncIterable<ClusterEvent>
+  /**
+   * The changes of the pinset between two revisions, in order. Reads only memory.
+   *
+   * @param until - the last revision, which this peer has applied.
+   * @returns undefined if this peer does not know all these changes any more, or if `until` is before `after`.
+   */
+  changes(after: number, until: number): readonly PinsetChange[] | undefined
   /** Resolves when the peer has a leader and has applied all committed entries. */
   ready(options?: AbortOptions): Promise<void>
   /**

@@ -1,0 +1,16 @@
+/** Tells from the counters of the peers whether the same pins are unfinished as before. */
+import type { PeerInfo } from '@pinset/interface'
+
+/** Whether the peer can list its unfinished pins, so that all its other pins are complete. */
+export function listsUnfinished({ ipfs, revision }: PeerInfo): boolean {
+  return ipfs !== null && revision !== undefined
+}
+
+/** Changes with the pinset, when a peer gains or loses a copy, and when it stops responding. */
+export function situationKey(revision: number, peers: readonly PeerInfo[]): string {
+  const parts = peers.map((peer) => {
+    const { id, ipfs, pins } = peer
+    return [id, ipfs?.id, peer.revision, pins?.byStatus.pinned, pins?.damaged, pins?.missing].join()
+  })
+  return [revision, ...parts.sort()].join(' ')
+}
