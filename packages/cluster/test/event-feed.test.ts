@@ -262,3 +262,19 @@ describe('EventFeed: status of pins', () => {
     await eventually(() => expect(rpc.calls.slice(-10)).not.toContain(`${alice.peerId} ${CHANGES.name}`))
   })
 })
+
+describe('EventFeed.changes', () => {
+  it('has the changes between two revisions, unless some are not known', async () => {
+    const revisions: number[] = []
+    for (const name of ['a', 'b', 'c']) {
+      await consensus.put(pinOf(name))
+      revisions.push(consensus.status().appliedIndex)
+    }
+    const [first = 0, second = 0] = revisions
+
+    expect(feed.changes(first, second)).toMatchObject([{ kind: 'pin', revision: second }])
+    expect(feed.changes(second, second)).toEqual([])
+    expect(feed.changes(second, first)).toBeUndefined()
+    expect(feed.changes(start - 1, second)).toBeUndefined()
+  })
+})
