@@ -197,7 +197,7 @@ export class PinsetConsensus
     const { clusterId, epoch, storageId } = this.#storage.identity
     // A snapshot that repairs a state may have the same revision as this state.
     const history = `${clusterId}/${epoch}/${storageId}/${this.#storage.state.stateNumber}`
-    return { history, revision: super.status().appliedIndex }
+    return { history, revision: this.appliedIndex }
   }
 
   async changedPins(after: PinsetPosition, { signal }: AbortOptions = {}): Promise<readonly CID[] | null> {

@@ -394,6 +394,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#runtime.describe()
   }
 
+  /** Costs less than `status`. */
+  protected get appliedIndex(): number {
+    return this.#runtime.appliedIndex
+  }
+
   /** Calls `visit` for each command that was in the log at the start, and is not applied yet. */
   protected async visitUnapplied(visit: (command: Command) => void): Promise<UnappliedCommands> {
     this.#checkRunning()
