@@ -19,6 +19,8 @@ const DATA_FLAG = 2 ** 31
 const MAX_MESSAGE_BYTES = 32 << 20
 /** A Unix socket gives about this much in one read. */
 const READ_BYTES = 256 << 10
+/** Up to this limit, data waits for the end of the turn. */
+const MAX_QUEUED_BYTES = 16 << 10
 const NO_BYTES = Buffer.alloc(0)
 
 export class FrameSocket {
@@ -94,6 +96,27 @@ export class FrameSocket {
     const json = messageToJson(message)
     const frame = Buffer.allocUnsafe(HEADER_BYTES + Buffer.byteLength(json))
     frame.writeUint32BE(frame.write(json, HEADER_BYTES))
+    this.#queue(frame)
+  }
+
+  /**
+   * Sends data. Resolves when the caller may change the bytes, and then gives pooled memory back.
+   *
+   * A little data shares the write of the messages, because each write wakes the other process. More data is not
+   * copied, so the call waits until the system has taken it.
+   */
+  async write(bytes: Uint8Array): Promise<void> {
+    const header = Buffer.allocUnsafe(HEADER_BYTES)
+    header.writeUint32BE(DATA_FLAG + bytes.byteLength)
+
+    if (this.#socket.writableLength + bytes.byteLength < MAX_QUEUED_BYTES) this.#queue(Buffer.concat([header, bytes]))
+    else await this.#writeNow(header, bytes)
+
+    this.closed.throwIfAborted()
+    release(bytes)
+  }
+
+  #queue(frame: Buffer): void {
     if (this.#socket.writableCorked === 0) {
       this.#socket.cork()
       setImmediate(() => this.#socket.uncork())
@@ -101,10 +124,7 @@ export class FrameSocket {
     this.#socket.write(frame)
   }
 
-  /** Sends data without copying it. Resolves when the system has taken the bytes, and then gives pooled memory back. */
-  async write(bytes: Uint8Array): Promise<void> {
-    const header = Buffer.allocUnsafe(HEADER_BYTES)
-    header.writeUint32BE(DATA_FLAG + bytes.byteLength)
+  async #writeNow(header: Buffer, bytes: Uint8Array): Promise<void> {
     const socket = this.#socket
     const failure = await new Promise((resolve) => {
       if (socket.writableCorked === 0) socket.cork()
@@ -113,8 +133,6 @@ export class FrameSocket {
       socket.uncork()
     })
     if (failure) this.close(failure)
-    this.closed.throwIfAborted()
-    release(bytes)
   }
 
   async #message(length: number): Promise<CallMessage> {
