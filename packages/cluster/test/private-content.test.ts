@@ -39,6 +39,7 @@ async function start(
       tracker,
       hasListedRoots: () => node.hasListed,
       untilHidden: async () => {},
+      untilPrivate: async () => {},
       watch,
       logger: silentLogger,
     },

@@ -193,6 +193,23 @@ describe('PublicRoots', () => {
     await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
   })
 
+  it('lets new private pins gather, until somebody needs them', async () => {
+    await using node = await start()
+    await node.following.flush()
+    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
+    await node.consensus.put(pinOf('trailer'))
+    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
+    node.calls.length = 0
+
+    await node.consensus.put(pinOf('diary', { visibility: 'private' }))
+    await node.consensus.put(pinOf('film'))
+    await node.consensus.put(pinOf('letter', { visibility: 'private' }), { isUpload: true })
+    await node.following.untilPrivate(AbortSignal.timeout(WAIT.timeout))
+
+    const privateRoots = ['diary', 'letter'].map((name) => ({ cid: cidOf(name), state: 'private', mode: 'recursive' }))
+    expect(node.calls).toEqual([privateRoots])
+  })
+
   it.each([{ visibility: 'private' }, { mode: 'direct' }] as const)(
     'sends the change %o before the public pins that wait',
     async (change) => {

@@ -87,8 +87,9 @@ export async function createContent(
   const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
   const hasListedRoots = (): boolean => roots?.hasListed === true
   const untilHidden = async (signal: AbortSignal): Promise<void> => await roots?.untilHidden(signal)
+  const untilPrivate = async (signal: AbortSignal): Promise<void> => await roots?.untilPrivate(signal)
   const privateContent = new PrivateContent(
-    { consensus, rpc, access, watch, tracker, hasListedRoots, untilHidden, logger },
+    { consensus, rpc, access, watch, tracker, hasListedRoots, untilHidden, untilPrivate, logger },
     peerId,
   )
   const roots = access && new PublicRoots({ consensus, access, watch, privateContent, pace: tracker.pace, logger })

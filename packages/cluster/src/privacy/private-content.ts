@@ -45,6 +45,8 @@ export interface PrivateContentComponents extends PrivateCopiesComponents {
   readonly hasListedRoots: () => boolean
   /** See `PublicRoots.untilHidden`. */
   readonly untilHidden: (signal: AbortSignal) => Promise<void>
+  /** See `PublicRoots.untilPrivate`. */
+  readonly untilPrivate: (signal: AbortSignal) => Promise<void>
   readonly watch: Pick<IpfsWatch, 'error'>
   readonly logger: Logger
 }
@@ -322,12 +324,17 @@ export class PrivateContent implements Startable {
   }
 
   async #askOwnNode(cids: readonly CID[], signal: AbortSignal): Promise<readonly Provenance[]> {
-    const { hasListedRoots, untilHidden } = this.#components
+    const { hasListedRoots, untilHidden, untilPrivate } = this.#components
     // Otherwise a pin of a file could publish it again, just after its folder has become private.
     await untilHidden(signal)
 
     const hadListed = hasListedRoots()
-    const known = (await this.#node?.provenance(cids, { signal })) ?? cids.map((): Provenance => 'unknown')
+    const ask = async (): Promise<readonly Provenance[]> =>
+      (await this.#node?.provenance(cids, { signal })) ?? cids.map(() => 'unknown')
+
+    let known = await ask()
+    // Foreign content may have got a private pin of which the node has not heard yet.
+    if (known.includes('foreign')) known = await untilPrivate(signal).then(ask)
     if (hadListed && hasListedRoots()) return known
 
     // A node takes a block for private until it has heard of the public pin above it.

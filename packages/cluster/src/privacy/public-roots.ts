@@ -6,7 +6,8 @@
  *
  * Invariant: the node gets a position only with or after all changes up to this position.
  *
- * A public pin that the node learns late is only private for longer. So new public pins may gather into batches.
+ * New pins gather into batches. A public pin that the node learns late is only private for longer, and a private pin
+ * only makes the node forget that it has read this CID from outside.
  */
 import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus/internal'
 import type {
@@ -15,7 +16,6 @@ import type {
   IpfsRoot,
   Logger,
   Pin,
-  PinMode,
   PinsetChange,
   PinsetPosition,
   Startable,
@@ -67,8 +67,8 @@ export class PublicRoots implements Startable {
   readonly #decider: Worker
   /** Changes that are sent at once. */
   readonly #urgent = new Map<string, IpfsRoot>()
-  /** The modes of new public pins. They are newer than the urgent changes of the same CIDs. */
-  readonly #published = new Map<string, PinMode>()
+  /** New pins, without their CIDs. They are newer than the urgent changes of the same CIDs. */
+  readonly #gathered = new Map<string, Omit<IpfsRoot, 'cid'>>()
   /** The pages of the pinset that the node still needs. */
   #pages: AsyncIterator<PinsetPage, void> | 'all' | 'none' = 'none'
   /** The instance of the node that gets the changes. Undefined: begin again. */
@@ -87,7 +87,7 @@ export class PublicRoots implements Startable {
   #rulesSent: PromiseWithResolvers<void> | undefined
   /** The revision at which a pin has last stopped being public, and the last such revision that the node knows. */
   readonly #hidden = { applied: 0, sent: 0, nextSent: Promise.withResolvers<void>() }
-  /** When the next batch of public pins may begin, as in `performance.now()`. */
+  /** When the next batch of new pins may begin, as in `performance.now()`. */
   #nextBatchMs = 0
   /** Resolves when the node has got all pins that wait now. */
   #flushed = Promise.withResolvers<void>()
@@ -148,6 +148,16 @@ export class PublicRoots implements Startable {
     while (this.#hidden.sent < applied) await raceSignal(this.#hidden.nextSent.promise, signal)
   }
 
+  /** Sends the new private pins at once. Later calls to the node see them. */
+  async untilPrivate(signal: AbortSignal): Promise<void> {
+    for (const [key, root] of this.#gathered) {
+      if (root.state === 'private') this.#change(withCid(key, root))
+    }
+
+    const keys = [...this.#urgent.keys()]
+    while (keys.some((key) => this.#urgent.has(key))) await raceSignal(this.#hidden.nextSent.promise, signal)
+  }
+
   /**
    * Sends the pins that wait, also to a node that has just restarted.
    *
@@ -182,7 +192,7 @@ export class PublicRoots implements Startable {
   }
 
   #isWaiting(cid: CID): boolean {
-    return this.#urgent.has(cidKey(cid)) || this.#published.has(cidKey(cid))
+    return this.#urgent.has(cidKey(cid)) || this.#gathered.has(cidKey(cid))
   }
 
   #onApply(changes: readonly PinsetChange[]): void {
@@ -193,10 +203,10 @@ export class PublicRoots implements Startable {
         const cid = change.kind === 'pin' ? change.pin.cid : change.cid
         const wasSent = change.before === undefined ? change.kind !== 'pin' : isDecided(change.before.pin)
         if (wasSent) this.#change({ cid, state: endsPublicPin(change) ? 'foreign' : 'unpinned', mode: 'recursive' })
-      } else if (change.isNew && change.isUpload !== true && change.pin.visibility !== 'private') {
-        this.#addPublic(change.pin)
+      } else if (change.isNew && (change.isUpload !== true || change.pin.visibility === 'private')) {
+        this.#gather(change.pin)
       } else {
-        // A change of an existing pin may take rights away, and somebody may wait for an upload.
+        // A change of an existing pin may take rights away, and somebody may wait for a public upload.
         this.#change(rootOf(change.pin))
       }
     }
@@ -213,20 +223,20 @@ export class PublicRoots implements Startable {
     if (this.#isOnHold || this.#lag >= MAX_LAG) this.#sender.wake()
   }
 
-  #addPublic(pin: Pin): void {
-    if (this.#published.size >= this.#maxChanges) {
-      this.#published.clear()
+  #gather(pin: Pin): void {
+    if (this.#gathered.size >= this.#maxChanges) {
+      this.#gathered.clear()
       this.#pages = 'all'
     }
     // A listing that has not begun will find the pin.
-    if (this.#pages !== 'all') this.#published.set(cidKey(pin.cid), pin.mode)
+    if (this.#pages !== 'all') this.#gathered.set(cidKey(pin.cid), { state: visibilityOf(pin), mode: pin.mode })
   }
 
   #change(root: IpfsRoot): void {
     this.#sender.wake()
     if (this.#urgent.size >= this.#maxChanges) this.#dropChanges()
     const key = cidKey(root.cid)
-    this.#published.delete(key)
+    this.#gathered.delete(key)
     this.#urgent.set(key, root)
   }
 
@@ -238,12 +248,12 @@ export class PublicRoots implements Startable {
 
   #dropChanges(): void {
     this.#urgent.clear()
-    this.#published.clear()
+    this.#gathered.clear()
     this.#beginAgain()
   }
 
   /**
-   * Sends the urgent changes, and one batch of public pins if it is due.
+   * Sends the urgent changes, and one batch of new pins if it is due.
    *
    * @returns when to call this again, in milliseconds.
    */
@@ -307,14 +317,14 @@ export class PublicRoots implements Startable {
   /** @returns when the next batch is due, in milliseconds. */
   async #sendGathered(signal: AbortSignal): Promise<number> {
     const { pace, watch } = this.#components
-    const isIdle = this.#published.size === 0 && this.#pages === 'none'
+    const isIdle = this.#gathered.size === 0 && this.#pages === 'none'
     const waitMs = isIdle ? 0 : this.#nextBatchMs - performance.now()
     if (waitMs > 0) return waitMs
 
     // In a stream, new pins arrive during each batch. Only later callers of `flush` wait for them.
-    const flushed = this.#pages === 'none' && this.#published.size <= BATCH_ROOTS ? this.#flushed : undefined
+    const flushed = this.#pages === 'none' && this.#gathered.size <= BATCH_ROOTS ? this.#flushed : undefined
     if (flushed !== undefined) this.#flushed = Promise.withResolvers()
-    await this.#sendPublished(signal)
+    await this.#sendNewPins(signal)
     if (!isIdle) await this.#sendUrgent(signal).then(() => this.#sendPage(signal))
     // A node that has restarted meanwhile must catch up first.
     flushed?.resolve(this.#instance === watch.store?.instance ? undefined : this.#flushed.promise)
@@ -358,11 +368,9 @@ export class PublicRoots implements Startable {
     waiting?.resolve()
   }
 
-  /** Sends one batch of new public pins, and the position if it is due. */
-  async #sendPublished(signal: AbortSignal): Promise<void> {
-    const roots = takeBatch(this.#published).map(([key, mode]): IpfsRoot => {
-      return { cid: cidFromBytes(Buffer.from(key, 'latin1')), state: 'public', mode }
-    })
+  /** Sends one batch of new pins, and the position if it is due. */
+  async #sendNewPins(signal: AbortSignal): Promise<void> {
+    const roots = takeBatch(this.#gathered).map(([key, root]) => withCid(key, root))
     const position = this.#lag >= MAX_LAG && this.#isQueueEmpty ? this.#position : undefined
     if (position !== undefined) this.#lag = 0
 
@@ -372,7 +380,7 @@ export class PublicRoots implements Startable {
 
   /** Whether no change up to `#position` waits, or was dropped. */
   get #isQueueEmpty(): boolean {
-    return this.#urgent.size + this.#published.size === 0 && this.#pages === 'none' && this.#instance !== undefined
+    return this.#urgent.size + this.#gathered.size === 0 && this.#pages === 'none' && this.#instance !== undefined
   }
 
   async #sendPage(signal: AbortSignal): Promise<void> {
@@ -402,6 +410,10 @@ function takeBatch<Value>(changes: Map<string, Value>): readonly (readonly [stri
  */
 function isDecided({ visibility }: Pin): boolean {
   return visibility !== 'undecided'
+}
+
+function withCid(key: string, { state, mode }: Omit<IpfsRoot, 'cid'>): IpfsRoot {
+  return { cid: cidFromBytes(Buffer.from(key, 'latin1')), state, mode }
 }
 
 function rootOf(pin: Pin): IpfsRoot {
