@@ -1,7 +1,8 @@
 /** Counts the calls that a pin causes on real peers, so that they cannot return unnoticed. */
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
-import { json, multipart, startCluster, until } from '../peers/index.ts'
+import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
+import { blocksToCar, cidOf, json, multipart, startCluster, until } from '../peers/index.ts'
 
 describe('a small pin whose peer has the content @long', async () => {
   const cluster = await startCluster(2)
@@ -10,6 +11,14 @@ describe('a small pin whose peer has the content @long', async () => {
 
   async function upload(query: string, content: string): Promise<string> {
     return String(json(await holder.ask('root', `POST /add?${query}`, multipart([{ path: 'file', content }])))['cid'])
+  }
+
+  async function pinList(texts: readonly string[]): Promise<void> {
+    const blocks = await Promise.all(texts.map(async (text) => ({ cid: await cidOf(text), bytes: Buffer.from(text) })))
+    await holder.addCar('root', 'no-pin=true', blocksToCar([], blocks))
+
+    const body = blocks.map(({ cid }) => `${cid.toString()}\n`).join('')
+    await other.ask('root', 'POST /pins', { body, headers: { 'content-type': 'application/octet-stream' } })
   }
 
   const PINS = {
@@ -39,5 +48,21 @@ describe('a small pin whose peer has the content @long', async () => {
       [expect.anything()],
       expect.objectContaining({ sources: [expect.any(String)] }),
     )
+  })
+
+  it('gets its size and its holder in the first write, also in a list to another peer', async () => {
+    using logPins = vi.spyOn(PinsetConsensus.prototype, 'logPins')
+    let lists = 0
+
+    // On a slow machine, a list does not wait for the holder.
+    await until(async () => {
+      logPins.mockClear()
+      lists += 1
+      await pinList(Array.from({ length: 600 }, (_, at) => `${lists} ${at}`.padEnd(at + 10)))
+      return logPins.mock.calls.every(([, options]) => options?.holder === holder.peerId)
+    })
+
+    const sizes = logPins.mock.calls.flatMap(([requests]) => requests.map(({ bytes = 0 }) => bytes))
+    expect(sizes.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 600 }, (_, at) => at + 10))
   })
 })

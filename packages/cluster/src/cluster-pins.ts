@@ -113,7 +113,7 @@ function createWrites(
 ): Pick<ClusterPins, Write | 'createImportStream'> & Versions {
   const { consensus, counters, gate } = components
   const reserve = new LogReserve(components, init.peerId)
-  const sizes = new StoredSizes(components)
+  const sizes = new StoredSizes(components, init.peerId)
   const throttle = new WriteThrottle(components)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
@@ -168,8 +168,8 @@ function createWrites(
           await checkListNotEmpty(components, pins, writing)
           await throttle.admit(pins.length, options)
           await reserve.check(options)
-          const sized = await Promise.all(pins.map(async (pin) => await sizes.complete(pin)))
-          return await counters.write(gate.logPins(sized, writing))
+          const { requests: sized, holder } = await sizes.completeList(pins, options)
+          return await counters.write(gate.logPins(sized, { ...writing, holder }))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),

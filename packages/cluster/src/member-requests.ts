@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { handleAdoption } from './pins/adoption.ts'
+import { measureForMember } from './pins/stored-sizes.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,
@@ -23,6 +24,7 @@ import {
   REBALANCE,
   RECOVER,
   RETRY,
+  SIZES,
   STATUS,
   TRANSFER,
   UNFINISHED,
@@ -53,6 +55,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(PUBLIC_PINS, ({ cids, minRevision }, { signal }) => publicContent.search(cids, { minRevision, signal })),
     rpc.handle(HAS_BLOCKS, (cids, { signal }) => ipfs.has(cids, { blocks: true, signal })),
     rpc.handle(HAS_DAGS, (cids, { signal }) => ipfs.has(cids, { signal })),
+    rpc.handle(SIZES, (pins, { signal }) => measureForMember(components, pins, signal)),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     // Nobody can read the copies of a node that does not work.

@@ -1,17 +1,42 @@
 /**
- * Gives a pin its size before it is written, if this peer knows the size at little cost. Otherwise a holder measures
- * the pin later, and the size needs a second write.
+ * Gives a pin its size before it is written, if that costs little. Otherwise a holder measures the pin later, and the
+ * size needs a second write.
+ *
+ * A single pin asks only the IPFS node of this peer. A list asks all members, because its pins share each call.
  */
 import { IDENTITY, RAW } from '@pinset/dag'
-import { type IpfsConnector, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type Consensus,
+  type IpfsConnector,
+  type PeerId,
+  PIN_MANY_LIMITS,
+  type PinRequest,
+  type Rpc,
+} from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { QuickPoll } from '../privacy/quick-poll.ts'
+import { SIZES } from '../rpc/methods.ts'
 
 export interface StoredSizesComponents {
+  readonly consensus: Pick<Consensus, 'peers'>
   readonly ipfs: Pick<IpfsConnector, 'hasIndex' | 'sizes'>
   readonly watch: Pick<IpfsWatch, 'error'>
   readonly privateContent: { isOnNoMember(cid: CID): boolean }
+  readonly rpc: Pick<Rpc, 'call'>
+}
+
+export interface SizedList<Request> {
+  readonly requests: readonly Request[]
+  /** A member that has the content of all requests with a size. */
+  readonly holder: PeerId | undefined
+}
+
+interface SizedPin {
+  readonly cid: CID
+  readonly isDirect: boolean
 }
 
 interface Question extends PromiseWithResolvers<number | undefined> {
@@ -26,22 +51,23 @@ const PAUSE_AFTER_FAILURE_MS = 5_000
 
 export class StoredSizes {
   readonly #components: StoredSizesComponents
+  readonly #self: PeerId
+  readonly #poll = new QuickPoll()
   readonly #questions: Question[] = []
   #isAsking = false
   /** As in `performance.now()`. */
   #pausedUntilMs = 0
 
-  constructor(components: StoredSizesComponents) {
+  constructor(components: StoredSizesComponents, self: PeerId) {
     this.#components = components
+    this.#self = self
   }
 
   /** Returns a promise only if it asks the IPFS node. Waiting requests share one call. Never fails. */
-  complete<Request extends PinRequest>(request: Request): Request | Promise<Request> {
-    const { cid, bytes, holders, owner = '' } = request
-    // A size changes the meaning of `holders`. And a quota must not refuse content that is stored already.
-    if (bytes !== undefined || holders !== undefined || owner !== '') return request
-    if (cid.multihash.code === IDENTITY && cid.code === RAW) return { ...request, bytes: cid.multihash.size }
-    if (!this.#mayBeStored(cid)) return request
+  complete<Request extends PinRequest>(given: Request): Request | Promise<Request> {
+    const request = withInlineSize(given)
+    const canAsk = hasWorkingIndex(this.#components) && performance.now() >= this.#pausedUntilMs
+    if (!canAsk || !this.#isWorthAsking(request)) return request
 
     const question = { request, ...Promise.withResolvers<number | undefined>() }
     this.#questions.push(question)
@@ -49,15 +75,52 @@ export class StoredSizes {
     return question.promise.then((found) => (found === undefined ? request : { ...request, bytes: found }))
   }
 
-  #mayBeStored(cid: CID): boolean {
-    const { ipfs, privateContent, watch } = this.#components
-    const canAsk = ipfs.hasIndex && watch.error === null && performance.now() >= this.#pausedUntilMs
-    return canAsk && !privateContent.isOnNoMember(cid)
+  /** Takes the requests of one write. Never fails, and leaves out a member that takes more than a second. */
+  async completeList<Request extends PinRequest>(
+    given: readonly Request[],
+    options: AbortOptions = {},
+  ): Promise<SizedList<Request>> {
+    const inlined = given.map(withInlineSize)
+    const open = inlined.filter((request) => this.#isWorthAsking(request))
+    if (open.length === 0) return { requests: inlined, holder: undefined }
+
+    const responses = [...(await this.#askMembers(open, options))]
+    const sizes = open.map((_, at) => responses.flatMap(([, list]) => list[at] ?? [])[0])
+    const found = new Map(open.map((request, at) => [request, sizes[at]]))
+    const requests = inlined.map((request) => {
+      const bytes = found.get(request)
+      return bytes === undefined ? request : { ...request, bytes }
+    })
+
+    // The other members fetch each pin with a size from the holder, without asking who has it.
+    const sizedCount = requests.filter(({ cid, bytes }) => bytes !== undefined && !isInline(cid)).length
+    const hasAll = (list: readonly (number | null)[]): boolean =>
+      sizedCount > 0 && list.filter((bytes) => bytes !== null).length === sizedCount
+    return { requests, holder: responses.find(([, list]) => hasAll(list))?.[0] }
+  }
+
+  #isWorthAsking(request: PinRequest): boolean {
+    return mayGetSize(request) && !this.#components.privateContent.isOnNoMember(request.cid)
+  }
+
+  #askMembers(
+    requests: readonly PinRequest[],
+    { signal }: AbortOptions,
+  ): Promise<ReadonlyMap<PeerId, readonly (number | null)[]>> {
+    const { consensus, rpc } = this.#components
+    const pins = requests.map(({ cid, mode }) => ({ cid, isDirect: mode === 'direct' }))
+    const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
+
+    return this.#poll.ask(members, (peerId) =>
+      peerId === this.#self
+        ? measureForMember(this.#components, pins, signal)
+        : rpc.call(peerId, SIZES, pins, { signal }),
+    )
   }
 
   async #drain(): Promise<void> {
     this.#isAsking = true
-    // The other pins of a list come first.
+    // The other pins of this turn come first.
     await Promise.resolve()
 
     while (this.#questions.length > 0) {
@@ -78,4 +141,35 @@ export class StoredSizes {
       return []
     }
   }
+}
+
+/** Responds to `SIZES`. */
+export async function measureForMember(
+  components: Pick<StoredSizesComponents, 'ipfs' | 'watch'>,
+  pins: readonly SizedPin[],
+  signal: AbortSignal | undefined,
+): Promise<readonly (number | null)[]> {
+  if (!hasWorkingIndex(components)) return pins.map(() => null)
+
+  const wanted = pins.map(({ cid, isDirect }) => ({ cid, mode: isDirect ? 'direct' : 'recursive' }) as const)
+  const sizes = await components.ipfs.sizes(wanted, { maxBytes: MAX_BYTES, signal })
+  return sizes.map((bytes) => bytes ?? null)
+}
+
+/** A Kubo would read all blocks. */
+function hasWorkingIndex({ ipfs, watch }: Pick<StoredSizesComponents, 'ipfs' | 'watch'>): boolean {
+  return ipfs.hasIndex && watch.error === null
+}
+
+/** A size changes the meaning of `holders`. And a quota must not refuse content that is stored already. */
+function mayGetSize({ bytes, holders, owner = '' }: PinRequest): boolean {
+  return bytes === undefined && holders === undefined && owner === ''
+}
+
+function isInline({ code, multihash }: CID): boolean {
+  return multihash.code === IDENTITY && code === RAW
+}
+
+function withInlineSize<Request extends PinRequest>(request: Request): Request {
+  return mayGetSize(request) && isInline(request.cid) ? { ...request, bytes: request.cid.multihash.size } : request
 }

@@ -6,6 +6,7 @@ import {
   MAX_DAMAGED_LISTED,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
+  PIN_MANY_LIMITS,
   PIN_STATUSES,
 } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
@@ -253,6 +254,15 @@ export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()
 
 /** The same for whole DAGs. A Kubo has to walk them. */
 export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), { timeoutMs: 600_000 })
+
+const sizedPin = z.object({ cid, isDirect: z.boolean() })
+
+/** The size of each pin. Null unless its content is small, and complete on the member. See `StoredSizes`. */
+export const SIZES = declareCall(
+  'ipfs.sizes',
+  list(sizedPin, PIN_MANY_LIMITS.maxPins),
+  list(count.nullable(), PIN_MANY_LIMITS.maxPins),
+)
 
 const provenance = word(['unknown', 'private', 'foreign', 'undecided', 'in-private-pin'], 'undecided')
 
