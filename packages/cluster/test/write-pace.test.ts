@@ -4,13 +4,15 @@ import { WritePace } from '../src/monitor/write-pace.ts'
 
 describe('WritePace', () => {
   it.each([
-    [1, 0],
-    [100, 400],
-    [5_000, 400],
-  ])('at %i changes a second, gathers the work for %i ms, but not a second later', (perSecond, gatherMs) => {
+    [1, 60, 0],
+    [100, 2, 400],
+    [5_000, 2, 400],
+    [10, 60, 800],
+    [5_000, 60, 800],
+  ])('at %i changes a second for %i s, gathers for %i ms, but not a second later', (perSecond, seconds, gatherMs) => {
     let nowMs = 0
     const pace = new WritePace(() => nowMs)
-    for (let change = 0; change < 10 * perSecond; change += 1) {
+    for (let change = 0; change < seconds * perSecond; change += 1) {
       nowMs += 1000 / perSecond
       pace.count(1)
     }

@@ -86,7 +86,7 @@ export const DEFAULT_LIMITS = Object.freeze({
   /** Views of the state open at the same time. */
   maxViews: 1024,
   /** How long applied changes stay only in memory and in the log. */
-  writeBehindMs: 50,
+  writeBehindMs: 500,
   /** Compact the log when it has more entries than this. */
   compactAfterEntries: 50_000,
   /** Compact the log when it has more bytes of applied entries than this. */

@@ -3,8 +3,10 @@
  * the work gathers for a moment, because each batch has a fixed cost.
  */
 
-const GATHER_MS = 400
-/** A stream has at least about this many changes in `GATHER_MS`, which is 8 in a second. */
+/** Somebody may wait for the end of a short stream. So the work gathers longer only when the stream lasts. */
+const GATHER = { minMs: 400, maxMs: 800, shareOfStream: 0.1 }
+const DECAY_MS = 400
+/** A stream has at least about this many changes in `DECAY_MS`, which is 8 in a second. */
 const STREAM_CHANGES = 3.2
 /** With this limit, a stream ends within a second after its last change. */
 const MAX_CHANGES = 10 * STREAM_CHANGES
@@ -14,6 +16,7 @@ export class WritePace {
   #lastChangeMs = -Infinity
   /** The number of changes at `#lastChangeMs`, with exponential decay. */
   #changes = 0
+  #streamBeganMs = 0
 
   constructor(nowMs = (): number => performance.now()) {
     this.#nowMs = nowMs
@@ -21,14 +24,23 @@ export class WritePace {
 
   /** Call this for each event, with the number of its changes. */
   count(changes: number): void {
-    this.#changes = Math.min(this.#countRecent() + changes, MAX_CHANGES)
+    const recent = this.#countRecent()
+    this.#changes = Math.min(recent + changes, MAX_CHANGES)
     this.#lastChangeMs = this.#nowMs()
+
+    // The half keeps one late change from beginning a new stream.
+    if (recent < STREAM_CHANGES / 2) this.#streamBeganMs = this.#lastChangeMs
   }
 
   /** For `WorkerInit.minRestMs`. 0 unless the pinset changes in a stream. */
-  readonly gatherMs = (): number => (this.#countRecent() >= STREAM_CHANGES ? GATHER_MS : 0)
+  readonly gatherMs = (): number => {
+    if (this.#countRecent() < STREAM_CHANGES) return 0
+
+    const streamMs = this.#lastChangeMs - this.#streamBeganMs
+    return Math.min(Math.max(GATHER.shareOfStream * streamMs, GATHER.minMs), GATHER.maxMs)
+  }
 
   #countRecent(): number {
-    return this.#changes * Math.exp((this.#lastChangeMs - this.#nowMs()) / GATHER_MS)
+    return this.#changes * Math.exp((this.#lastChangeMs - this.#nowMs()) / DECAY_MS)
   }
 }

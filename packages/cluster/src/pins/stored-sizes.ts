@@ -14,6 +14,7 @@ import {
   type PinRequest,
   type Rpc,
 } from '@pinset/interface'
+import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
@@ -134,12 +135,15 @@ export class StoredSizes {
   async #measure(pins: readonly PinRequest[]): Promise<readonly (number | undefined)[]> {
     if (performance.now() < this.#pausedUntilMs) return []
 
-    try {
-      return await this.#components.ipfs.sizes(pins, { maxBytes: MAX_BYTES, signal: AbortSignal.timeout(WAIT_MS) })
-    } catch {
-      this.#pausedUntilMs = performance.now() + PAUSE_AFTER_FAILURE_MS
-      return []
+    let sizes: readonly (number | undefined)[] | undefined
+    const ask = async (): Promise<void> => {
+      sizes = await this.#components.ipfs.sizes(pins, { maxBytes: MAX_BYTES }).catch(() => undefined)
     }
+    // The timer of `AbortSignal.timeout` would wake this peer once more for each pin.
+    await waitBriefly(ask(), WAIT_MS)
+
+    if (sizes === undefined) this.#pausedUntilMs = performance.now() + PAUSE_AFTER_FAILURE_MS
+    return sizes ?? []
   }
 }
 

@@ -37,7 +37,8 @@ const RETRY_MS = 1_000
 const IDLE_MS = 60_000
 /** Other peers wait five seconds for the caller of `flush`. */
 const FLUSH_MS = 3_000
-const SETTLE_MS = 1_000
+/** Longer than new pins gather. */
+const SETTLE_MS = 1_500
 const BATCH_ROOTS = 2048
 const BATCH_DENY_ROWS = 64
 /** More waiting changes are dropped, and read again from the log or the pinset. */
