@@ -2,23 +2,24 @@
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
 import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
-import { blocksToCar, cidOf, json, multipart, startCluster, until } from '../peers/index.ts'
+import { blocksToCar, cidOf, json, multipart, startCluster, until, type UserName } from '../peers/index.ts'
 
 describe('a small pin whose peer has the content @long', async () => {
   const cluster = await startCluster(2)
   afterAll(cluster.stop)
   const [holder, other = holder] = cluster.peers
+  await other.ask('root', 'POST /users/alice/quota', { json: { max_bytes: 1e9 } })
 
   async function upload(query: string, content: string): Promise<string> {
     return String(json(await holder.ask('root', `POST /add?${query}`, multipart([{ path: 'file', content }])))['cid'])
   }
 
-  async function pinList(texts: readonly string[]): Promise<void> {
+  async function pinList(user: UserName, texts: readonly string[]): Promise<void> {
     const blocks = await Promise.all(texts.map(async (text) => ({ cid: await cidOf(text), bytes: Buffer.from(text) })))
     await holder.addCar('root', 'no-pin=true', blocksToCar([], blocks))
 
     const body = blocks.map(({ cid }) => `${cid.toString()}\n`).join('')
-    await other.ask('root', 'POST /pins', { body, headers: { 'content-type': 'application/octet-stream' } })
+    await other.ask(user, 'POST /pins', { body, headers: { 'content-type': 'application/octet-stream' } })
   }
 
   const PINS = {
@@ -50,19 +51,37 @@ describe('a small pin whose peer has the content @long', async () => {
     )
   })
 
-  it('gets its size and its holder in the first write, also in a list to another peer', async () => {
+  it.each(['root', 'alice'] as const)(
+    'gets its size and its holder in the first write of a list of %s',
+    async (user) => {
+      using logPins = vi.spyOn(PinsetConsensus.prototype, 'logPins')
+      let lists = 0
+
+      // On a slow machine, a list does not wait for the holder.
+      await until(async () => {
+        logPins.mockClear()
+        lists += 1
+        await pinList(
+          user,
+          Array.from({ length: 600 }, (_, at) => `${user[0]}${lists} ${at}`.padEnd(at + 10)),
+        )
+        return logPins.mock.calls.every(([, options]) => options?.holder === holder.peerId)
+      })
+
+      const sizes = logPins.mock.calls.flatMap(([requests]) => requests.map(({ bytes = 0 }) => bytes))
+      expect(sizes.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 600 }, (_, at) => at + 10))
+    },
+  )
+
+  it('is recorded without its size if the list may exceed the quota', async () => {
+    await other.ask('root', 'POST /users/bob/quota', { json: { max_bytes: 1000 } })
     using logPins = vi.spyOn(PinsetConsensus.prototype, 'logPins')
-    let lists = 0
 
-    // On a slow machine, a list does not wait for the holder.
-    await until(async () => {
-      logPins.mockClear()
-      lists += 1
-      await pinList(Array.from({ length: 600 }, (_, at) => `${lists} ${at}`.padEnd(at + 10)))
-      return logPins.mock.calls.every(([, options]) => options?.holder === holder.peerId)
-    })
+    await pinList('bob', ['one'.padEnd(600), 'two'.padEnd(600)])
 
-    const sizes = logPins.mock.calls.flatMap(([requests]) => requests.map(({ bytes = 0 }) => bytes))
-    expect(sizes.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 600 }, (_, at) => at + 10))
+    expect(logPins.mock.calls.flatMap(([requests]) => requests.map(({ bytes }) => bytes))).toEqual([
+      undefined,
+      undefined,
+    ])
   })
 })

@@ -22,7 +22,7 @@ import { QuickPoll } from '../privacy/quick-poll.ts'
 import { SIZES } from '../rpc/methods.ts'
 
 export interface StoredSizesComponents {
-  readonly consensus: Pick<Consensus, 'peers'>
+  readonly consensus: Pick<Consensus, 'peers' | 'state'>
   readonly ipfs: Pick<IpfsConnector, 'hasIndex' | 'sizes'>
   readonly watch: Pick<IpfsWatch, 'error'>
   readonly privateContent: { isOnNoMember(cid: CID): boolean }
@@ -40,6 +40,12 @@ interface SizedPin {
   readonly isDirect: boolean
 }
 
+interface Found {
+  readonly request: PinRequest
+  readonly bytes: number
+  readonly holders: readonly PeerId[]
+}
+
 interface Question extends PromiseWithResolvers<number | undefined> {
   readonly request: PinRequest
 }
@@ -48,6 +54,8 @@ interface Question extends PromiseWithResolvers<number | undefined> {
 const MAX_BYTES = 1 << 20
 /** A hanging node must not hold up the writes. But on a busy peer, a shorter wait would only add the second write. */
 const WAIT_MS = 1_000
+/** Several writes of a list run at the same time, so the free quota must hold this many of them. */
+const QUOTA_MARGIN = 8
 const PAUSE_AFTER_FAILURE_MS = 5_000
 
 export class StoredSizes {
@@ -68,7 +76,7 @@ export class StoredSizes {
   complete<Request extends PinRequest>(given: Request): Request | Promise<Request> {
     const request = withInlineSize(given)
     const canAsk = hasWorkingIndex(this.#components) && performance.now() >= this.#pausedUntilMs
-    if (!canAsk || !this.#isWorthAsking(request)) return request
+    if (!canAsk || hasOwner(request) || !this.#isWorthAsking(request)) return request
 
     const question = { request, ...Promise.withResolvers<number | undefined>() }
     this.#questions.push(question)
@@ -76,7 +84,11 @@ export class StoredSizes {
     return question.promise.then((found) => (found === undefined ? request : { ...request, bytes: found }))
   }
 
-  /** Takes the requests of one write. Never fails, and leaves out a member that takes more than a second. */
+  /**
+   * Takes the requests of one write. Leaves out a member that takes more than a second.
+   *
+   * @throws the errors of `Consensus.state`.
+   */
   async completeList<Request extends PinRequest>(
     given: readonly Request[],
     options: AbortOptions = {},
@@ -86,18 +98,36 @@ export class StoredSizes {
     if (open.length === 0) return { requests: inlined, holder: undefined }
 
     const responses = [...(await this.#askMembers(open, options))]
-    const sizes = open.map((_, at) => responses.flatMap(([, list]) => list[at] ?? [])[0])
-    const found = new Map(open.map((request, at) => [request, sizes[at]]))
-    const requests = inlined.map((request) => {
-      const bytes = found.get(request)
-      return bytes === undefined ? request : { ...request, bytes }
+    const found = open.flatMap((request, at): Found | [] => {
+      const [bytes] = responses.flatMap(([, sizes]) => sizes[at] ?? [])
+      const holders = responses.flatMap(([peerId, sizes]) => (sizes[at] === bytes ? peerId : []))
+      return bytes === undefined ? [] : { request, bytes, holders }
     })
+    const fitting = await this.#selectWithinQuotas(found, options)
 
-    // The other members fetch each pin with a size from the holder, without asking who has it.
-    const sizedCount = requests.filter(({ cid, bytes }) => bytes !== undefined && !isInline(cid)).length
-    const hasAll = (list: readonly (number | null)[]): boolean =>
-      sizedCount > 0 && list.filter((bytes) => bytes !== null).length === sizedCount
-    return { requests, holder: responses.find(([, list]) => hasAll(list))?.[0] }
+    const sizes = new Map(fitting.map(({ request, bytes }) => [request, bytes]))
+    const requests = inlined.map((request) =>
+      sizes.has(request) ? { ...request, bytes: sizes.get(request) } : request,
+    )
+
+    // The other members fetch each pin with a size from the holder. But a size from the list proves no copy.
+    const hasOtherSizes = given.some(({ bytes }) => bytes !== undefined)
+    const holder = fitting[0]?.holders.find((peerId) => fitting.every(({ holders }) => holders.includes(peerId)))
+    return { requests, holder: hasOtherSizes ? undefined : holder }
+  }
+
+  /** A quota refuses a request with too large a size. Without the size, the pin is recorded, and waits for room. */
+  async #selectWithinQuotas(found: readonly Found[], { signal }: AbortOptions): Promise<readonly Found[]> {
+    if (!found.some(({ request }) => hasOwner(request))) return found
+
+    await using view = await this.#components.consensus.state({ signal })
+    const fitting: Found[] = []
+    for (const [owner, ofOwner] of Map.groupBy(found, ({ request }) => request.owner ?? '')) {
+      const { bytes, maxBytes } = await view.usage(owner)
+      const neededBytes = ofOwner.reduce((sum, each) => sum + each.bytes, 0)
+      if (bytes + QUOTA_MARGIN * neededBytes <= (maxBytes ?? Infinity)) fitting.push(...ofOwner)
+    }
+    return fitting
   }
 
   #isWorthAsking(request: PinRequest): boolean {
@@ -165,15 +195,18 @@ function hasWorkingIndex({ ipfs, watch }: Pick<StoredSizesComponents, 'ipfs' | '
   return ipfs.hasIndex && watch.error === null
 }
 
-/** A size changes the meaning of `holders`. And a quota must not refuse content that is stored already. */
-function mayGetSize({ bytes, holders, owner = '' }: PinRequest): boolean {
-  return bytes === undefined && holders === undefined && owner === ''
+/** A size changes the meaning of `holders`. */
+function mayGetSize({ bytes, holders }: PinRequest): boolean {
+  return bytes === undefined && holders === undefined
 }
 
-function isInline({ code, multihash }: CID): boolean {
-  return multihash.code === IDENTITY && code === RAW
+/** Only such a request may have a quota. */
+function hasOwner({ owner = '' }: PinRequest): boolean {
+  return owner !== ''
 }
 
 function withInlineSize<Request extends PinRequest>(request: Request): Request {
-  return mayGetSize(request) && isInline(request.cid) ? { ...request, bytes: request.cid.multihash.size } : request
+  const { code, multihash } = request.cid
+  const isInline = multihash.code === IDENTITY && code === RAW
+  return isInline && mayGetSize(request) && !hasOwner(request) ? { ...request, bytes: multihash.size } : request
 }
