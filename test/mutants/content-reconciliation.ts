@@ -110,8 +110,8 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-drops-a-damaged-copy',
     file: `${node}/pins/pins.ts`,
-    find: ' || (pin.keepsIncomplete === true && mayHaveBlocks(pin))',
-    replace: '',
+    find: 'keepsIncomplete === true && (',
+    replace: 'false && (',
     harm: 'A copy with one damaged block does not get its pin back, and its sound blocks are deleted.',
     test: { file: builtIn, name: 'lost pins' },
   },

@@ -22,6 +22,20 @@ describe('Pins.addPresent', () => {
     expect(pins.map(({ cid }) => node.pins.table.get(cid) !== undefined)).toEqual([true, true, false, false])
   })
 
+  it('pins nothing that is damaged or arrives during the sync', async () => {
+    const node = await openTestNode()
+    await putBlocks(node, [one])
+    vi.spyOn(node.store, 'sync').mockImplementationOnce(async () => {
+      rot(must(packedBlocks(node.directory)[0]))
+      await node.store.get(one.cid)
+      await putBlocks(node, [two])
+    })
+
+    const pins = [toPin(one), { ...toPin(one), isRecursive: false }, toPin(two)]
+    expect(await node.pins.addPresent(pins)).toEqual([undefined, undefined, undefined])
+    expect([...node.pins.table.list()]).toEqual([])
+  })
+
   it('makes a recursive pin direct only if it may', async () => {
     const { pins } = await openTestNode()
     const pin = { ...toPin(inline(one)), owner: 'first' }

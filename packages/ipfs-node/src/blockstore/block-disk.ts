@@ -131,7 +131,7 @@ export class BlockDisk {
       }
       const ids = this.#db.batch(() => {
         const unused = new Map(written)
-        this.#recordSize(start)
+        this.#recordSize(start, written.size)
         return blocks.map((block) => {
           const key = multihashKey(block.cid.multihash)
           const location = block.cid.multihash.code === IDENTITY ? INLINE : unused.get(key)
@@ -144,11 +144,11 @@ export class BlockDisk {
     })
   }
 
-  /** Stores the blocks of those CIDs that contain their blocks. They need only rows in the index. */
+  /** Stores the blocks of those CIDs that contain their blocks. They need only rows, see `Database.batch`. */
   addInline(cids: readonly CID[]): void {
     const inline = cids.filter(({ multihash }) => multihash.code === IDENTITY && multihash.size <= MAX_INLINE_BYTES)
     if (inline.length === 0) return
-    this.#db.transaction(() => {
+    this.#db.batch(() => {
       for (const cid of inline) this.index.add(cid, INLINE, linksOf({ cid, bytes: cid.multihash.digest }))
     })
   }
@@ -258,9 +258,11 @@ export class BlockDisk {
   }
 
   /** @param start - where the blocks of this change begin. */
-  #recordSize(start: number): void {
+  #recordSize(start: number, newBlocks = 0): void {
     const pack = this.#files.current
-    if (pack !== undefined) this.index.extendPack(pack.id, start, pack.bytes)
+    if (pack === undefined) return
+    this.index.extendPack(pack.id, start, pack.bytes)
+    if (newBlocks > 0) this.index.countBlocks(pack.id, newBlocks)
   }
 
   async #closePack(): Promise<void> {
@@ -293,6 +295,7 @@ export class BlockDisk {
         const stored = this.index.locate(block.cid.multihash.bytes)
         const isNew = stored?.isDamaged !== 0
         this.index.add(block.cid, isNew ? block.location : undefined, linksOf(block))
+        if (isNew) this.index.countBlocks(pack, 1)
         return isNew || (stored.pack === pack && stored.start === block.location.start)
       })
       this.index.setDeadBytes(pack, live.length === 0 ? Math.max(1, bytes) : Math.max(0, bytes - packBytes(live)))

@@ -39,6 +39,9 @@ export interface BlockRow {
 
 export type StoredRow = BlockRow & Location
 
+/** What a walk of a DAG reads. All columns would take twice as long. */
+type DagRow = Pick<BlockRow, 'id' | 'multihash' | 'codec' | 'length' | 'pending'> & { readonly isUsable: 0 | 1 }
+
 export interface PackRow {
   readonly id: number
   readonly bytes: number
@@ -52,6 +55,7 @@ export const INLINE: Location = { pack: 0, start: 0, length: 0 }
 /** About the size of the length and the CID in front of a block. */
 export const SECTION_HEAD_BYTES = 38
 
+const DAG_ROW = 'id, multihash, codec, length, pending, (pack IS NOT NULL AND NOT isDamaged AND isLinked) AS isUsable'
 /** Recomputes the figures of a complete DAG from its children. */
 const SUMMARIZE = `
   UPDATE blocks SET (dagBytes, checkedMs) = (
@@ -113,7 +117,7 @@ export class BlockIndex {
   /**
    * Records a block whose hash was checked.
    *
-   * @param location - undefined if the bytes are stored already.
+   * @param location - undefined if the bytes are stored already. Otherwise, also call `countBlocks`.
    * @param links - undefined if the block cannot be decoded.
    * @returns the id of its row.
    */
@@ -126,7 +130,7 @@ export class BlockIndex {
     const stored = rows.find(isStored)
     const { pack, start, length, isDamaged = 0 } = (location ?? stored) as Location & Partial<BlockRow>
     const checkedMs = location === undefined ? (stored?.checkedMs ?? 0) : Date.now()
-    if (location !== undefined) this.#account(stored, location)
+    if (location !== undefined && stored !== undefined) this.#markDead(stored)
     for (const row of rows) {
       if (row.id !== id && row.pack !== null && location === undefined) continue
       const isNew = row.id === id && row.isLinked === 0 && links !== undefined
@@ -221,7 +225,7 @@ export class BlockIndex {
       if (!isStored(other)) this.#change(other, { pack, start, length, isDamaged })
     }
     if (others.length > 0) return false
-    this.#account(row, undefined)
+    this.#markDead(row)
     return true
   }
 
@@ -233,17 +237,17 @@ export class BlockIndex {
     if (count === undefined) return [root]
     if (count === 0) return []
     const found: CID[] = []
-    for (const row of this.#walk([this.find(root) as BlockRow], ({ pending }) => pending > 0)) {
-      if (!isUsable(row) && found.push(cidOfRow(row)) === limit) break
+    for (const row of this.#walk(this.#roots([root]), ({ pending }) => pending > 0)) {
+      if (row.isUsable === 0 && found.push(cidOfRow(row)) === limit) break
     }
     return found
   }
 
   /** The stored blocks of these DAGs: first the roots, then the others, depth first. */
-  manifest(roots: readonly CID[], limit: number): BlockRow[] {
-    const rows = roots.flatMap((root) => this.find(root) ?? []).filter(isUsable)
+  manifest(roots: readonly CID[], limit: number): DagRow[] {
+    const rows = this.#roots(roots).filter((row) => row.isUsable === 1)
     const found = new Map(rows.map((row) => [row.id, row]))
-    for (const row of this.#walk(rows, isUsable)) {
+    for (const row of this.#walk(rows, (each) => each.isUsable === 1)) {
       if (found.size >= limit) break
       found.set(row.id, row)
     }
@@ -281,6 +285,11 @@ export class BlockIndex {
     this.#db.run(sql, pack, start, bytes)
   }
 
+  /** Records that blocks have come into a pack. */
+  countBlocks(pack: number, blocks: number): void {
+    this.#db.run('UPDATE packs SET blocks = blocks + ? WHERE id = ?', blocks, pack)
+  }
+
   /** @param deadBytes - the bytes that belong to no block. */
   setDeadBytes(pack: number, deadBytes: number): void {
     this.#db.run('UPDATE packs SET deadBytes = ? WHERE id = ?', deadBytes, pack)
@@ -305,8 +314,12 @@ export class BlockIndex {
 
   move(row: StoredRow, to: Location): void {
     const sql = 'UPDATE blocks SET pack = ?, start = ? WHERE multihash = ? AND +pack = ?'
-    if (this.#db.run(sql, to.pack, to.start, row.multihash, row.pack).changes > 0) this.#account(row, to)
-    else this.#db.run('UPDATE packs SET deadBytes = deadBytes + ? WHERE id = ?', to.length, to.pack)
+    if (this.#db.run(sql, to.pack, to.start, row.multihash, row.pack).changes > 0) {
+      this.#markDead(row)
+      this.countBlocks(to.pack, 1)
+    } else {
+      this.#db.run('UPDATE packs SET deadBytes = deadBytes + ? WHERE id = ?', to.length, to.pack)
+    }
   }
 
   /**
@@ -317,7 +330,7 @@ export class BlockIndex {
   truncatePack(pack: number, bytes: number): number {
     const lost = this.after(pack, bytes)
     for (const stored of lost) {
-      this.#account(stored, undefined)
+      this.#markDead(stored)
       for (const row of this.#rows(stored.multihash)) this.#change(row, { pack: null, isDamaged: 0 })
     }
     if (bytes === 0) this.#db.run('DELETE FROM packs WHERE id = ?', pack)
@@ -333,8 +346,10 @@ export class BlockIndex {
     const rows = this.#db.all<{ readonly id: number; readonly isReserved: number }>(sql, code, multihash.bytes)
     if (rows.some(({ isReserved }) => isReserved === 0)) return undefined
     const { pack, start, length } = location
+    // For `REPLACE`, SQLite first copies each page, so that it can undo the statement.
+    const verb = rows.length === 0 ? 'INSERT OR FAIL' : 'REPLACE'
     const { lastInsertRowid: id } = this.#db.run(
-      `REPLACE INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, leasedMs, isLinked, pending)
+      `${verb} INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, leasedMs, isLinked, pending)
         VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 1, 0)`,
       rows[0]?.id ?? this.#db.nextId(),
       multihash.bytes,
@@ -346,7 +361,6 @@ export class BlockIndex {
       Date.now(),
       this.#db.nowMs(),
     )
-    this.#account(undefined, location)
     if (rows.length > 0) this.#propagate(id, -1)
     return id
   }
@@ -399,27 +413,31 @@ export class BlockIndex {
     }
   }
 
-  /** Updates the figures of the packs when the bytes of a block come, move or go. */
-  #account(from: Location | undefined, to: Location | undefined): void {
-    const sql = 'UPDATE packs SET blocks = blocks + ?, deadBytes = deadBytes + ? WHERE id = ?'
-    if (from !== undefined) this.#db.run(sql, -1, from.length + SECTION_HEAD_BYTES, from.pack)
-    if (to !== undefined) this.#db.run(sql, 1, 0, to.pack)
+  /** Updates the figures of a pack when the bytes of a block move or go. */
+  #markDead({ pack, length }: Location): void {
+    const sql = 'UPDATE packs SET blocks = blocks - 1, deadBytes = deadBytes + ? WHERE id = ?'
+    this.#db.run(sql, length + SECTION_HEAD_BYTES, pack)
   }
 
   #rows(multihash: Uint8Array): BlockRow[] {
     return this.#db.all('SELECT * FROM blocks WHERE multihash = ?', multihash)
   }
 
-  #children(parent: number): BlockRow[] {
-    return this.#db.all('SELECT blocks.* FROM links JOIN blocks ON id = child WHERE parent = ?', parent)
+  #roots(cids: readonly CID[]): DagRow[] {
+    const sql = `SELECT ${DAG_ROW} FROM blocks WHERE multihash = ? AND codec = ?`
+    return cids.flatMap(({ multihash, code }) => this.#db.get<DagRow>(sql, multihash.bytes, code) ?? [])
+  }
+
+  #children(parent: number): DagRow[] {
+    return this.#db.all(`SELECT ${DAG_ROW} FROM links JOIN blocks ON id = child WHERE parent = ?`, parent)
   }
 
   /** Visits each row once, depth first. Skips a row and its children if `enters` returns false. */
-  *#walk(roots: readonly BlockRow[], enters: (row: BlockRow) => boolean): Generator<BlockRow> {
+  *#walk(roots: readonly DagRow[], enters: (row: DagRow) => boolean): Generator<DagRow> {
     // A row counts as visited when it is pushed. Otherwise, children with many parents would fill the memory.
     const visited = new Set<number>()
-    const stack: BlockRow[] = []
-    const push = (rows: readonly BlockRow[]): void => {
+    const stack: DagRow[] = []
+    const push = (rows: readonly DagRow[]): void => {
       for (const row of rows.toReversed()) {
         if (!visited.has(row.id) && enters(row)) stack.push(row)
         visited.add(row.id)

@@ -96,6 +96,8 @@ export interface Transfer {
   expect(bytes: number): void
   /** Says that a later request will name the root of these blocks. See `BlockStore.recentParts`. */
   keepAsPart(): void
+  /** Ends the transfer because all its roots have pins now. So their blocks need no leases. */
+  endAsPinned(): void
   /** Begins the leases of the blocks that no pin needs. */
   [Symbol.dispose](): void
 }
@@ -243,6 +245,7 @@ export class BlockStore {
       keepAsPart: () => {
         transfer.isPart = true
       },
+      endAsPinned: () => void this.#transfers.delete(transfer),
       [Symbol.dispose]: () => {
         const isLong = this.db.nowMs() - beganMs > LONG_TRANSFER_MS
         // The root of a fetch may have come long ago, in an earlier attempt.
@@ -438,7 +441,9 @@ export class BlockStore {
     this.#freeBytes -= bytes
     if (this.#freeBytes < 0) {
       const free = Math.min((await this.#diskBytes()) - reservedBytes, maxBytes - this.index.usage().bytes)
-      const needed = this.disk.absent(blocks).reduce((sum, block) => sum + block.bytes.byteLength, 0)
+      // Stored blocks need no space. Look them up only if this matters.
+      const counted = bytes > free ? this.disk.absent(blocks) : blocks
+      const needed = counted.reduce((sum, block) => sum + block.bytes.byteLength, 0)
       if (needed > 0 && needed > free) return needed - free
       this.#freeBytes = Math.min(free - needed, LOOK_AGAIN_BYTES)
     }

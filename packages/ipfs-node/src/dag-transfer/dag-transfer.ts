@@ -8,7 +8,7 @@
  * If a receiver fails or is slow, the source sends these blocks again.
  */
 import type { Connection, Libp2p } from '@libp2p/interface'
-import { isBlockOf, multihashKey } from '@pinset/dag'
+import { isBlockOf, multihashKey, RAW } from '@pinset/dag'
 import { type Endpoint, textToPeerId } from '@pinset/libp2p'
 import { release as releaseBuffer } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -158,20 +158,24 @@ export class DagTransfer {
   /** Up to `limit` blocks of these DAGs that the store lacks. */
   #absent(roots: readonly CID[], limit: number, { isDirect }: PullOptions): CID[] {
     const { store } = this.#components
-    const missing: CID[] = []
+    const absent: CID[] = []
     for (const root of roots) {
-      if (missing.length < limit) {
-        missing.push(...(isDirect === true ? [root] : store.index.missing(root, limit - missing.length)))
-      }
+      if (absent.length >= limit) break
+      const isOneBlock = isDirect === true || root.code === RAW
+      const cids = isOneBlock ? [root] : store.index.missing(root, limit - absent.length)
+      absent.push(...cids.filter((cid) => store.size(cid) === undefined))
     }
-    return missing.filter((cid) => store.size(cid) === undefined)
+    return absent
   }
 
   /** @returns the number of requested blocks, or 0 if no absent block has come. */
   async #round(absent: readonly CID[], limit: number, source: DagClient, options: PullOptions): Promise<number> {
     const { store } = this.#components
     const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
-    const wanted = this.#notStored(await source.request(request, ({ message }) => MANIFEST.decode(message)))
+    const listed = await source.request(request, ({ message }) => MANIFEST.decode(message))
+    // `#fetch` looks each block up again.
+    const asked = new Set(absent.map(({ multihash }) => multihashKey(multihash)))
+    const wanted = listed.filter(({ cid }) => asked.has(multihashKey(cid.multihash)) || store.size(cid) === undefined)
     // If everything is new, a long manifest saves the pause between two rounds.
     if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(absent, MAX_CIDS, source, options)
     const fetches: Promise<void>[] = []

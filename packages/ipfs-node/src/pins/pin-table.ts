@@ -35,13 +35,14 @@ export class PinTable {
    * Runs `work` in one transaction, and resolves when it survives a power cut. The peer relies on this, so that it need
    * not compare all pins after a start.
    */
-  async change(work: () => void): Promise<void> {
+  async change<Result>(work: () => Result): Promise<Result> {
     const { db } = this.#store
-    db.transaction(() => {
-      work()
+    const result = db.transaction(() => {
       db.run('UPDATE pinChanges SET count = count + 1')
+      return work()
     })
     await db.sync()
+    return result
   }
 
   get(cid: CID): Pin | undefined {
@@ -58,6 +59,17 @@ export class PinTable {
       // The pin may have been recursive until now.
       if (!isRecursive) index.renewLease(id, { hadPin: true })
     })
+  }
+
+  /**
+   * Checks and writes the usual pin with one statement: a new recursive pin of a complete DAG. Call it in `change`.
+   *
+   * @returns false, and changes nothing, for any other pin.
+   */
+  putIfNewAndComplete({ cid, isRecursive, owner }: Pin): boolean {
+    const sql = `INSERT OR IGNORE INTO pins SELECT ?, id, 1, ? FROM blocks
+      WHERE multihash = ? AND codec = ? AND pending = 0`
+    return isRecursive && this.#store.db.run(sql, cidText(cid), owner, cid.multihash.bytes, cid.code).changes > 0
   }
 
   /** Begins the lease of the content, also if it had no pin. */

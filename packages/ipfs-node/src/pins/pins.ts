@@ -68,6 +68,9 @@ interface Fetch extends Call {
   readonly session: Session
 }
 
+/** Undefined: the pin was not written. */
+type Recorded = { readonly cid: CID; readonly copy: CompleteCopy | undefined } | undefined
+
 export class Pins {
   readonly table: PinTable
   readonly #components: PinsComponents
@@ -139,18 +142,28 @@ export class Pins {
     const { store } = this.#components
     store.disk.addInline(pins.map(({ cid }) => cid))
     // Blocks that arrive during the sync are not durable yet.
-    const werePresent = pins.map((pin) => this.copy(pin) !== undefined)
-    if (werePresent.includes(true)) await store.sync()
+    const found = pins.map((pin) => this.copy(pin))
+    const hasFound = found.some((copy) => copy !== undefined)
+    if (hasFound) await store.sync()
     signal?.throwIfAborted()
-    const copies = pins.map((pin, at) => (werePresent[at] === true ? this.copy(pin) : undefined))
-    const mayHaveBlocks = ({ cid, isRecursive }: Pin): boolean =>
-      store.size(cid) !== undefined || (isRestoring && isRecursive && cid.code !== RAW)
-    const present = pins.filter(
-      (pin, at) => copies[at] !== undefined || (pin.keepsIncomplete === true && mayHaveBlocks(pin)),
-    )
-    if (present.length > 0) await this.table.change(() => present.forEach((pin) => this.#record(pin)))
-    for (const { cid } of present) this.#onPin(cid)
-    return copies
+
+    const isKept = ({ cid, isRecursive, keepsIncomplete }: PinToAdd): boolean =>
+      keepsIncomplete === true && (store.size(cid) !== undefined || (isRestoring && isRecursive && cid.code !== RAW))
+    if (!hasFound && !pins.some(isKept)) return found
+
+    // Blocks may have gone during the sync, so each copy is checked again.
+    const record = (pin: PinToAdd, before: CompleteCopy | undefined): Recorded => {
+      if (before !== undefined && this.table.putIfNewAndComplete(pin)) return { cid: pin.cid, copy: before }
+      const copy = before && this.copy(pin)
+      if (copy === undefined && !isKept(pin)) return undefined
+      this.#record(pin)
+      return { cid: pin.cid, copy }
+    }
+    const recorded = await this.table.change(() => pins.map((pin, at) => record(pin, found[at])))
+    for (const pin of recorded) {
+      if (pin !== undefined) this.#onPin(pin.cid)
+    }
+    return recorded.map((pin) => pin?.copy)
   }
 
   /** Whether one of its origins has the first block of each pin. Stores nothing, and takes at most two seconds. */
@@ -190,7 +203,9 @@ export class Pins {
       const roots = group.map(({ cid }) => cid)
       await dagTransfer?.pull(roots, new Set(call.sources), { ...call, transfer, isDirect: !isRecursive })
     }
-    return await this.addPresent(pins, call)
+    const copies = await this.addPresent(pins, call)
+    if (!copies.includes(undefined)) transfer.endAsPinned()
+    return copies
   }
 
   async #addAlone(pin: PinToAdd, call: Call): Promise<Fetched> {
@@ -230,6 +245,7 @@ export class Pins {
         copy = this.copy(pin)
       } while (copy === undefined)
       await this.table.change(() => this.#record(pin))
+      transfer.endAsPinned()
       this.#onPin(pin.cid)
       return copy
     } catch (err) {
