@@ -8,7 +8,7 @@ describe('a small pin whose peer has the content @long', async () => {
   const cluster = await startCluster(2)
   afterAll(cluster.stop)
   const [holder, other = holder] = cluster.peers
-  await other.ask('root', 'POST /users/alice/quota', { json: { max_bytes: 1e9 } })
+  await other.cluster.users.setQuota('alice', { maxBytes: 1e9 })
 
   async function upload(query: string, content: string): Promise<string> {
     return String(json(await holder.ask('root', `POST /add?${query}`, multipart([{ path: 'file', content }])))['cid'])
@@ -74,7 +74,7 @@ describe('a small pin whose peer has the content @long', async () => {
   )
 
   it('is recorded without its size if the list may exceed the quota', async () => {
-    await other.ask('root', 'POST /users/bob/quota', { json: { max_bytes: 1000 } })
+    await other.cluster.users.setQuota('bob', { maxBytes: 1000 })
     using logPins = vi.spyOn(PinsetConsensus.prototype, 'logPins')
 
     await pinList('bob', ['one'.padEnd(600), 'two'.padEnd(600)])
