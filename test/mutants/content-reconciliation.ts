@@ -53,9 +53,9 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-cursor-change-misses-its-row',
-    file: `${cluster}/tracker/jobs.ts`,
-    find: 'this.#context.beforeDeletion()',
-    replace: 'void 0',
+    file: `${cluster}/tracker/copy-table.ts`,
+    find: 'const results = await this.#database',
+    replace: 'const results = await this.#thread',
     harm: 'A pin whose content never came counts as complete, after it was removed and pinned again.',
     test: steadyUse('while the changes gather'),
   },

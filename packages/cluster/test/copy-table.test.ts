@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import type { Row } from '../src/tracker/copy-row.ts'
-import { CopyTable, type NewWork } from '../src/tracker/copy-table.ts'
+import { CopyTable, type NewWork, rowKey } from '../src/tracker/copy-table.ts'
 import { cidOf } from './fakes/samples.ts'
 import { limitPages } from './tracker-fixture.ts'
 
@@ -89,6 +89,21 @@ describe('CopyTable', () => {
     expect(await table.take('new', 1)).toEqual([])
     table.skip(3_600_000)
     expect(await next()).toBe(String(cidOf('paused')))
+  })
+
+  it('begins the gathered work before any later read or write', async () => {
+    const key = rowKey(cidOf('a'))
+    table.gathered.set(key, { cid: key, queue: 'unpin' })
+    expect(await rowOf('a')).toMatchObject({ queue: 'unpin' })
+
+    const [row] = (await table.take('unpin', 1)) as [Row]
+    table.gathered.set(key, { cid: key, queue: 'new', completeMode: 'recursive' })
+    await table.finish([[row, null]])
+    expect(await rowOf('a')).toMatchObject({ queue: 'new', mode: null })
+
+    table.gathered.set(key, { cid: key, queue: 'unpin' })
+    await table.begin([work('a', { queue: 'hand-over' })])
+    expect(await rowOf('a')).toMatchObject({ queue: 'hand-over' })
   })
 
   it('keeps its rows and its revision across a restart, and frees the rows that were taken', async () => {

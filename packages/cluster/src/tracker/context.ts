@@ -35,8 +35,6 @@ export interface TrackerContext extends PinTrackerComponents {
     cids: readonly CID[],
     records: readonly (PinRecord | undefined)[],
   ) => Promise<readonly (Row | undefined)[]>
-  /** Call this before a step deletes rows. A waiting change must find the row that its pin had at that change. */
-  readonly beforeDeletion: () => void
   /** Aborted when the tracker stops. */
   readonly stopping: AbortSignal
   /** Call this when a row may have become due, or a step may have become possible. */

@@ -46,6 +46,9 @@ export interface NewWork {
   readonly completeMode?: PinMode | undefined
 }
 
+/** The work for a CID whose key is known. */
+export type KeyedWork = NewWork & { readonly cid: string }
+
 /** What the parts of the tracker remember across a restart. It is written together with the rows. */
 export interface Notes {
   /** The `PinsetPosition.history` of `revision`. Undefined: the cursor has to search the whole pinset. */
@@ -129,6 +132,11 @@ export class CopyTable {
   notes: Notes = {}
   /** See `CopyTableInit.onFailure`. */
   failure: SqliteError | null = null
+  /**
+   * Work that begins before the next request, by its key. So it shares one write, and no request can miss it. It holds
+   * no pins or CIDs, because they are dear for the garbage collector.
+   */
+  readonly gathered = new Map<string, KeyedWork>()
   readonly #init: CopyTableInit
   #thread: SqliteThread | null = null
   #dueMs: DueTimes = {}
@@ -254,6 +262,7 @@ export class CopyTable {
    * @param revision - the new value of `revision`, written together with the rows.
    */
   async begin(works: readonly NewWork[], revision = this.revision): Promise<void> {
+    this.#sendGathered()
     if (works.length === 0 && revision === this.revision) return
     const statements: Statement[] = []
     const { nowMs } = this
@@ -284,8 +293,15 @@ export class CopyTable {
     if (rows.length > 0) this.#init.onInterrupt(rows)
   }
 
+  /** Begins the `gathered` work now. */
+  async flush(revision?: number): Promise<void> {
+    const works = [...this.gathered.values()]
+    this.gathered.clear()
+    await this.begin(works, revision)
+  }
+
   /** The row that `begin` would write for a new CID. `add` can write it later. */
-  createRow(cid: CID, work: NewWork & { readonly cid: string }): Row {
+  createRow(cid: CID, work: KeyedWork): Row {
     const { cid: key, pinBytes = 0, search = 'unknown' } = work
     const [dueMs, changedMs] = [firstDueMs(work, this.nowMs), Date.now()]
     return { ...EMPTY_ROW, cid, key, pinBytes, search, dueMs, changedMs, sinceMs: changedMs }
@@ -337,7 +353,12 @@ export class CopyTable {
 
   get #database(): SqliteThread {
     if (this.#thread === null) throw new Error('this peer is starting or stopping, and does not know its pins')
+    this.#sendGathered()
     return this.#thread
+  }
+
+  #sendGathered(): void {
+    if (this.gathered.size > 0) void this.flush()
   }
 
   readonly #withCid = (row: StoredRow): Row => {
@@ -373,7 +394,7 @@ export class CopyTable {
   /** @returns the rows of the last statement. */
   async #write<Result>(...statements: readonly Statement[]): Promise<readonly Result[]> {
     if (this.failure !== null || this.#thread === null) return []
-    const results = await this.#thread
+    const results = await this.#database
       .run<unknown[][]>(
         ...statements,
         [

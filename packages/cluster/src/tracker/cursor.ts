@@ -14,9 +14,9 @@ import type { CID } from 'multiformats/cid'
 
 import { splitList } from '../rpc/methods.ts'
 import { finishedRow, type Row } from './copy-row.ts'
-import { type NewWork, rowKey } from './copy-table.ts'
+import { type KeyedWork, type NewWork, rowKey } from './copy-table.ts'
 import { BATCH_ROWS, beganIn, type JobContext } from './jobs.ts'
-import { type KeyedWork, NewPins } from './new-pins.ts'
+import { NewPins } from './new-pins.ts'
 import { askForCopies } from './verifier.ts'
 
 interface CursorContext extends JobContext {
@@ -37,22 +37,14 @@ interface Missed {
   readonly isReplaced: boolean
 }
 
-/** With more changed pins that wait for the table, the cursor drops them, and searches for them later. */
+/** With more changed pins that wait for the table, the cursor skips an event, and searches for it later. */
 const MAX_WAITING_PINS = 100_000
 
 export class Cursor {
   readonly newPins: NewPins
   readonly #context: CursorContext
-  readonly #writer: Worker
-  readonly #searcher: Worker
+  readonly #worker: Worker
   readonly #unsubscribe: (() => void)[] = []
-  /**
-   * The work that the table lacks, by its key. It holds no pins or CIDs, because they are dear for the garbage
-   * collector.
-   */
-  #works = new Map<string, NewWork>()
-  /** The revision of the last event since the last `flush`. */
-  #receivedRevision = 0
   /** The rows have the changes up to this revision, except those in `#missed`. */
   #revision = 0
   #missed: Missed | null = null
@@ -64,14 +56,13 @@ export class Cursor {
     this.#context = context
     const { logger, onStep, pace } = context
     this.newPins = new NewPins(context, () => {
-      this.#writer.wake()
+      this.#worker.wake()
       onStep()
     })
-    this.#writer = new Worker({ task: 'follow the pinset', logger, minRestMs: pace.gatherMs }, async () => {
-      await this.flush()
-      return Infinity
+    this.#worker = new Worker({ task: 'follow the pinset', logger, minRestMs: pace.gatherMs }, async (signal) => {
+      await this.#save()
+      return await this.#findMissed(signal)
     })
-    this.#searcher = new Worker({ task: 'search the pinset for changes', logger }, (signal) => this.#findMissed(signal))
   }
 
   async start(): Promise<void> {
@@ -89,7 +80,7 @@ export class Cursor {
     // If the table is ahead of the log, somebody may have put an older state back.
     const isAhead = table.revision > Math.max(revision, unapplied.lastIndex)
     this.#miss(Infinity, { isReplaced: isAhead || history !== table.notes.history })
-    await Promise.all([this.#writer.start(), this.#searcher.start()])
+    await this.#worker.start()
   }
 
   async stop(): Promise<void> {
@@ -97,8 +88,9 @@ export class Cursor {
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
 
     // The newest entries may have changed no pin.
-    const written = this.flushAll(this.#context.consensus.position().revision)
-    await Promise.all([written, this.#writer.stop(), this.#searcher.stop()])
+    this.#advance(this.#context.consensus.position().revision)
+    this.moveNewPins()
+    await Promise.all([this.#save(), this.#worker.stop()])
   }
 
   /** The cursor has missed changes, and still searches for them. */
@@ -117,8 +109,6 @@ export class Cursor {
     records: readonly (PinRecord | undefined)[],
   ): Promise<readonly (Row | undefined)[]> {
     const { table } = this.#context
-    void this.flush()
-
     const isReplaced = this.#missed?.isReplaced === true
     const inMemory = cids.map((cid) => this.newPins.find(rowKey(cid)))
     const followed = records.map((record) => (this.#isFollowed(record) && !this.isNew(record) ? record.pin : undefined))
@@ -133,29 +123,22 @@ export class Cursor {
     )
   }
 
-  /**
-   * Writes the changes of all events, except for new pins. Every later request to the table sees them, also without
-   * waiting for this call.
-   */
-  async flush(revision = this.#receivedRevision): Promise<void> {
-    const { jobs, table } = this.#context
-    const works = this.#takeWorks()
-    this.#revision = Math.max(this.#revision, revision)
+  /** Moves all new pins to the table. */
+  moveNewPins(): void {
+    for (const work of this.newPins.removeAll()) this.#add(work)
+    this.#worker.wake()
+  }
 
+  #advance(revision: number): void {
+    this.#revision = Math.max(this.#revision, revision)
+  }
+
+  /** Writes the gathered work, and the revision from which a start continues. */
+  async #save(): Promise<void> {
+    const { jobs, table } = this.#context
     const written = Math.min(this.#missed?.after ?? this.#revision, this.newPins.settledRevision)
     // After a power cut, the table may be ahead of the pinset. The reconciler needs to know that.
-    await table.begin(works, Math.max(written, jobs.hasCaughtUp ? 0 : table.revision))
-  }
-
-  /** See `TrackerContext.beforeDeletion`. */
-  flushWorks(): void {
-    if (this.#works.size > 0) void this.flush()
-  }
-
-  /** Like `flush`, and also moves the new pins to the table. */
-  async flushAll(revision?: number): Promise<void> {
-    for (const work of this.newPins.removeAll()) this.#add(work)
-    await this.flush(revision)
+    await table.flush(Math.max(written, jobs.hasCaughtUp ? 0 : table.revision))
   }
 
   #isMissed({ modifiedIndex }: PinRecord): boolean {
@@ -180,21 +163,22 @@ export class Cursor {
 
   /** Runs on Raft's thread for each batch. */
   #receive({ changes, revision }: ConsensusEvents['pin:apply']): void {
-    this.#context.pace.count(changes.length)
-    for (const change of changes) this.#collect(change)
-    this.#receivedRevision = revision
-    if (this.#works.size > MAX_WAITING_PINS) this.#miss(revision)
+    const { pace, table } = this.#context
+    pace.count(changes.length)
+    if (table.gathered.size + changes.length > MAX_WAITING_PINS) return this.#miss(revision)
 
-    this.#writer.wake()
+    for (const change of changes) this.#collect(change)
+    this.#advance(revision)
+    this.#worker.wake()
     this.#context.onNewPins()
   }
 
   #collect(change: PinsetChange): void {
-    const { isUploaded, jobs } = this.#context
+    const { isUploaded, jobs, table } = this.#context
     const key = rowKey(change.kind === 'pin' ? change.pin.cid : change.cid)
     for (const work of this.newPins.remove(key)) this.#add(work)
 
-    const earlier = this.#works.get(key)
+    const earlier = table.gathered.get(key)
     const completeMode = earlier === undefined ? this.#completeModeOf(change.before) : earlier.completeMode
     if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin', completeMode })
 
@@ -217,18 +201,11 @@ export class Cursor {
   }
 
   #add(work: KeyedWork): void {
-    this.#works.set(work.cid, work)
-  }
-
-  #takeWorks(): readonly NewWork[] {
-    const works = [...this.#works.values()]
-    this.#works = new Map()
-    this.#receivedRevision = 0
-    return works
+    this.#context.table.gathered.set(work.cid, work)
   }
 
   /**
-   * Drops all work in memory, and searches for the changes that the table lacks.
+   * Drops the new pins, and searches for the changes that the table lacks.
    *
    * @param upTo - Infinity if the pinset has to tell the end.
    */
@@ -244,8 +221,7 @@ export class Cursor {
     if (isReplaced) void this.#context.table.note({ history: undefined })
 
     this.newPins.removeAll()
-    this.#takeWorks()
-    this.#searcher.wake()
+    this.#worker.wake()
   }
 
   async #findMissed(signal: AbortSignal): Promise<number> {
@@ -265,7 +241,8 @@ export class Cursor {
     this.#missed = null
     // The old revision may belong to another history.
     if (missed.isReplaced) table.revision = 0
-    await Promise.all([this.flush(Math.max(missed.upTo, this.#receivedRevision)), table.note({ history })])
+    this.#advance(missed.upTo)
+    await Promise.all([this.#save(), table.note({ history })])
     return Infinity
   }
 

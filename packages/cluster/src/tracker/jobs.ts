@@ -131,7 +131,6 @@ export class Jobs {
       for (const [at, change] of removals?.entries() ?? []) changes.set(removed[at] as Row, change)
     } finally {
       const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#context.settings.retryDelayMs, 1_000) }
-      if ([...changes.values()].includes(null)) this.#context.beforeDeletion()
       await table.finish(rows.map((row) => [row, changes.has(row) ? (changes.get(row) ?? null) : later]))
       for (const [row, change] of changes) this.reportChange(row, change)
     }

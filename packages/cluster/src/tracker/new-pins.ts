@@ -7,15 +7,12 @@
 import type { PeerId, PinRecord } from '@pinset/interface'
 
 import type { Queue, Row, RowChange } from './copy-row.ts'
-import type { NewWork } from './copy-table.ts'
+import type { KeyedWork } from './copy-table.ts'
 import { BATCH_ROWS, type BatchStep, type JobContext } from './jobs.ts'
 
 /** The queues whose steps take many pins at once. */
 const BATCH_QUEUES = ['new', 'ask', 'batch'] as const
 export type BatchQueue = (typeof BATCH_QUEUES)[number]
-
-/** The work for a CID whose key is known. */
-export type KeyedWork = NewWork & { readonly cid: string }
 
 interface NewPin {
   readonly work: KeyedWork

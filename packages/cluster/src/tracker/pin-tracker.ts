@@ -79,14 +79,12 @@ export class PinTracker implements Startable {
     })
     const { pace } = this
     const findRows: TrackerContext['findRows'] = (cids, records) => cursor.findRows(cids, records)
-    const beforeDeletion = (): void => cursor.flushWorks()
     const compareAll = (): void => reconciler.compareAll()
     const context = {
       ...components,
       settings,
       table,
       findRows,
-      beforeDeletion,
       pace,
       wake,
       stopping: this.#stopped.signal,
@@ -204,7 +202,6 @@ export class PinTracker implements Startable {
    */
   async counts(held: number, remote = 0): Promise<PinCounts> {
     const { attempts, cursor, reconciler, table, watch } = this.#parts
-    void cursor.flush()
     const { isBehind } = cursor
     const counts = [...countRows(cursor.newPins.rows), ...(await table.counts())]
 
@@ -243,7 +240,6 @@ export class PinTracker implements Startable {
     const { consensus, cursor, findRows, watch } = this.#parts
     if (watch.error !== null) return []
     const { records } = await consensus.find(cids, { signal: this.#stopped.signal })
-    void cursor.flush()
     // A change that the tracker has missed may be an upload.
     const areKnown = records.map((record) => record === undefined || !cursor.isNew(record))
     const rows = await findRows(cids, records)
@@ -262,8 +258,6 @@ export class PinTracker implements Startable {
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */
   async unfinished(statuses: ReadonlySet<PinStatus>, after: CID | null, limit: number): Promise<readonly CID[]> {
     const { cursor, table } = this.#parts
-    void cursor.flush()
-
     const afterKey = after === null ? '' : rowKey(after)
     const inMemory = cursor.newPins.rows.filter(({ key, status }) => key > afterKey && statuses.has(status))
     const rows = [...inMemory, ...(await table.list(statuses, after, limit))]
@@ -385,9 +379,8 @@ export class PinTracker implements Startable {
     await wanted.catchUp()
     // The peer may have caught up with a snapshot, whose pins have no rows yet.
     if (cursor.isBehind) await reconciler.reconciled(signal)
-    void cursor.flush()
     await waitForUnpins(this.#parts, signal)
-    void cursor.flushAll()
+    cursor.moveNewPins()
     await pinWaiting(this.#parts, signal)
     return wanted
   }
@@ -415,7 +408,6 @@ export class PinTracker implements Startable {
   async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
     const { watch, ipfsConnections, attempts, cursor, findRows, jobs, table } = this.#parts
     if (subjects.length === 0) return []
-    void cursor.flush()
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
     const rows = await findRows(
       subjects.map(({ cid }) => cid),

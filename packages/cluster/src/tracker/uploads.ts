@@ -141,7 +141,6 @@ export class Uploads {
     const { consensus, cursor, findRows, jobs, table } = this.#context
     const cids = leases.flatMap(({ roots }) => roots)
     const { records } = await consensus.find(cids, { signal })
-    void cursor.flush()
     const areNew = records.map((record) => record !== undefined && cursor.isNew(record))
     const rows = await findRows(cids, records)
     // A table that has failed may lack any row.
