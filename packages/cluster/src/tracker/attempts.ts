@@ -9,19 +9,12 @@ import {
   type PinProgress,
   QuotaExceededError,
 } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
 
 import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-row.ts'
 import { beganIn, type Job, type JobContext } from './jobs.ts'
 import { measureNeededSpace } from './needed-space.ts'
 import { type Attempt, nothingCame } from './pin-info.ts'
 import type { Fetch } from './quota-guard.ts'
-import type { Sources } from './sources.ts'
-
-interface AttemptsContext extends JobContext {
-  readonly sources: Sources
-  readonly onProgress: (cid: CID) => void
-}
 
 interface Running extends Attempt {
   readonly row: Row
@@ -43,11 +36,11 @@ const CHANGED = new Error('the pinset has changed')
 const PAUSED = new Error('the attempts are paused')
 
 export class Attempts {
-  readonly #context: AttemptsContext
+  readonly #context: JobContext
   readonly #running = new Map<string, Running>()
   #pauses = 0
 
-  constructor(context: AttemptsContext) {
+  constructor(context: JobContext) {
     this.#context = context
   }
 
@@ -194,7 +187,7 @@ export class Attempts {
         search = 'unknown'
         void table.change([[row, { search }]])
       }
-      this.#context.onProgress(row.cid)
+      this.#context.changed.add(row.cid)
       onBytes(progress.bytes)
     }
     const { origins, visibility, pinUpdate: oldVersion } = pin
@@ -212,14 +205,14 @@ export class Attempts {
 
   /** The change for an attempt that was ended, or has failed. */
   #afterEnd({ row, pin }: Job, { abort: { signal }, queue, progress, searched }: Running, error: unknown): RowChange {
-    const { jobs, sources, table, watch } = this.#context
+    const { jobs, table, watch } = this.#context
     // While the IPFS node does not respond, its rows wait. This is not a failure of the pins.
     if (watch.error !== null || (signal.aborted && signal.reason !== GIVE_WAY)) return {}
     // A source that has failed once may work the next time.
     const hadSource = row.queue === 'found' || row.queue === 'arriving'
     const next =
       progress === undefined
-        ? ({ queue: 'silent', source: '', ...(hadSource && { askMs: sources.nextAskMs(row, pin) }) } as const)
+        ? ({ queue: 'silent', source: '', ...(hadSource && { askMs: jobs.nextAskMs(row, pin) }) } as const)
         : ({ queue: 'arriving', source: '' } as const)
     if (error instanceof NotArrivedError) return { ...jobs.fail(row, error, error.code), ...next }
     if (!signal.aborted) return { ...jobs.fail(row, error), ...next }

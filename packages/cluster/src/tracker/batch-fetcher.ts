@@ -7,7 +7,7 @@
 import type { CompleteCopy } from '@pinset/interface'
 
 import type { RowChange } from './copy-row.ts'
-import type { BatchStep, Job, JobContext } from './jobs.ts'
+import type { Step, Job, JobContext } from './jobs.ts'
 
 /** A larger pin gets an attempt of its own, which shows its progress and can give way to other pins. */
 export const MAX_BATCHED_BYTES = 4 << 20
@@ -23,7 +23,7 @@ export class BatchFetcher {
   }
 
   /** The step for the queue `batch`. A pin that fails gets an attempt of its own, which reports the reason. */
-  readonly step: BatchStep = async (due, signal) => {
+  readonly step: Step = async (due, signal) => {
     const { jobs, settings } = this.#context
     const batch = selectFitting(due, this.#maxBytes)
 

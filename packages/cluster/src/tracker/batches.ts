@@ -5,7 +5,7 @@ import { setTimeout } from 'node:timers/promises'
 
 import { MAX_BATCHED_BYTES } from './batch-fetcher.ts'
 import type { Row, RowChange } from './copy-row.ts'
-import { BATCH_ROWS, type BatchStep, type Job, type JobContext, type Step } from './jobs.ts'
+import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
 import type { NewPins } from './new-pins.ts'
 
 /** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
@@ -24,11 +24,10 @@ export async function pinAndUnpin(context: JobContext, newPins: NewPins, signal:
     table.take('new', BATCH_ROWS),
     jobs.hasCaughtUp ? table.take('unpin', BATCH_ROWS) : [],
   ])
-  const pinNew: BatchStep = (batch, running) => pinStored(context, batch, running)
-  const pin: Step = (batch) => pinStored(context, batch, signal)
+  const pin: Step = (batch, running) => pinStored(context, batch, running)
 
   try {
-    await newPins.runDue('new', signal, pinNew)
+    await newPins.runDue('new', signal, pin)
   } finally {
     // Each run reads the pinset, so an unpin never rests on a pinset from before the pins.
     try {

@@ -1,12 +1,11 @@
 /** What all parts of the pin tracker share. */
-import type { Consensus, IpfsConnector, Logger, PinRecord, Rpc } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
+import type { Consensus, IpfsConnector, Logger, Rpc } from '@pinset/interface'
 
 import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
-import type { Row } from './copy-row.ts'
+import type { ChangedPins } from './changed-pins.ts'
 import type { CopyTable } from './copy-table.ts'
 import type { TrackerSettings } from './tracker-settings.ts'
 
@@ -25,18 +24,10 @@ export interface TrackerContext extends PinTrackerComponents {
   readonly settings: TrackerSettings
   readonly table: CopyTable
   readonly pace: WritePace
-  /**
-   * The row of each CID, in order, with all changes of the pinset that have come so far. It includes the rows of new
-   * pins, and a finished row for a complete copy that the table does not list.
-   *
-   * @param records - of these CIDs, from the pinset.
-   */
-  readonly findRows: (
-    cids: readonly CID[],
-    records: readonly (PinRecord | undefined)[],
-  ) => Promise<readonly (Row | undefined)[]>
+  /** Pins whose content arrives, has arrived, or was removed, and pins that have failed. */
+  readonly changed: ChangedPins
   /** Aborted when the tracker stops. */
   readonly stopping: AbortSignal
-  /** Call this when a row may have become due, or a step may have become possible. */
+  /** Call this when a row has changed or may have become due, or a step may have become possible. */
   readonly wake: () => void
 }

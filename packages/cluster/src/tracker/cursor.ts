@@ -15,18 +15,19 @@ import type { CID } from 'multiformats/cid'
 import { splitList } from '../rpc/methods.ts'
 import { finishedRow, type Row } from './copy-row.ts'
 import { type KeyedWork, type NewWork, rowKey } from './copy-table.ts'
-import { BATCH_ROWS, beganIn, type JobContext } from './jobs.ts'
+import { askForCopies, BATCH_ROWS, beganIn, type JobContext } from './jobs.ts'
 import { NewPins } from './new-pins.ts'
-import { askForCopies } from './verifier.ts'
+
+/** For the parts that read the rows of all pins. */
+export interface RowContext extends JobContext {
+  readonly cursor: Cursor
+}
 
 interface CursorContext extends JobContext {
   /** Whether this CID is the root of an upload to this peer. */
   readonly isUploaded: (cid: CID) => boolean
   /** Called if the log lacks changes. Then only the IPFS node knows which of its pins were removed. */
   readonly onGap: () => void
-  readonly onNewPins: () => void
-  /** Called after each step on new pins. */
-  readonly onStep: () => void
 }
 
 /** The changes after one revision, up to another one. */
@@ -54,10 +55,10 @@ export class Cursor {
 
   constructor(context: CursorContext) {
     this.#context = context
-    const { logger, onStep, pace } = context
+    const { logger, pace, wake } = context
     this.newPins = new NewPins(context, () => {
       this.#worker.wake()
-      onStep()
+      wake()
     })
     this.#worker = new Worker({ task: 'follow the pinset', logger, minRestMs: pace.gatherMs }, async (signal) => {
       await this.#save()
@@ -103,7 +104,12 @@ export class Cursor {
     return this.#isMissed(record) || record.modifiedIndex > this.#revision
   }
 
-  /** See `TrackerContext.findRows`. */
+  /**
+   * The row of each CID, in order, with all changes of the pinset that have come so far. It includes the rows of new
+   * pins, and a finished row for a complete copy that the table does not list.
+   *
+   * @param records - of these CIDs, from the pinset.
+   */
   async findRows(
     cids: readonly CID[],
     records: readonly (PinRecord | undefined)[],
@@ -170,7 +176,6 @@ export class Cursor {
     for (const change of changes) this.#collect(change)
     this.#advance(revision)
     this.#worker.wake()
-    this.#context.onNewPins()
   }
 
   #collect(change: PinsetChange): void {

@@ -5,6 +5,7 @@
  */
 import {
   type CompleteCopy,
+  type IpfsCopy,
   messageOf,
   type PeerId,
   type Pin,
@@ -12,18 +13,9 @@ import {
   type PinRecord,
   type PinToMake,
 } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
 
 import type { TrackerContext } from './context.ts'
-import {
-  type Damage,
-  type FirstQueue,
-  type Queue,
-  RESTING_MS,
-  type Row,
-  type RowChange,
-  type RowFields,
-} from './copy-row.ts'
+import { type FirstQueue, type Queue, RESTING_MS, type Row, type RowChange, type RowFields } from './copy-row.ts'
 import type { QuotaGuard } from './quota-guard.ts'
 
 export interface Job {
@@ -34,14 +26,8 @@ export interface Job {
   readonly holder?: PeerId | undefined
 }
 
-/**
- * @param revision - of the pinset that has these pins.
- * @returns the change for each job, in order.
- */
-export type Step = (jobs: readonly Job[], revision: number) => Promise<readonly RowChange[]>
-
-/** A step that also runs on `NewPins`. It returns the change for each job, in order. */
-export type BatchStep = (jobs: readonly Job[], signal: AbortSignal) => Promise<readonly RowChange[]>
+/** Works on rows of the table or of `NewPins`. Returns the change for each job, in order. */
+export type Step = (jobs: readonly Job[], signal: AbortSignal) => Promise<readonly RowChange[]>
 
 /** What every step needs. */
 export interface JobContext extends TrackerContext {
@@ -61,6 +47,12 @@ const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
 /** By default, a resting pin is searched for at least every six hours. */
 const RESTING_FACTOR = 72
+/** After a source has failed, the pause is this multiple of the time that the pin has waited. */
+const MEMBER_PAUSE_FACTOR = 4
+/** An origin gives no sign when it is back, so it is asked regularly. */
+const MAX_ORIGIN_PAUSE_MS = 30_000
+/** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
+const NODE_WAIT_MS = 3_000
 
 export class Jobs {
   /**
@@ -68,15 +60,12 @@ export class Jobs {
    */
   hasCaughtUp = false
   readonly #context: TrackerContext
-  readonly #onResult: (cid: CID) => void
   #peerId: PeerId | undefined
   /** How many pins have failed in this hour, and how many a Kubo has kept. */
   #named = { hour: 0, failed: 0, kept: 0 }
 
-  /** @param onResult - called when the content of a pin has arrived or was removed, or a pin has a new error. */
-  constructor(context: TrackerContext, onResult: (cid: CID) => void) {
+  constructor(context: TrackerContext) {
     this.#context = context
-    this.#onResult = onResult
   }
 
   /** The id of this peer. A status takes long, so it is read once. */
@@ -112,7 +101,7 @@ export class Jobs {
     const { consensus, table } = this.#context
     const changes = new Map<Row, RowChange>()
     try {
-      const { records, revision } = await consensus.find(
+      const { records } = await consensus.find(
         rows.map(({ cid }) => cid),
         { signal },
       )
@@ -125,7 +114,7 @@ export class Jobs {
         else if (record === undefined) removed.push(row)
         else jobs.push({ row, record, pin: record.pin })
       }
-      const results = jobs.length === 0 ? [] : await step(jobs, revision)
+      const results = jobs.length === 0 ? [] : await step(jobs, signal)
       for (const [at, change] of results.entries()) changes.set((jobs[at] as Job).row, change)
       const removals = removed.length === 0 ? [] : await unpin?.(removed)
       for (const [at, change] of removals?.entries() ?? []) changes.set(removed[at] as Row, change)
@@ -138,7 +127,7 @@ export class Jobs {
 
   /** Tells the watchers about the result of a step, if it changes the status. */
   reportChange(row: Row, change: RowChange): void {
-    if (changesStatus(row, change)) this.#onResult(row.cid)
+    if (changesStatus(row, change)) this.#context.changed.add(row.cid)
   }
 
   /** The pin of a job, as the IPFS node needs it. */
@@ -174,6 +163,17 @@ export class Jobs {
     return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#context.table.nowMs + Math.ceil(delayMs) }
   }
 
+  /** When to ask about a pin again whose source has failed, as `RowFields.askMs`. */
+  nextAskMs({ changedMs }: Row, { origins }: Pin): number {
+    const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
+    const ageMs = Date.now() - changedMs
+    const pauseMs =
+      origins.length > 0
+        ? Math.min(ageMs / 4, MAX_ORIGIN_PAUSE_MS)
+        : MEMBER_PAUSE_FACTOR * Math.max(ageMs, MEMBER_PAUSE_FACTOR * retryDelayMs)
+    return this.#context.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
+  }
+
   /** Like `retry`, but the status shows the error. */
   fail(row: Row, error: unknown, errorCode: PinErrorCode = 'ERR_IPFS'): Partial<RowFields> {
     const { logger } = this.#context
@@ -193,29 +193,6 @@ export class Jobs {
     if (this.#named.hour !== hour) this.#named = { hour, failed: 0, kept: 0 }
     this.#named[kind] += 1
     return this.#named[kind] <= MAX_NAMED
-  }
-
-  /**
-   * The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired.
-   *
-   * @returns the number of losses that were not known.
-   */
-  async lost(losses: readonly { readonly cid: CID; readonly state: 'damaged' | 'missing' }[]): Promise<number> {
-    if (losses.length === 0) return 0
-    const { consensus, findRows, stopping, table } = this.#context
-    const cids = losses.map(({ cid }) => cid)
-    const rows = await findRows(cids, (await consensus.find(cids, { signal: stopping })).records)
-    const works = losses.flatMap(({ cid, state }, at) => {
-      const row = rows[at]
-      const damage: Damage = state === 'damaged' || (row !== undefined && row.mode !== null) ? state : 'none'
-      const isKnown = row !== undefined && (row.queue === 'unpin' || damage === 'none' || row.damage !== 'none')
-      return isKnown
-        ? []
-        : { cid, queue: row?.queue === 'hand-over' ? row.queue : ('new' as const), damage, isUrgent: true }
-    })
-    await table.begin(works)
-    for (const { cid } of works) this.#onResult(cid)
-    return works.length
   }
 
   /**
@@ -241,6 +218,17 @@ const NO_FAILURE = { attempts: 0, error: '', errorCode: null } as const
 /** The first queue of the work that a row is part of. A finished row counts as `new`. */
 export function beganIn({ queue }: Pick<Row, 'queue'>): FirstQueue {
   return queue === 'hand-over' || queue === 'unpin' ? queue : 'new'
+}
+
+/** What the node knows about these pins. Empty if it does not respond in time. */
+export async function askForCopies(
+  { ipfs, watch }: JobContext,
+  pins: readonly Pin[],
+): Promise<ReadonlyMap<Pin, IpfsCopy>> {
+  if (pins.length === 0 || (await watch.health()).error !== '') return new Map()
+
+  const copies = await ipfs.copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) }).catch(() => [])
+  return new Map(copies.map((copy, at) => [pins[at] as Pin, copy]))
 }
 
 function changesStatus(row: Row, change: RowChange): boolean {

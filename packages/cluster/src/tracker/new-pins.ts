@@ -8,7 +8,7 @@ import type { PeerId, PinRecord } from '@pinset/interface'
 
 import type { Queue, Row, RowChange } from './copy-row.ts'
 import type { KeyedWork } from './copy-table.ts'
-import { BATCH_ROWS, type BatchStep, type JobContext } from './jobs.ts'
+import { BATCH_ROWS, type Step, type JobContext } from './jobs.ts'
 
 /** The queues whose steps take many pins at once. */
 const BATCH_QUEUES = ['new', 'ask', 'batch'] as const
@@ -108,7 +108,7 @@ export class NewPins {
   }
 
   /** Like `Jobs.runDue`. If the step throws, its pins begin again in the table. */
-  async runDue(queue: BatchQueue, stopping: AbortSignal, step: BatchStep): Promise<void> {
+  async runDue(queue: BatchQueue, stopping: AbortSignal, step: Step): Promise<void> {
     const running = this.#take(queue)
     if (running.pins.length === 0) return
     const signal = AbortSignal.any([stopping, running.abort.signal])

@@ -18,21 +18,20 @@ import type { Changes, PinInfoResponse } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { pinWaiting, waitForUnpins } from './batches.ts'
 import { ChangedPins } from './changed-pins.ts'
-import type { PinTrackerComponents, TrackerContext } from './context.ts'
+import type { PinTrackerComponents } from './context.ts'
 import type { Row } from './copy-row.ts'
 import { CopyTable, rowKey } from './copy-table.ts'
 import { countDamage, countQueuedBytes, countRows, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
-import { beganIn, Jobs } from './jobs.ts'
+import { askForCopies, beganIn, Jobs } from './jobs.ts'
 import { describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
-import { Scrubber } from './scrubber.ts'
 import { Sources } from './sources.ts'
 import { createSteps, type TrackerParts, type Steps } from './steps.ts'
 import { type PinTrackerInit, TRACKER_DEFAULTS } from './tracker-settings.ts'
 import { Uploads } from './uploads.ts'
-import { askForCopies, type PeerContentCheck, Verifier } from './verifier.ts'
+import { type PeerContentCheck, Verifier } from './verifier.ts'
 import { PinsetRoots } from './wanted-roots.ts'
 
 /** A CID, and its record if it is in the pinset. */
@@ -51,58 +50,42 @@ interface Subject {
 export class PinTracker implements Startable {
   readonly uploads: Uploads
   readonly pace = new WritePace()
-  readonly #parts: TrackerParts & { readonly verifier: Verifier }
+  readonly #parts: TrackerParts
   readonly #steps: Steps
   readonly #collectionGuard: Worker
-  /** Pins whose content arrives, has arrived, or was removed, and pins that have failed. */
-  readonly #changed = new ChangedPins()
   readonly #stopped = new AbortController()
   readonly #unsubscribe: (() => void)[] = []
   #catchingUp: Promise<void> | null = null
 
   constructor(components: PinTrackerComponents, init: PinTrackerInit) {
     const settings = { ...TRACKER_DEFAULTS, ...init }
-    const wake = (): void => this.#steps.wake()
-    const onRowsChanged = (): void => {
-      wake()
+    const changed = new ChangedPins()
+    const wake = (): void => {
+      this.#steps.wake()
       this.uploads.tableChanged()
     }
-    const onChanged = (cid: CID): void => this.#changed.add(cid)
     const table = new CopyTable({
       directory: settings.directory,
-      onChange: onRowsChanged,
+      onChange: wake,
       onInterrupt: (rows) => attempts.interrupt(rows),
       onFailure: (err) => {
         components.logger.error(`The pin tracker has stopped; ${this.#advice}`, { err })
-        this.#changed.addAll()
+        changed.addAll()
       },
     })
-    const { pace } = this
-    const findRows: TrackerContext['findRows'] = (cids, records) => cursor.findRows(cids, records)
-    const compareAll = (): void => reconciler.compareAll()
-    const context = {
-      ...components,
-      settings,
-      table,
-      findRows,
-      pace,
-      wake,
-      stopping: this.#stopped.signal,
-    }
-    const base = { ...context, jobs: new Jobs(context, onChanged), quotas: new QuotaGuard(context) }
+
+    const context = { ...components, settings, table, changed, pace: this.pace, wake, stopping: this.#stopped.signal }
+    const base = { ...context, jobs: new Jobs(context), quotas: new QuotaGuard(context) }
+    const attempts: Attempts = new Attempts(base)
+    const sources = new Sources({ ...base, attempts })
     const cursor: Cursor = new Cursor({
       ...base,
       isUploaded: (cid) => this.uploads.has(cid),
-      onGap: compareAll,
-      onNewPins: () => this.#steps.wakeForNewPins(),
-      onStep: onRowsChanged,
+      onGap: () => reconciler.compareAll(),
     })
-    const sources = new Sources(base, (keys) => attempts.interrupt(keys.map((key) => ({ key, queue: 'found' }))))
-    const attempts: Attempts = new Attempts({ ...base, sources, onProgress: onChanged })
-    const reconciler: Reconciler = new Reconciler({ ...base, cursor })
-    const verifier = new Verifier(base)
-    const scrubber = new Scrubber({ ...base, verifier, onPass: compareAll })
-    this.#parts = { ...base, cursor, sources, attempts, reconciler, verifier, scrubber }
+    const verifier = new Verifier({ ...base, cursor })
+    const reconciler: Reconciler = new Reconciler({ ...base, cursor, verifier })
+    this.#parts = { ...base, attempts, sources, cursor, verifier, reconciler }
     this.#steps = createSteps(this.#parts)
     this.uploads = new Uploads(this.#parts)
     const { ipfs, logger } = components
@@ -123,7 +106,7 @@ export class PinTracker implements Startable {
       sources.handleRequests(),
       watch.onCheck(() => this.#steps.wake()),
       watch.onChange(() => {
-        this.#changed.addAll()
+        this.#parts.changed.addAll()
         if (watch.error !== null) void attempts.abort(new Error(watch.error))
       }),
     )
@@ -147,7 +130,7 @@ export class PinTracker implements Startable {
    * the CID.
    */
   async statuses(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
-    const { jobs, reconciler } = this.#parts
+    const { reconciler, verifier } = this.#parts
     const responses = await this.#recorded(subjects)
     const { isCompared } = reconciler
 
@@ -163,7 +146,7 @@ export class PinTracker implements Startable {
     const losses = [...copies].flatMap(([{ cid }, { state }]) => (state === 'complete' ? [] : { cid, state }))
     if (isCompared && losses.length > 0) {
       // A pin may also have been removed meanwhile. `lost` knows the difference.
-      await jobs.lost(losses)
+      await verifier.lost(losses)
       return await this.#recorded(subjects)
     }
 
@@ -237,12 +220,12 @@ export class PinTracker implements Startable {
    * does not work.
    */
   async neverFound(cids: readonly CID[]): Promise<readonly CID[]> {
-    const { consensus, cursor, findRows, watch } = this.#parts
+    const { consensus, cursor, watch } = this.#parts
     if (watch.error !== null) return []
     const { records } = await consensus.find(cids, { signal: this.#stopped.signal })
     // A change that the tracker has missed may be an upload.
     const areKnown = records.map((record) => record === undefined || !cursor.isNew(record))
-    const rows = await findRows(cids, records)
+    const rows = await cursor.findRows(cids, records)
     return cids.filter((_, at) => areKnown[at] === true && rows[at]?.search === 'not-found')
   }
 
@@ -268,7 +251,7 @@ export class PinTracker implements Startable {
 
   /** Pins whose status has changed. See `ChangedPins.since`. */
   changesSince(number: number): Changes {
-    return this.#changed.since(number)
+    return this.#parts.changed.since(number)
   }
 
   /**
@@ -385,18 +368,19 @@ export class PinTracker implements Startable {
     return wanted
   }
 
-  /** See `Scrubber.oldestCheckMs`. */
+  /** Each complete copy was checked at this time or later, in Unix milliseconds. Null: no scrub has ended yet. */
   get oldestCheckMs(): number | null {
-    return this.#parts.scrubber.oldestCheckMs
+    const { settings, table } = this.#parts
+    return settings.scrub === null ? null : (table.notes.scrub?.oldestMs ?? null)
   }
 
   async #find(
     cids: readonly CID[],
     signal: AbortSignal,
   ): Promise<Pick<FoundPins, 'records'> & { readonly rows: readonly (Row | undefined)[] }> {
-    const { consensus, findRows } = this.#parts
+    const { consensus, cursor } = this.#parts
     const { records } = await consensus.find(cids, { signal })
-    return { records, rows: await findRows(cids, records) }
+    return { records, rows: await cursor.findRows(cids, records) }
   }
 
   get #advice(): string {
@@ -406,10 +390,10 @@ export class PinTracker implements Startable {
 
   /** The statuses as the tracker has recorded them. */
   async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
-    const { watch, ipfsConnections, attempts, cursor, findRows, jobs, table } = this.#parts
+    const { watch, ipfsConnections, attempts, cursor, jobs, table } = this.#parts
     if (subjects.length === 0) return []
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
-    const rows = await findRows(
+    const rows = await cursor.findRows(
       subjects.map(({ cid }) => cid),
       subjects.map(({ record }) => record),
     )

@@ -16,11 +16,11 @@ import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 
 import { splitList } from '../rpc/methods.ts'
-import type { Cursor } from './cursor.ts'
-import { beganIn, type JobContext } from './jobs.ts'
-import { hadCopy } from './verifier.ts'
+import type { RowContext } from './cursor.ts'
+import { beganIn } from './jobs.ts'
+import { hadCopy, type Verifier } from './verifier.ts'
 
-type ReconcilerContext = JobContext & { readonly cursor: Cursor }
+type ReconcilerContext = RowContext & { readonly verifier: Verifier }
 
 /** How far the comparison with one instance of the node has come. */
 interface NodeState {
@@ -53,8 +53,6 @@ export class Reconciler {
   #comparison: AsyncGenerator<void, void> | null = null
   /** Another comparison has to follow the running one. */
   #isDue = false
-  /** A comparison that reads everything has to follow the running one. */
-  #needsAll = false
   /** The CIDs that were pinned for unapplied entries. The leader may replace these entries. */
   #unapplied: CID[] = []
   /** The revision up to which the tracker had followed the pinset before this start. 0 if its table is new. */
@@ -100,7 +98,6 @@ export class Reconciler {
 
   /** Compares the whole pinset with the node, also if the peer restarts before the end. */
   compareAll(): void {
-    this.#needsAll = true
     void this.#context.table.note({ nodePins: undefined })
     this.resume()
   }
@@ -190,17 +187,14 @@ export class Reconciler {
   }
 
   async #reportDamage(cids: readonly CID[]): Promise<void> {
-    const { consensus, jobs } = this.#context
+    const { consensus, verifier } = this.#context
     const { records } = await consensus.find(cids, { signal: this.#context.stopping })
-    await jobs.lost(cids.flatMap((cid, at) => (records[at] === undefined ? [] : { cid, state: 'damaged' })))
+    await verifier.lost(cids.flatMap((cid, at) => (records[at] === undefined ? [] : { cid, state: 'damaged' })))
   }
 
   async #round(signal: AbortSignal): Promise<number> {
     const { ipfs, settings } = this.#context
-    if (this.#comparison === null) {
-      this.#isDue = false
-      this.#needsAll = false
-    }
+    if (this.#comparison === null) this.#isDue = false
 
     const comparison = this.#comparison ?? this.#compare(signal)
     this.#comparison = null
@@ -236,7 +230,8 @@ export class Reconciler {
     yield* this.#findSurplus(node, readsAll ? ipfs.ownPins({ signal }) : splitList(this.#unapplied), signal)
     if (node !== this.#node) return
     this.#unapplied = []
-    if (readsAll && !this.#needsAll && watch.store !== null) this.#noteNodePins(watch.store)
+    // The next comparison may be due because of a loss that this one has not seen.
+    if (readsAll && !this.#isDue && watch.store !== null) this.#noteNodePins(watch.store)
   }
 
   /**
@@ -316,9 +311,9 @@ export class Reconciler {
    * @returns the number of new losses.
    */
   async #comparePage(records: readonly PinRecord[], { isUrgent, signal }: PageOptions): Promise<number> {
-    const { cursor, findRows, ipfs, jobs, table } = this.#context
+    const { cursor, ipfs, jobs, table, verifier } = this.#context
     const areNew = records.map((record) => cursor.isNew(record))
-    const rows = await findRows(
+    const rows = await cursor.findRows(
       records.map(({ pin }) => pin.cid),
       records,
     )
@@ -345,7 +340,7 @@ export class Reconciler {
       const state = copies[at]?.state ?? 'missing'
       return state === 'damaged' || (state === 'missing' && keepsIncomplete) ? { cid, state } : []
     })
-    return await jobs.lost(losses)
+    return await verifier.lost(losses)
   }
 
   /** @returns the number of pins for which it has begun work. */

@@ -8,14 +8,14 @@ import type { Pin, PinRecord, VerifyOptions } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import type { JobContext } from './jobs.ts'
+import type { RowContext } from './cursor.ts'
+import type { Reconciler } from './reconciler.ts'
 import type { ScrubSettings } from './tracker-settings.ts'
 import type { Verifier } from './verifier.ts'
 
-interface ScrubberContext extends JobContext {
+interface ScrubContext extends RowContext {
   readonly verifier: Verifier
-  /** Called after each pass. */
-  readonly onPass: () => void
+  readonly reconciler: Reconciler
 }
 
 /** A complete copy, and the time of its last check in Unix milliseconds. */
@@ -38,126 +38,126 @@ const PIN_BYTES = 64 << 10
 /** For a larger copy, a call of its own costs little beside the reading. */
 const MAX_BATCHED_BYTES = 1 << 20
 
-export class Scrubber {
-  readonly #context: ScrubberContext
+/**
+ * Continues the present pass, or begins one if it is due.
+ *
+ * @returns the pause before the next round.
+ */
+export async function scrubIfDue(context: ScrubContext, settings: ScrubSettings, signal: AbortSignal): Promise<number> {
+  const { table } = context
+  const passMs = settings.intervalMs / PASSES_PER_INTERVAL
+  const notes = table.notes.scrub
 
-  constructor(context: ScrubberContext) {
-    this.#context = context
-  }
+  const isDue = notes === undefined || notes.pass !== undefined || isOlder(notes.beganMs, passMs)
+  if (isDue) await runPass(context, settings, signal)
+  return Math.min(passMs / 10, MAX_PAUSE_MS)
+}
 
-  /** Each complete copy was checked at this time or later, in Unix milliseconds. Null: no pass has ended yet. */
-  get oldestCheckMs(): number | null {
-    const { settings, table } = this.#context
-    return settings.scrub === null ? null : (table.notes.scrub?.oldestMs ?? null)
-  }
+async function runPass(context: ScrubContext, settings: ScrubSettings, signal: AbortSignal): Promise<void> {
+  const { consensus, logger, reconciler, table } = context
+  const notes = table.notes.scrub
+  const beganMs = notes?.pass === undefined ? Date.now() : notes.beganMs
+  const after = notes?.pass && parseCid(notes.pass.after)
+  let oldestMs = notes?.pass?.oldestMs ?? beganMs
+  let copies = 0
 
-  /**
-   * Continues the present pass, or begins one if it is due.
-   *
-   * @returns the pause before the next round.
-   */
-  async round(settings: ScrubSettings, signal: AbortSignal): Promise<number> {
-    const { table } = this.#context
-    const passMs = settings.intervalMs / PASSES_PER_INTERVAL
-    const notes = table.notes.scrub
+  for await (const { records } of pinsetPages(consensus, { after, pagePins: PAGE_PINS, signal })) {
+    const found = await findCopies(context, records, signal)
+    const due = new Set(found.filter(({ checkedMs }) => isCheckDue(checkedMs, settings)))
+    const rechecked = await scrubSmall(context, [...due], settings, signal)
 
-    const isDue = notes === undefined || notes.pass !== undefined || isOlder(notes.beganMs, passMs)
-    if (isDue) await this.#pass(settings, signal)
-    return Math.min(passMs / 10, MAX_PAUSE_MS)
-  }
-
-  async #pass(settings: ScrubSettings, signal: AbortSignal): Promise<void> {
-    const { consensus, logger, onPass, table } = this.#context
-    const notes = table.notes.scrub
-    const beganMs = notes?.pass === undefined ? Date.now() : notes.beganMs
-    const after = notes?.pass && parseCid(notes.pass.after)
-    let oldestMs = notes?.pass?.oldestMs ?? beganMs
-    let copies = 0
-
-    for await (const { records } of pinsetPages(consensus, { after, pagePins: PAGE_PINS, signal })) {
-      const found = await this.#findCopies(records, signal)
-      const due = new Set(found.filter(({ checkedMs }) => isCheckDue(checkedMs, settings)))
-      const rechecked = await this.#scrubSmall([...due], settings, signal)
-
-      for (const copy of found) {
-        const { pin, checkedMs } = copy
-        const newMs = due.has(copy) ? (rechecked.get(pin) ?? (await this.#scrub(pin, settings, signal))) : undefined
-        if (newMs !== undefined) copies += 1
-        oldestMs = Math.min(oldestMs, newMs ?? checkedMs)
-      }
-
-      const pass = { after: String(records.at(-1)?.pin.cid), oldestMs }
-      await table.note({ scrub: { ...notes, beganMs, pass } })
-      await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
+    for (const copy of found) {
+      const { pin, checkedMs } = copy
+      const newMs = due.has(copy) ? (rechecked.get(pin) ?? (await scrubOne(context, pin, settings, signal))) : undefined
+      if (newMs !== undefined) copies += 1
+      oldestMs = Math.min(oldestMs, newMs ?? checkedMs)
     }
 
-    await table.note({ scrub: { beganMs, oldestMs } })
-    if (copies > 0) logger.info('The scrub has checked the copies that were due', { copies })
-    if (notes !== undefined) onPass()
+    const pass = { after: String(records.at(-1)?.pin.cid), oldestMs }
+    await table.note({ scrub: { ...notes, beganMs, pass } })
+    await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
   }
 
-  /** @throws when the IPFS node or the table does not work. The pass continues later. */
-  async #findCopies(records: readonly PinRecord[], signal: AbortSignal): Promise<readonly Checked[]> {
-    const { findRows, ipfs, table, watch } = this.#context
-    const { error } = await watch.health()
-    if (error !== '') throw new Error(error)
+  await table.note({ scrub: { beganMs, oldestMs } })
+  if (copies > 0) logger.info('The scrub has checked the copies that were due', { copies })
+  if (notes !== undefined) reconciler.compareAll()
+}
 
-    const rows = await findRows(
-      records.map(({ pin }) => pin.cid),
-      records,
-    )
-    if (table.failure !== null) throw table.failure
-    const complete = records.flatMap(({ pin }, at) => (rows[at]?.mode ? { ...rows[at], pin } : []))
-    return ipfs.hasIndex ? await this.#askNode(complete, signal) : complete
-  }
+/** @throws when the IPFS node or the table does not work. The pass continues later. */
+async function findCopies(
+  context: ScrubContext,
+  records: readonly PinRecord[],
+  signal: AbortSignal,
+): Promise<readonly Checked[]> {
+  const { cursor, ipfs, table, watch } = context
+  const { error } = await watch.health()
+  if (error !== '') throw new Error(error)
 
-  /** Those of the copies that are complete by the index of the node, with its figures. */
-  async #askNode(asked: readonly Checked[], signal: AbortSignal): Promise<readonly Checked[]> {
-    const pins = asked.map(({ pin }) => pin)
-    const copies = await this.#context.ipfs.copies(pins, { signal })
-    return pins.flatMap((pin, at) => (copies[at]?.state === 'complete' ? { ...copies[at], pin } : []))
-  }
+  const rows = await cursor.findRows(
+    records.map(({ pin }) => pin.cid),
+    records,
+  )
+  if (table.failure !== null) throw table.failure
+  const complete = records.flatMap(({ pin }, at) => (rows[at]?.mode ? { ...rows[at], pin } : []))
+  return ipfs.hasIndex ? await askNode(context, complete, signal) : complete
+}
 
-  /**
-   * Checks the small copies together. After damage or an error, the remaining copies need checks of their own.
-   *
-   * @returns the new time of the oldest check in each copy that has passed.
-   */
-  async #scrubSmall(
-    due: readonly Checked[],
-    settings: ScrubSettings,
-    signal: AbortSignal,
-  ): Promise<ReadonlyMap<Pin, number>> {
-    const { ipfs, logger } = this.#context
-    const small = due.filter(({ pin, bytes }) => pin.mode === 'recursive' && bytes <= MAX_BATCHED_BYTES)
-    if (ipfs.recheck === undefined || small.length === 0) return new Map()
+/** Those of the copies that are complete by the index of the node, with its figures. */
+async function askNode(
+  context: ScrubContext,
+  asked: readonly Checked[],
+  signal: AbortSignal,
+): Promise<readonly Checked[]> {
+  const pins = asked.map(({ pin }) => pin)
+  const copies = await context.ipfs.copies(pins, { signal })
+  return pins.flatMap((pin, at) => (copies[at]?.state === 'complete' ? { ...copies[at], pin } : []))
+}
 
-    const roots = small.map(({ pin }) => pin.cid)
-    await ipfs.recheck(roots, await prepareCheck(roots.length, settings, signal)).catch((err: unknown) => {
-      signal.throwIfAborted()
-      logger.debug('The scrub cannot check many copies together', { err })
-    })
+/**
+ * Checks the small copies together. After damage or an error, the remaining copies need checks of their own.
+ *
+ * @returns the new time of the oldest check in each copy that has passed.
+ */
+async function scrubSmall(
+  context: ScrubContext,
+  due: readonly Checked[],
+  settings: ScrubSettings,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<Pin, number>> {
+  const { ipfs, logger } = context
+  const small = due.filter(({ pin, bytes }) => pin.mode === 'recursive' && bytes <= MAX_BATCHED_BYTES)
+  if (ipfs.recheck === undefined || small.length === 0) return new Map()
 
-    const passed = (await this.#askNode(small, signal)).filter(({ checkedMs }) => !isCheckDue(checkedMs, settings))
-    return new Map(passed.map(({ pin, checkedMs }) => [pin, checkedMs]))
-  }
+  const roots = small.map(({ pin }) => pin.cid)
+  await ipfs.recheck(roots, await prepareCheck(roots.length, settings, signal)).catch((err: unknown) => {
+    signal.throwIfAborted()
+    logger.debug('The scrub cannot check many copies together', { err })
+  })
 
-  /** @returns the new time of the oldest check in this copy. Undefined: the copy was not checked. */
-  async #scrub(pin: Pin, settings: ScrubSettings, signal: AbortSignal): Promise<number | undefined> {
-    const { logger, verifier, watch } = this.#context
-    const { error } = await watch.health()
-    if (error !== '') throw new Error(error)
+  const passed = (await askNode(context, small, signal)).filter(({ checkedMs }) => !isCheckDue(checkedMs, settings))
+  return new Map(passed.map(({ pin, checkedMs }) => [pin, checkedMs]))
+}
 
-    const options = await prepareCheck(1, settings, signal)
-    try {
-      const { copy } = await verifier.verify(pin, { ...options, repairTimeoutMs: REPAIR_MS })
-      return copy.state === 'complete' ? copy.checkedMs : Date.now()
-    } catch (err) {
-      // One copy must not keep the scrub from the others.
-      signal.throwIfAborted()
-      logger.warn('The scrub cannot check a copy; it tries again later', { cid: pin.cid.toString(), err })
-      return undefined
-    }
+/** @returns the new time of the oldest check in this copy. Undefined: the copy was not checked. */
+async function scrubOne(
+  context: ScrubContext,
+  pin: Pin,
+  settings: ScrubSettings,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const { logger, verifier, watch } = context
+  const { error } = await watch.health()
+  if (error !== '') throw new Error(error)
+
+  const options = await prepareCheck(1, settings, signal)
+  try {
+    const { copy } = await verifier.verify(pin, { ...options, repairTimeoutMs: REPAIR_MS })
+    return copy.state === 'complete' ? copy.checkedMs : Date.now()
+  } catch (err) {
+    // One copy must not keep the scrub from the others.
+    signal.throwIfAborted()
+    logger.warn('The scrub cannot check a copy; it tries again later', { cid: pin.cid.toString(), err })
+    return undefined
   }
 }
 

@@ -19,7 +19,7 @@ const UPDATE_BYTES = 16
 export async function reportSizes(
   { consensus, ipfs, jobs }: JobContext,
   batch: readonly Job[],
-  { revision, signal }: { readonly revision: number; readonly signal: AbortSignal },
+  signal: AbortSignal,
 ): Promise<readonly RowChange[]> {
   const open = batch.filter(({ row, pin }) => pin.bytes === undefined && row.mode === pin.mode)
   const fitting = fitIntoEntry(open)
@@ -34,6 +34,8 @@ export async function reportSizes(
   })
   const waiting = new Set(open.map(({ pin }) => cidKey(pin.cid)))
   if (updates.length > 0) {
+    // A change after the read of these pins has a higher revision than all of them.
+    const revision = Math.max(...batch.map(({ record }) => record.modifiedIndex))
     const { outcome } = await consensus.logUpdates(updates, { ifUnchangedSince: revision, signal })
     const refused = outcome.kind === 'refused' ? updates : outcome.refused
     for (const { cid } of updates) waiting.delete(cidKey(cid))

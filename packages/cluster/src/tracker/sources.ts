@@ -10,9 +10,10 @@ import { declareCall, field } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
+import type { Attempts } from './attempts.ts'
 import { MAX_BATCHED_BYTES } from './batch-fetcher.ts'
 import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
-import { BATCH_ROWS, type BatchStep, type Job, type JobContext } from './jobs.ts'
+import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
 
 /**
  * The first blocks that the IPFS node of a member has. Each item has the position of a CID in the request, and the
@@ -28,6 +29,8 @@ export const HAS_ROOTS = declareCall(
   }),
 )
 
+type SourcesContext = JobContext & { readonly attempts: Attempts }
+
 interface Source {
   /** Empty if it is not the IPFS node of another member. */
   readonly node: string
@@ -35,10 +38,6 @@ interface Source {
 }
 
 const UNKNOWN_BYTES = Number.MAX_SAFE_INTEGER
-/** After a source has failed, the pause is this multiple of the time that the pin has waited. */
-const MEMBER_PAUSE_FACTOR = 4
-/** An origin gives no sign when it is back, so it is asked regularly. */
-const MAX_ORIGIN_PAUSE_MS = 30_000
 /** The least time between two ends of all pauses, as a part of the longest pause. */
 const SKIP_PAUSE_SHARE = 0.1
 /** A busy member gets blocks all the time. So the pause after a sweep is this multiple of its duration. */
@@ -49,7 +48,7 @@ const SWEEP_ANYWAY_MS = 6 * 3_600_000
 const MEMBERS_PER_PROBE_PAUSE = 4
 
 export class Sources {
-  readonly #context: JobContext
+  readonly #context: SourcesContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
   #nextSkipMs = 0
@@ -57,12 +56,9 @@ export class Sources {
   readonly #swept = new Map<PeerId, number>()
   /** As in `performance.now()`. */
   #lastSweep = { endMs: 0, pauseMs: 0 }
-  readonly #onFound: (keys: readonly string[]) => void
 
-  /** @param onFound - called with the keys of searched rows that have a source now. */
-  constructor(context: JobContext, onFound: (keys: readonly string[]) => void) {
+  constructor(context: SourcesContext) {
     this.#context = context
-    this.#onFound = onFound
   }
 
   /**
@@ -84,7 +80,7 @@ export class Sources {
   }
 
   /** The step for the queue `ask`. It leaves the origins to the first search, because a dial may take long. */
-  readonly askFirst: BatchStep = async (batch, signal) => {
+  readonly askFirst: Step = async (batch, signal) => {
     const cids = batch.map(({ pin }) => pin.cid)
     const { sources, isCertain } = await this.#askMembers(this.#others(), cids, signal)
 
@@ -120,17 +116,6 @@ export class Sources {
       if (this.#isSweepDue(usedBytes)) await this.#sweep(usedBytes, signal)
     }
     return 2 * settings.retryDelayMs * Math.max(1, members.length / MEMBERS_PER_PROBE_PAUSE)
-  }
-
-  /** When to ask about a pin again whose source has failed, as `RowFields.askMs`. */
-  nextAskMs({ changedMs }: Row, { origins }: Pin): number {
-    const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
-    const ageMs = Date.now() - changedMs
-    const pauseMs =
-      origins.length > 0
-        ? Math.min(ageMs / 4, MAX_ORIGIN_PAUSE_MS)
-        : MEMBER_PAUSE_FACTOR * Math.max(ageMs, MEMBER_PAUSE_FACTOR * retryDelayMs)
-    return this.#context.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
   }
 
   /** False if a search would only ask the members again. */
@@ -182,7 +167,7 @@ export class Sources {
 
   /** Asks these members and the origins about rows that wait for a search. Writes only the rows that change. */
   async #askAbout(rows: readonly Row[], members: readonly PeerId[], signal: AbortSignal): Promise<void> {
-    const { consensus, ipfs, jobs, table } = this.#context
+    const { attempts, consensus, ipfs, jobs, table } = this.#context
     const others = members.filter((peerId) => peerId !== jobs.peerId)
     const { records } = await consensus.find(
       rows.map(({ cid }) => cid),
@@ -205,7 +190,9 @@ export class Sources {
       ...batch.map(({ row }, at) => [row, changes[at] ?? {}] as const).filter(([row, change]) => differs(row, change)),
       ...removed.map((row) => [row, { queue: 'unpin' }] as const),
     ])
-    this.#onFound(batch.flatMap(({ row }, at) => (found[at] === undefined ? [] : row.key)))
+    attempts.interrupt(
+      batch.flatMap(({ row: { key } }, at) => (found[at] === undefined ? [] : { key, queue: 'found' })),
+    )
   }
 
   /** Adds a source for those of the other CIDs whose first blocks the node of this peer has. */
@@ -235,7 +222,7 @@ export class Sources {
       const { row, pin } = job
       const source = sources[at]
       if (source === undefined) {
-        const askMs = pin.origins.length > 0 ? this.nextAskMs(row, pin) : RESTING_MS
+        const askMs = pin.origins.length > 0 ? this.#context.jobs.nextAskMs(row, pin) : RESTING_MS
         return { askMs, ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
       }
       const dueMs = Math.min(row.dueMs, this.#context.table.nowMs)

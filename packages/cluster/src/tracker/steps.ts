@@ -1,33 +1,31 @@
 /** The workers of the tracker, and when each of them may run. The queues are explained in `copy-row.ts`. */
 import type { Startable } from '@pinset/interface'
-import { Worker } from '@pinset/resources'
+import { Worker, type WorkerInit } from '@pinset/resources'
 
 import type { Attempts } from './attempts.ts'
 import { BatchFetcher } from './batch-fetcher.ts'
 import { pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'
-import type { Cursor } from './cursor.ts'
+import type { RowContext } from './cursor.ts'
 import { handOver } from './hand-over.ts'
-import type { BatchStep, JobContext } from './jobs.ts'
+import type { Step } from './jobs.ts'
 import type { BatchQueue } from './new-pins.ts'
 import type { Reconciler } from './reconciler.ts'
-import type { Scrubber } from './scrubber.ts'
+import { scrubIfDue } from './scrubber.ts'
 import { reportSizes } from './size-reporter.ts'
 import type { Sources } from './sources.ts'
+import type { Verifier } from './verifier.ts'
 
-export interface TrackerParts extends JobContext {
-  readonly cursor: Cursor
+export interface TrackerParts extends RowContext {
   readonly sources: Sources
   readonly attempts: Attempts
   readonly reconciler: Reconciler
-  readonly scrubber: Scrubber
+  readonly verifier: Verifier
 }
 
 export interface Steps extends Startable {
   /** See `TrackerContext.wake`. */
   wake(): void
-  /** Like `wake`, if only new pins have come. */
-  wakeForNewPins(): void
 }
 
 /** Pins that nobody has may use this part of the time. */
@@ -37,42 +35,43 @@ const PARALLEL_BATCHES = 2
 const SCRUB_RETRY_MS = 5_000
 
 export function createSteps(parts: TrackerParts): Steps {
-  const { attempts, jobs, logger, quotas, reconciler, scrubber, settings, sources, table, watch } = parts
+  const { attempts, consensus, jobs, logger, quotas, reconciler, settings, sources, table, watch } = parts
   const { newPins } = parts.cursor
   /** A worker that runs `round` while the IPFS node works. */
   const whileNodeWorks = (
     task: string,
     round: (signal: AbortSignal) => Promise<number>,
-    share = (): number => 1,
+    init?: Partial<WorkerInit>,
   ): Worker =>
-    new Worker({ task, logger, share }, async (signal) => (watch.store === null ? Infinity : await round(signal)))
+    new Worker({ task, logger, ...init }, async (signal) => (watch.store === null ? Infinity : await round(signal)))
   /** Such a worker that runs `step` while `waitMs` returns 0. */
   const whenDue = (
     task: string,
     waitMs: () => number,
     step: (signal: AbortSignal) => Promise<void>,
-    share?: () => number,
-  ): Worker => whileNodeWorks(task, async (signal) => waitMs() || (await step(signal).then(waitMs)), share)
+    init?: Partial<WorkerInit>,
+  ): Worker => whileNodeWorks(task, async (signal) => waitMs() || (await step(signal).then(waitMs)), init)
   /** Infinity before this peer has caught up. */
   const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
   const quotaRestMs = (): number => (quotas.hasStopped ? settings.quotaPauseMs : 0)
   const waitMsOf = (queue: BatchQueue): number => Math.min(newPins.waitMs(queue), table.waitMs(queue))
   /** Such a worker for a queue that has rows in memory and in the table. */
-  const inBatches = (task: string, queue: BatchQueue, step: BatchStep): Worker =>
+  const inBatches = (task: string, queue: BatchQueue, step: Step): Worker =>
     whenDue(
       task,
       () => waitMsOf(queue),
       async (signal) => {
         await newPins.runDue(queue, signal, step)
-        await jobs.runDue(queue, signal, (batch) => step(batch, signal))
+        await jobs.runDue(queue, signal, step)
       },
     )
 
-  const pinner = whenDue(
+  const pinner: Worker = whenDue(
     'pin and unpin',
     () => Math.min(waitMsOf('new'), whenCaughtUp('unpin')),
     (signal) => pinAndUnpin(parts, newPins, signal),
+    { subscribe: () => [consensus.events.on('pin:apply', () => pinner.wake())] },
   )
   const fetcher = new BatchFetcher(parts)
   const queued = [
@@ -83,7 +82,7 @@ export function createSteps(parts: TrackerParts): Steps {
       'ask for content again',
       () => table.waitMs('ask-again'),
       (signal) => sources.askAgain(signal),
-      () => ASK_AGAIN_SHARE,
+      { share: () => ASK_AGAIN_SHARE },
     ),
     // Before the reconciliation, the node may lack the pin of a copy that it still stores.
     whenDue(
@@ -95,7 +94,7 @@ export function createSteps(parts: TrackerParts): Steps {
       whenDue(
         'record the sizes of pins',
         () => whenCaughtUp(queue),
-        (signal) => jobs.runDue(queue, signal, (batch, revision) => reportSizes(parts, batch, { revision, signal })),
+        (signal) => jobs.runDue(queue, signal, (batch) => reportSizes(parts, batch, signal)),
       ),
     ),
     whileNodeWorks('fetch pins', (signal) => attempts.fillSlots(signal)),
@@ -110,12 +109,11 @@ export function createSteps(parts: TrackerParts): Steps {
     new Worker({ task: 'watch the members for content', logger }, (signal) => sources.watchMembers(signal)),
     ...(scrub === null
       ? []
-      : [new Worker({ task: 'scrub', logger, retryMs: SCRUB_RETRY_MS }, (signal) => scrubber.round(scrub, signal))]),
+      : [new Worker({ task: 'scrub', logger, retryMs: SCRUB_RETRY_MS }, (signal) => scrubIfDue(parts, scrub, signal))]),
   ]
   return {
     start: async () => void (await Promise.all(all.map((worker) => worker.start()))),
     stop: async () => void (await Promise.all(all.map((worker) => worker.stop()))),
     wake: () => queued.forEach((worker) => worker.wake()),
-    wakeForNewPins: () => pinner.wake(),
   }
 }

@@ -12,10 +12,7 @@ import { raceSignal } from 'race-signal'
 
 import type { Queue, Row } from './copy-row.ts'
 import type { NewWork } from './copy-table.ts'
-import type { Cursor } from './cursor.ts'
-import type { JobContext } from './jobs.ts'
-
-type UploadsContext = JobContext & { readonly cursor: Cursor }
+import type { RowContext } from './cursor.ts'
 
 /** A lease whose request has ended. */
 interface Ended {
@@ -32,7 +29,7 @@ const ON_ITS_WAY = new Set<Queue | null>(['new', 'ask', 'batch', 'found', 'arriv
 const SHARE = 0.25
 
 export class Uploads {
-  readonly #context: UploadsContext
+  readonly #context: RowContext
   readonly #worker: Worker
   /** The number of leases that have a root, by its key. */
   readonly #roots = new Map<string, number>()
@@ -44,7 +41,7 @@ export class Uploads {
   /** Resolved at the end of the next round that begins, or at the stop. */
   #nextLook = Promise.withResolvers<void>()
 
-  constructor(context: UploadsContext) {
+  constructor(context: RowContext) {
     this.#context = context
     const { logger, pace } = context
     const minRestMs = (): number => {
@@ -138,11 +135,11 @@ export class Uploads {
   }
 
   async #release(leases: readonly Ended[], signal: AbortSignal): Promise<void> {
-    const { consensus, cursor, findRows, jobs, table } = this.#context
+    const { consensus, cursor, jobs, table } = this.#context
     const cids = leases.flatMap(({ roots }) => roots)
     const { records } = await consensus.find(cids, { signal })
     const areNew = records.map((record) => record !== undefined && cursor.isNew(record))
-    const rows = await findRows(cids, records)
+    const rows = await cursor.findRows(cids, records)
     // A table that has failed may lack any row.
     if (table.failure !== null) areNew.fill(true)
     const works = new Map<string, NewWork>()

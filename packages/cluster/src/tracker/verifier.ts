@@ -17,16 +17,20 @@ import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import type { Row } from './copy-row.ts'
-import { beganIn, type JobContext, type Jobs } from './jobs.ts'
+import type { Damage, Row } from './copy-row.ts'
+import type { RowContext } from './cursor.ts'
+import { beganIn } from './jobs.ts'
 
 /** The sum of the checks on one peer. `missing` counts the pins that the node has lost. */
 export type PeerContentCheck = IpfsVerification & { readonly missing: number }
 
+interface Loss {
+  readonly cid: CID
+  readonly state: 'damaged' | 'missing'
+}
+
 /** How long a caller waits for checks that continue in the background. */
 const WAIT_MS = 2_000
-/** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
-const NODE_WAIT_MS = 3_000
 const REPAIR_MS = 10_000
 /** After one block was not found, the next thousand pins should not take hours. */
 const REPAIR_AFTER_LOSS_MS = 1_000
@@ -36,13 +40,13 @@ const CONCURRENT_CHECKS = 4
 const MAX_CHECKS = 10_000
 
 export class Verifier {
-  readonly #context: JobContext
+  readonly #context: RowContext
   readonly #limit = pLimit(CONCURRENT_CHECKS)
   readonly #background = new Map<string, Promise<unknown>>()
   /** The last check of a copy, and until when it counts, as in `performance.now()`. */
   readonly #passed = new Map<string, { readonly checkedMs: number; readonly untilMs: number }>()
 
-  constructor(context: JobContext) {
+  constructor(context: RowContext) {
     this.#context = context
   }
 
@@ -59,13 +63,13 @@ export class Verifier {
    */
   async check(asked: ReadonlyMap<Pin, number>, signal: AbortSignal): Promise<ReadonlySet<Pin>> {
     const pins = [...asked.keys()]
-    const { ipfs, jobs, table } = this.#context
+    const { ipfs, table } = this.#context
     const { freshMs } = this.#context.settings
     const [copies, rows] = await Promise.all([ipfs.copies(pins, { signal }), table.find(pins.map(({ cid }) => cid))])
     const nowMs = Date.now()
     const fresh: Pin[] = []
     const stale: { readonly pin: Pin; readonly changedMs: number }[] = []
-    const losses: Parameters<Jobs['lost']>[0][number][] = []
+    const losses: Loss[] = []
     for (const [at, pin] of pins.entries()) {
       const copy = copies[at] ?? { state: 'missing' }
       // A time in the future comes from a clock that was wrong.
@@ -76,7 +80,7 @@ export class Verifier {
       else if (copy.checkedMs >= Math.max(changedMs, nowMs - freshMs) && copy.checkedMs <= nowMs) fresh.push(pin)
       else stale.push({ pin, changedMs })
     }
-    await jobs.lost(losses)
+    await this.lost(losses)
     const due = stale.filter((each) => !this.#hasPassed(each))
     const checks = due.map(({ pin, changedMs }) =>
       this.#start(pin, () => Math.max(changedMs, Date.now() - freshMs / 10)),
@@ -135,9 +139,32 @@ export class Verifier {
     return result
   }
 
+  /**
+   * The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired.
+   *
+   * @returns the number of losses that were not known.
+   */
+  async lost(losses: readonly Loss[]): Promise<number> {
+    if (losses.length === 0) return 0
+    const { changed, consensus, cursor, stopping, table } = this.#context
+    const cids = losses.map(({ cid }) => cid)
+    const rows = await cursor.findRows(cids, (await consensus.find(cids, { signal: stopping })).records)
+    const works = losses.flatMap(({ cid, state }, at) => {
+      const row = rows[at]
+      const damage: Damage = state === 'damaged' || (row !== undefined && row.mode !== null) ? state : 'none'
+      const isKnown = row !== undefined && (row.queue === 'unpin' || damage === 'none' || row.damage !== 'none')
+      return isKnown
+        ? []
+        : { cid, queue: row?.queue === 'hand-over' ? row.queue : ('new' as const), damage, isUrgent: true }
+    })
+    await table.begin(works)
+    for (const { cid } of works) changed.add(cid)
+    return works.length
+  }
+
   async #record({ cid, mode }: Pin, copy: IpfsCopy): Promise<void> {
-    const { jobs, table } = this.#context
-    if (copy.state !== 'complete') return void (await jobs.lost([{ cid, state: copy.state }]))
+    const { table } = this.#context
+    if (copy.state !== 'complete') return void (await this.lost([{ cid, state: copy.state }]))
     const [row] = await table.find([cid])
     // The mode may have changed during the check.
     if (row === undefined || (row.mode ?? mode) !== mode) return
@@ -165,7 +192,7 @@ export class Verifier {
 
   /** The pins of which this peer has a copy, or had one until it was damaged. */
   async *#held(only: readonly CID[], signal: AbortSignal): AsyncGenerator<Pin> {
-    const { consensus, findRows } = this.#context
+    const { consensus, cursor } = this.#context
     const pages: AsyncIterable<FoundPins> | readonly FoundPins[] =
       only.length > 0
         ? [await consensus.find(only, { signal })]
@@ -174,24 +201,13 @@ export class Verifier {
     for await (const page of pages) {
       const records = page.records.filter((record) => record !== undefined)
       const pins = records.map(({ pin }) => pin)
-      const rows = await findRows(
+      const rows = await cursor.findRows(
         pins.map(({ cid }) => cid),
         records,
       )
       yield* pins.filter((_, at) => hadCopy(rows[at]))
     }
   }
-}
-
-/** What the node knows about these pins. Empty if it does not respond in time. */
-export async function askForCopies(
-  { ipfs, watch }: JobContext,
-  pins: readonly Pin[],
-): Promise<ReadonlyMap<Pin, IpfsCopy>> {
-  if (pins.length === 0 || (await watch.health()).error !== '') return new Map()
-
-  const copies = await ipfs.copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) }).catch(() => [])
-  return new Map(copies.map((copy, at) => [pins[at] as Pin, copy]))
 }
 
 /** Whether the peer has a complete copy, or had one until it was damaged. */
