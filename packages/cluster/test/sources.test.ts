@@ -167,6 +167,45 @@ describe('PinTracker: what somebody has comes first', () => {
     expect(add.mock.calls.flatMap(([rows]) => rows)).toMatchObject([{ queue: 'silent' }])
   })
 
+  describe('a list of absent pins', () => {
+    async function importList(): Promise<readonly Pin[]> {
+      await startTracker(STUCK)
+      await eventually(() => expect(tracker.isBehind).toBe(false))
+      using _ = stallQueues()
+      return await pinSome(100, 'dead')
+    }
+
+    it('fails without attempts if nobody else can be asked, and still gets content that comes later', async () => {
+      respond('small')
+      ipfs.isAlone = true
+      const pins = await importList()
+
+      await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_error: 100 }))
+      expect(ipfs.mostFetching).toBeLessThanOrEqual(2)
+      const pin = pins[50] as Pin
+      expect(await responseFor(pin)).toMatchObject({ errorCode: 'ERR_NOT_ARRIVED' })
+
+      // The last sweep has ended, and the pause after it has passed.
+      await eventually(() => expect(rpc.requests.slice(-20).flat()).toEqual([]))
+      const now = performance.now.bind(performance)
+      using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + 600_000)
+      ipfs.available.add(pin.cid.toString())
+      await becomes(pin, 'pinned')
+    })
+
+    it.each([
+      ['an outsider may have them', false],
+      ['a member does not respond', true],
+    ])('waits for its searches if %s', async (_, isAlone) => {
+      if (!isAlone) respond('small')
+      ipfs.isAlone = isAlone
+      await importList()
+
+      await eventually(() => expect(ipfs.fetching.size).toBe(2))
+      expect((await tracker.counts(100)).byStatus).toEqual({ pinning: 2, pin_queued: 98 })
+    })
+  })
+
   it('fetches small pins with a few calls', async () => {
     respond('small')
     await startTracker()

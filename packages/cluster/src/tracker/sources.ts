@@ -14,6 +14,7 @@ import type { Attempts } from './attempts.ts'
 import { MAX_BATCHED_BYTES } from './batch-fetcher.ts'
 import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
 import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
+import { nothingCame } from './pin-info.ts'
 
 /**
  * The first blocks that the IPFS node of a member has. Each item has the position of a CID in the request, and the
@@ -37,6 +38,7 @@ interface Source {
   readonly bytes: number
 }
 
+const NOBODY_HAS_IT = 'no peer of the cluster has the content, and no other IPFS node can be asked'
 const UNKNOWN_BYTES = Number.MAX_SAFE_INTEGER
 /** The least time between two ends of all pauses, as a part of the longest pause. */
 const SKIP_PAUSE_SHARE = 0.1
@@ -79,17 +81,28 @@ export class Sources {
     })
   }
 
-  /** The step for the queue `ask`. It leaves the origins to the first search, because a dial may take long. */
+  /**
+   * The step for the queue `ask`. It leaves the origins to the first search, because a dial may take long.
+   *
+   * Without outsiders, a search would only ask the members again. So if many such pins wait, they get their error here.
+   */
   readonly askFirst: Step = async (batch, signal) => {
     const cids = batch.map(({ pin }) => pin.cid)
     const { sources, isCertain } = await this.#askMembers(this.#others(), cids, signal)
 
     const found = await this.#addOwnNode(cids, sources, signal)
     const changes = await this.#changes(batch, found, isCertain)
-    return batch.map(({ pin }, at) => ({
-      queue: this.#mayFindOutside(pin) ? 'first-search' : 'silent',
-      ...changes[at],
-    }))
+
+    const { jobs, settings, table } = this.#context
+    const absent = new Set(batch.filter(({ pin }, at) => found[at] === undefined && !this.#mayFindOutside(pin)))
+    const waiting = absent.size === 0 ? 0 : absent.size + (await table.countDue('silent', settings.concurrency))
+    const isFailing = isCertain && waiting > settings.concurrency
+    return batch.map((job, at) => {
+      if (!absent.has(job)) return { queue: 'first-search', ...changes[at] }
+
+      const failure = isFailing && jobs.fail(job.row, nothingCame(NOBODY_HAS_IT), 'ERR_NOT_ARRIVED')
+      return { queue: 'silent', ...changes[at], ...failure }
+    })
   }
 
   /** Asks about one batch of the pins whose `askMs` has come. */
