@@ -57,7 +57,7 @@ export const reconciliationMutants: readonly Mutant[] = [
     find: 'const results = await this.#database',
     replace: 'const results = await this.#thread',
     harm: 'A pin whose content never came counts as complete, after it was removed and pinned again.',
-    test: steadyUse('while the changes gather'),
+    test: { file: 'packages/cluster/test/copy-table.test.ts', name: 'the gathered work' },
   },
   {
     id: 'content-reconcile-trusts-older-databases',

@@ -168,21 +168,21 @@ describe('PinTracker: what somebody has comes first', () => {
   })
 
   describe('a list of absent pins', () => {
-    async function importList(): Promise<readonly Pin[]> {
+    async function importList(): Promise<void> {
       await startTracker(STUCK)
       await eventually(() => expect(tracker.isBehind).toBe(false))
       using _ = stallQueues()
-      return await pinSome(100, 'dead')
+      await pinSome(100, 'dead')
     }
 
     it('fails without attempts if nobody else can be asked, and still gets content that comes later', async () => {
       respond('small')
       ipfs.isAlone = true
-      const pins = await importList()
+      await importList()
 
       await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_error: 100 }))
       expect(ipfs.mostFetching).toBeLessThanOrEqual(2)
-      const pin = pins[50] as Pin
+      const pin = pinOf('dead 50')
       expect(await responseFor(pin)).toMatchObject({ errorCode: 'ERR_NOT_ARRIVED' })
 
       // The last sweep has ended, and the pause after it has passed.
