@@ -215,8 +215,9 @@ describe('create-client.ts', () => {
     override(cluster, 'peers', () => () => Readable.from(peers))
     shared.showClusterStatus(status)
 
-    expect(await client.id()).toEqual(info)
-    expect(await all(client.peers())).toEqual(peers)
+    // The HTTP API has no `revision`.
+    expect(await client.id()).toEqual({ ...info, revision: undefined })
+    expect(await all(client.peers())).toEqual(peers.map((peer) => ({ ...peer, revision: undefined })))
     expect(await client.version()).toBe(cluster.version())
     expect(await client.cluster()).toEqual(status)
     await client.health()
