@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type MembershipChange } from '../codec/membership-change.ts'
 import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
+import { delay } from '../waiting.ts'
 import type { MembershipChanges } from './changes.ts'
 import type { StateComparison } from './compare.ts'
 
@@ -23,7 +24,7 @@ export function promotions(
   requests: Requests,
   comparison: StateComparison,
 ): LeaderTask {
-  const { clock, conditions, limits, logger, peerset, progress, timing } = runtime
+  const { clock, limits, logger, peerset, progress, timing } = runtime
   return async ({ signal }) => {
     const watch = new PromotionWatch(runtime.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)
     const findChange = (): MembershipChange | null => {
@@ -40,8 +41,7 @@ export function promotions(
     }
 
     for (;;) {
-      // This wait ends at a tick, so an idle leader needs no timer for it.
-      await conditions.until(() => false, { deadlineMs: clock.nowMs() + timing.electionTimeoutMs / 10, signal })
+      await delay(clock, timing.electionTimeoutMs / 10, signal)
       const change = findChange()
       if (change === null) continue
 
