@@ -1,5 +1,13 @@
 /** Tells from the counters of the peers whether the same pins are unfinished as before. */
-import type { PeerInfo } from '@pinset/interface'
+import type { PeerId, PeerInfo } from '@pinset/interface'
+
+/** A repair and a loss may leave the counters as they were. So a result for one key counts only this long. */
+export const SITUATION_MS = 60_000
+
+/** Whether one of these peers has told its counters, and has then fallen silent. Its unfinished pins are not known. */
+export function hasLostPeer(peers: readonly PeerInfo[], silent: ReadonlySet<PeerId>): boolean {
+  return peers.some(({ id, pins }) => pins !== null && silent.has(id))
+}
 
 /** Whether the peer can list its unfinished pins, so that all its other pins are complete. */
 export function listsUnfinished({ ipfs, revision }: PeerInfo): boolean {

@@ -5,10 +5,11 @@ import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { Readable } from 'node:stream'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { cidOf, json, startCluster, startPeer, type TestPeer, until } from '../../../test/peers/index.ts'
 import { hang, override, recordCalls } from '../../../test/peers/overrides.ts'
+import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { SnapshotView } from '../../consensus/src/snapshot-view.ts'
 
 const COMPLETE = 1500
@@ -281,6 +282,22 @@ describe('with many absent pins too', () => {
     const read = countRows()
     expect(await Array.fromAsync(admin.requests({ owner: 'bob' }), ({ name }) => name)).toEqual(['site', ''])
     expect(read.rows).toBeLessThan(20)
+  })
+})
+
+describe('with a peer that fails between two calls', () => {
+  it('no unfinished pin of an owner counts as complete', async () => {
+    await using other = await startPeer()
+    const cids = [absent, ...Array.from({ length: 300 }, (_, at) => completeCid(at))]
+    const requests = cids.map((cid) => ({ ...DEFAULT_PIN_OPTIONS, owner: 'alice', cid }))
+    await Array.fromAsync(other.cluster.pinMany(Readable.from(requests)))
+    await until(async () => (await other.cluster.copies()).incomplete === 1)
+
+    using _ = vi.spyOn(PinTracker.prototype, 'unfinished').mockRejectedValue(new Error('the peer hangs'))
+    expect((await other.client('alice').copies()).incomplete).toBeGreaterThan(0)
+
+    const pinned = json(await other.ask('alice', 'GET /pins', { api: 'pinningService' }))
+    expect(pinned['count']).toBeLessThan(cids.length)
   })
 })
 

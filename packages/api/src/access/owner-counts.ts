@@ -12,6 +12,7 @@ import type {
   PinCounts,
   PinInfo,
   PinStatusOptions,
+  StatusFilter,
 } from '@pinset/interface'
 import {
   cidKey,
@@ -25,7 +26,7 @@ import {
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
-import { listsUnfinished, situationKey } from '../situation.ts'
+import { hasLostPeer, listsUnfinished, SITUATION_MS, situationKey } from '../situation.ts'
 import { type AllocationCount, allocationKey, countAllocations } from './owner-allocations.ts'
 import { askPeers, FEW_PINS, ownStatuses } from './owner-status.ts'
 import type { Owned } from './owner-view.ts'
@@ -54,6 +55,8 @@ interface Known {
   /** From `situationKey`, before that count. */
   readonly situation: string
   readonly unfinished: readonly CID[]
+  /** As in `performance.now()`. */
+  readonly untilMs: number
 }
 
 /**
@@ -119,9 +122,13 @@ async function countFromAllocations(owned: Owned, queue: Queue, options: PinStat
   for (const group of await countAllocations(owned, view, options)) finished.set(allocationKey(group), group)
 
   const situation = situationKey(view.revision, peers)
-  const known = queue.known?.situation === situation ? queue.known.unfinished : undefined
+  const known =
+    queue.known?.situation === situation && performance.now() < queue.known.untilMs ? queue.known : undefined
+  const silent = new Set<PeerId>()
+  const filter: StatusFilter = { ...options, onSilent: (peerId) => silent.add(peerId) }
+
   const unfinished: CID[] = []
-  for await (const infos of inBatches(unfinishedStatuses(owned, known, recent, options), PINS_IN_BATCH)) {
+  for await (const infos of inBatches(unfinishedStatuses(owned, known?.unfinished, recent, filter), PINS_IN_BATCH)) {
     const records = await view.find(infos.map(({ cid }) => cid))
     for (const [at, info] of infos.entries()) {
       const pin = ownedBy(records[at], owned.owner)?.pin
@@ -134,7 +141,10 @@ async function countFromAllocations(owned: Owned, queue: Queue, options: PinStat
       if (info.peers.some(({ status }) => status !== 'unpinned')) addPin(tally, info)
     }
   }
-  queue.known = unfinished.length <= MAX_KNOWN_PINS ? { situation, unfinished } : undefined
+  if (hasLostPeer(peers, silent)) return undefined
+
+  const untilMs = known?.untilMs ?? performance.now() + SITUATION_MS
+  queue.known = unfinished.length <= MAX_KNOWN_PINS ? { situation, unfinished, untilMs } : undefined
 
   for (const { allocations, pins } of finished.values()) {
     if (pins > 0) addPin(tally, { allocations, peers: peers.map((peer) => finishedOn(peer, allocations)) }, pins)
@@ -172,7 +182,7 @@ async function* unfinishedStatuses(
   owned: Owned,
   known: readonly CID[] | undefined,
   recent: readonly CID[],
-  options: PinStatusOptions,
+  options: StatusFilter,
 ): AsyncGenerator<GlobalPinInfo> {
   const rest = new Map([...(known ?? []), ...recent].map((cid) => [cidKey(cid), cid]))
   if (known === undefined) {

@@ -12,7 +12,7 @@ import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 
 import { countAllocations } from '../access/owner-allocations.ts'
-import { listsUnfinished, situationKey } from '../situation.ts'
+import { listsUnfinished, SITUATION_MS, situationKey } from '../situation.ts'
 import {
   countUnfinished,
   FEW_COPIES,
@@ -65,6 +65,7 @@ export class RequestLister {
   readonly #counts = new LRUCache<string, number>({ max: MAX_COUNTS })
   /** Lists of pinned requests that had to read many unfinished pins, by their query and `situationKey`. */
   readonly #lists = new LRUCache<string, RequestList>({
+    ttl: SITUATION_MS,
     maxSize: MAX_PAGE_SIZE,
     sizeCalculation: ({ page }) => page.length + 1,
   })
@@ -90,7 +91,10 @@ export class RequestLister {
 
     const question = [situationKey(view.revision, peers), owner, { ...query, cid: query.cid?.map(String) }]
     const key = hash('sha256', JSON.stringify(question))
-    const list = this.#lists.get(key) ?? (await this.#read(cluster, view, asked, peers))
+    const known = this.#lists.get(key)
+    if (known !== undefined) return known
+
+    const list = await this.#read(cluster, view, asked, peers)
     this.#lists.set(key, list)
     return list
   }

@@ -17,6 +17,8 @@ import type {
 } from '@pinset/interface'
 import { cidText, countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress } from '@pinset/model'
 
+import { hasLostPeer } from '../situation.ts'
+
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
 /** So many unfinished copies are always worth a list. */
@@ -98,14 +100,17 @@ export async function unfinishedPins(
   const { members } = cluster.clusterStatus()
   const silent = members.filter(({ peerId, allocatedPins }) => !responding.has(peerId) && allocatedPins !== 0)
   const statuses = new Map<string, RequestStatus>()
+  const failed = new Set<PeerId>()
   let listed = 0
   if (count > 0) {
-    for await (const info of cluster.statusAll({ statuses: FETCHING_STATUSES, signal })) {
+    const onSilent = (peerId: PeerId): void => void failed.add(peerId)
+    for await (const info of cluster.statusAll({ statuses: FETCHING_STATUSES, onSilent, signal })) {
       if (statuses.size === MAX_UNFINISHED_PINS) return null
       statuses.set(cidText(info.cid), statusOf(info))
       listed += info.peers.filter(({ status }) => FETCHING_STATUSES.includes(status)).length
     }
   }
+  if (hasLostPeer(peers, failed)) return null
 
   // A peer that has just started also counts pins as queued that it cannot list yet. The second count tells them
   // from the copies that were finished meanwhile.

@@ -225,9 +225,14 @@ class Listing {
     const options = { timeoutMs: this.#filter.peerTimeoutMs, signal: this.#filter.signal }
     const responses = await Promise.all(this.#members.map((member) => this.#components.reports.ask(member, options)))
     for (const { peerId, response, error } of responses) {
-      if (response === null) this.#failed.set(peerId, error)
+      if (response === null) this.#fail(peerId, error)
     }
     return new Map(responses.flatMap(({ peerId, response }) => (response === null ? [] : [[peerId, response]])))
+  }
+
+  #fail(peerId: PeerId, error: string): void {
+    this.#failed.set(peerId, error)
+    this.#filter.onSilent?.(peerId)
   }
 
   /** Null if the member fails, or has failed before. */
@@ -237,7 +242,7 @@ class Listing {
     const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
     const { rpc } = this.#components
     const { response, error } = await askMember(rpc, member, { ...method, timeoutMs }, request, this.#filter)
-    if (response === null) this.#failed.set(peerId, error)
+    if (response === null) this.#fail(peerId, error)
     return response
   }
 }

@@ -262,6 +262,11 @@ export interface StatusFilter extends PinStatusOptions {
   /** Only pins that have one of these statuses on at least one peer. */
   readonly statuses?: readonly PinStatus[]
   readonly cids?: readonly CID[]
+  /**
+   * Called for a peer that does not respond. A list with `statuses` then lacks the pins that only this peer has not
+   * finished.
+   */
+  readonly onSilent?: ((peerId: PeerId) => void) | undefined
 }
 
 /**
