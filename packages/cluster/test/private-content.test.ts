@@ -22,6 +22,7 @@ const DIARY = pinOf('diary', { visibility: 'private', allocations: [HOLDER.peerI
 async function start(
   node = { provenance: 'unknown' as Provenance, hasListed: true },
   watch: { error: string | null } = { error: null },
+  untilPrivate = async (): Promise<void> => {},
 ): Promise<{ consensus: SoloConsensus; rpc: FakeRpc; content: PrivateContent }> {
   const [consensus, rpc] = [await startConsensus({ extensions: [UPLOADERS_EXTENSION] }), new FakeRpc()]
   consensus.members.push(SELF, HOLDER)
@@ -39,7 +40,7 @@ async function start(
       tracker,
       hasListedRoots: () => node.hasListed,
       untilHidden: async () => {},
-      untilPrivate: async () => {},
+      untilPrivate,
       watch,
       logger: silentLogger,
     },
@@ -51,6 +52,15 @@ async function start(
 }
 
 describe('PrivateContent', () => {
+  it('asks again about a foreign CID when the node has heard of the new private pins', async () => {
+    const node = { provenance: 'foreign' as Provenance, hasListed: true }
+    const { content } = await start(node, undefined, async () => {
+      node.provenance = 'in-private-pin'
+    })
+
+    expect(await content.check([INNER])).toEqual(['private'])
+  })
+
   it('decides nothing while the state of this peer differs', async () => {
     const { consensus, content } = await start()
     expect(await content.check([INNER])).toEqual(['foreign'])

@@ -210,6 +210,22 @@ describe('PublicRoots', () => {
     expect(node.calls).toEqual([privateRoots])
   })
 
+  it('does not leave a new private pin to a listing, if more pins wait than it keeps', async () => {
+    await using node = await start(4)
+    await node.following.flush()
+    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
+    await node.consensus.put(pinOf('trailer'))
+    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
+
+    await node.consensus.put(pinOf('diary', { visibility: 'private' }))
+    await node.consensus.putAll(Array.from({ length: 5 }, (_, n) => pinOf(`film ${n}`)))
+    await node.consensus.put(pinOf('letter', { visibility: 'private' }))
+    await node.following.untilPrivate(AbortSignal.timeout(WAIT.timeout))
+
+    const hidden = (): unknown => node.calls.flat().flatMap(({ cid, state }) => (state === 'private' ? cid : []))
+    await vi.waitFor(() => expect(hidden()).toEqual([cidOf('diary'), cidOf('letter')]), WAIT)
+  })
+
   it.each([{ visibility: 'private' }, { mode: 'direct' }] as const)(
     'sends the change %o before the public pins that wait',
     async (change) => {

@@ -151,9 +151,7 @@ export class PublicRoots implements Startable {
 
   /** Sends the new private pins at once. Later calls to the node see them. */
   async untilPrivate(signal: AbortSignal): Promise<void> {
-    for (const [key, root] of this.#gathered) {
-      if (root.state === 'private') this.#change(withCid(key, root))
-    }
+    this.#urgePrivate()
 
     const keys = [...this.#urgent.keys()]
     while (keys.some((key) => this.#urgent.has(key))) await raceSignal(this.#hidden.nextSent.promise, signal)
@@ -226,11 +224,21 @@ export class PublicRoots implements Startable {
 
   #gather(pin: Pin): void {
     if (this.#gathered.size >= this.#maxChanges) {
+      this.#urgePrivate()
       this.#gathered.clear()
       this.#pages = 'all'
     }
-    // A listing that has not begun will find the pin.
-    if (this.#pages !== 'all') this.#gathered.set(cidKey(pin.cid), { state: visibilityOf(pin), mode: pin.mode })
+
+    const root = { state: visibilityOf(pin), mode: pin.mode }
+    // A listing that has not begun will find the pin, but too late for `untilPrivate`.
+    if (this.#pages !== 'all') this.#gathered.set(cidKey(pin.cid), root)
+    else if (root.state === 'private') this.#change(rootOf(pin))
+  }
+
+  #urgePrivate(): void {
+    for (const [key, root] of this.#gathered) {
+      if (root.state === 'private') this.#change(withCid(key, root))
+    }
   }
 
   #change(root: IpfsRoot): void {
