@@ -72,16 +72,4 @@ describe('a small pin whose peer has the content @long', async () => {
       expect(sizes.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 600 }, (_, at) => at + 10))
     },
   )
-
-  it('is recorded without its size if the list may exceed the quota', async () => {
-    await other.cluster.users.setQuota('bob', { maxBytes: 1000 })
-    using logPins = vi.spyOn(PinsetConsensus.prototype, 'logPins')
-
-    await pinList('bob', ['one'.padEnd(600), 'two'.padEnd(600)])
-
-    expect(logPins.mock.calls.flatMap(([requests]) => requests.map(({ bytes }) => bytes))).toEqual([
-      undefined,
-      undefined,
-    ])
-  })
 })

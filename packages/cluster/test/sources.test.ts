@@ -178,10 +178,11 @@ describe('PinTracker: what somebody has comes first', () => {
     it('fails without attempts if nobody else can be asked, and still gets content that comes later', async () => {
       respond('small')
       ipfs.isAlone = true
+      using fetch = vi.spyOn(ipfs, 'fetch')
       await importList()
 
       await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_error: 100 }))
-      expect(ipfs.mostFetching).toBeLessThanOrEqual(2)
+      expect(fetch.mock.calls.length).toBeLessThan(50)
       const pin = pinOf('dead 50')
       expect(await responseFor(pin)).toMatchObject({ errorCode: 'ERR_NOT_ARRIVED' })
 

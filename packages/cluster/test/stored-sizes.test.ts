@@ -59,3 +59,53 @@ describe('StoredSizes', () => {
     expect(sizes.complete(request)).toBe(request)
   })
 })
+
+describe('StoredSizes.completeList', () => {
+  const [BOB, CAROL] = ['bob', 'carol'] as [PeerId, PeerId]
+
+  /** @param responses - of each reachable member. */
+  async function completeTwo(
+    responses: ReadonlyMap<PeerId, readonly (number | null)[]>,
+    maxBytes: number | null = null,
+  ) {
+    const members = [BOB, CAROL].map((peerId) => ({ peerId, reachable: responses.has(peerId) }))
+    const view = { usage: async () => ({ bytes: 0, maxBytes }), [Symbol.asyncDispose]: async () => {} }
+    const call = vi.fn<(peerId: PeerId) => Promise<unknown>>(async (peerId) => responses.get(peerId))
+    const parts = {
+      consensus: { status: () => ({ members }), state: async () => view },
+      privateContent: { isOnNoMember: () => false },
+      rpc: { call },
+    }
+
+    const requests = [leaf(), leaf()].map((block) => ({ ...requestFor(block), owner: 'alice' }))
+    const list = await new StoredSizes(parts as unknown as StoredSizesComponents, SELF).completeList(requests)
+    return { sizes: list.requests.map(({ bytes }) => bytes), holder: list.holder, calls: call.mock.calls.length }
+  }
+
+  it('asks only the reachable members', async () => {
+    expect(await completeTwo(new Map([[CAROL, [1, null]]]))).toEqual({ sizes: [1, undefined], holder: CAROL, calls: 1 })
+  })
+
+  it('names no holder if no member has all the content', async () => {
+    const responses = new Map([
+      [BOB, [1, null]],
+      [CAROL, [null, 2]],
+    ])
+    expect(await completeTwo(responses)).toMatchObject({ sizes: [1, 2], holder: undefined })
+  })
+
+  it('takes no size about which the members disagree, or that they should not have measured', async () => {
+    const responses = new Map([
+      [BOB, [1, 1e9]],
+      [CAROL, [2, null]],
+    ])
+    expect(await completeTwo(responses)).toMatchObject({ sizes: [undefined, undefined], holder: undefined })
+  })
+
+  it.each([
+    [1e6, [600, 600]],
+    [1000, [undefined, undefined]],
+  ])('gives sizes only with plenty of room: a quota of %i bytes', async (maxBytes, sizes) => {
+    expect(await completeTwo(new Map([[BOB, [600, 600]]]), maxBytes)).toMatchObject({ sizes })
+  })
+})

@@ -22,7 +22,7 @@ import { QuickPoll } from '../privacy/quick-poll.ts'
 import { SIZES } from '../rpc/methods.ts'
 
 export interface StoredSizesComponents {
-  readonly consensus: Pick<Consensus, 'peers' | 'state'>
+  readonly consensus: Pick<Consensus, 'state' | 'status'>
   readonly ipfs: Pick<IpfsConnector, 'hasIndex' | 'sizes'>
   readonly watch: Pick<IpfsWatch, 'error'>
   readonly privateContent: { isOnNoMember(cid: CID): boolean }
@@ -99,9 +99,10 @@ export class StoredSizes {
 
     const responses = [...(await this.#askMembers(open, options))]
     const found = open.flatMap((request, at): Found | [] => {
-      const [bytes] = responses.flatMap(([, sizes]) => sizes[at] ?? [])
+      const [bytes, ...others] = new Set(responses.flatMap(([, sizes]) => sizes[at] ?? []))
       const holders = responses.flatMap(([peerId, sizes]) => (sizes[at] === bytes ? peerId : []))
-      return bytes === undefined ? [] : { request, bytes, holders }
+      // Nobody measures a pin with a size again, so a doubtful size does not count.
+      return bytes === undefined || others.length > 0 || bytes > MAX_BYTES ? [] : { request, bytes, holders }
     })
     const fitting = await this.#selectWithinQuotas(found, options)
 
@@ -140,9 +141,10 @@ export class StoredSizes {
   ): Promise<ReadonlyMap<PeerId, readonly (number | null)[]>> {
     const { consensus, rpc } = this.#components
     const pins = requests.map(({ cid, mode }) => ({ cid, isDirect: mode === 'direct' }))
-    const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
+    const members = consensus.status().members.filter(({ peerId, reachable }) => reachable || peerId === this.#self)
+    const peerIds = members.map(({ peerId }) => peerId)
 
-    return this.#poll.ask(members, (peerId) =>
+    return this.#poll.ask(peerIds, (peerId) =>
       peerId === this.#self
         ? measureForMember(this.#components, pins, signal)
         : rpc.call(peerId, SIZES, pins, { signal }),
