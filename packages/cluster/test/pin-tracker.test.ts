@@ -321,6 +321,7 @@ describe('PinTracker', () => {
 
     const errors: string[] = []
     const reading = vi.spyOn(consensus, 'find').mockImplementation(async (_, { signal } = {}) => {
+      signal?.throwIfAborted()
       const { promise, reject } = Promise.withResolvers<never>()
       signal?.addEventListener('abort', () => reject(signal.reason as Error))
       return await promise

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { GarbageCollector } from '../src/pins/garbage-collector.ts'
 
 const LOOK_MS = 60_000
-const LEASE_MS = 2000 * LOOK_MS
+const LEASE_MS = 200 * LOOK_MS
 const GARBAGE = {} as MultihashDigest
 
 describe('the garbage collector', () => {
@@ -63,7 +63,7 @@ describe('the garbage collector', () => {
   it('runs only once while the disk has room, when a lease has expired', async () => {
     collector.pinRemoved()
     collector.blockAdded()
-    await vi.advanceTimersByTimeAsync(1000 * LOOK_MS)
+    await vi.advanceTimersByTimeAsync(LEASE_MS / 2)
     expect(collections).toBe(0)
     await vi.advanceTimersByTimeAsync(2 * LEASE_MS)
     expect(collections).toBe(1)
