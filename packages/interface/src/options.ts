@@ -1,5 +1,4 @@
 /** Options and results that several packages use. */
-import type { PeerId } from './peer.ts'
 import type { VoteSetting } from './suffrage.ts'
 
 /** The options of every call that waits. */
@@ -45,8 +44,6 @@ export interface Written {
 
 /** Options of a write that changes many pins. */
 export interface PinManyOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
-  /** For `logPins`: a member that has the whole content of each pin with a size. See `PinWriteOptions.holder`. */
-  readonly holder?: PeerId | undefined
   /**
    * Write only pins that exist and have not changed after this revision. 0: write only pins that do not exist. The
    * other pins are refused.

@@ -6,7 +6,6 @@ import {
   type AbortOptions,
   type Consensus,
   type ListedPin,
-  type PinManyOptions,
   type PinRecord,
   type PinRequest,
   type PinVisibility,
@@ -60,7 +59,10 @@ export class VisibilityGate {
   }
 
   /** Like `Consensus.logPins`. Also throws the errors of `admit`, and then records no request. */
-  async logPins(given: readonly ListedPin[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
+  async logPins(
+    given: readonly ListedPin[],
+    options: Parameters<Consensus['logPins']>[1] = {},
+  ): ReturnType<Consensus['logPins']> {
     const open = given.filter((request) => this.#needsDecision(request))
     const verdicts = await this.#findVerdicts(open, options)
 

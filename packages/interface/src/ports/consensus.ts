@@ -215,10 +215,11 @@ export interface Consensus extends Replication {
    * quota, are listed in `refused`; the others are recorded.
    *
    * @param pins - within `PIN_MANY_LIMITS`.
+   * @param options.holder - has the whole content of each pin with a size.
    */
   logPins(
     pins: readonly PinRequest[],
-    options?: PinManyOptions & NameConditions,
+    options?: PinManyOptions & NameConditions & Pick<PinWriteOptions, 'holder'>,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /** Removes requests for a CID. The pin ends with its last request. Throws the same errors as `logPin`. */
   logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>
