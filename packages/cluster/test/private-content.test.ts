@@ -52,6 +52,13 @@ async function start(
 }
 
 describe('PrivateContent', () => {
+  it('does not take a CID for foreign while the node may lack a private pin', async () => {
+    const { rpc, content } = await start({ provenance: 'foreign', hasListed: false })
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map(() => 'unknown'))
+
+    expect(await content.check([INNER])).toEqual(['undecided'])
+  })
+
   it('asks again about a foreign CID when the node has heard of the new private pins', async () => {
     const node = { provenance: 'foreign' as Provenance, hasListed: true }
     const { content } = await start(node, undefined, async () => {

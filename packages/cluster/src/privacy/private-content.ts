@@ -337,8 +337,8 @@ export class PrivateContent implements Startable {
     if (known.includes('foreign')) known = await untilPrivate(signal).then(ask)
     if (hadListed && hasListedRoots()) return known
 
-    // A node takes a block for private until it has heard of the public pin above it.
-    return known.map((each) => (each === 'private' || each === 'in-private-pin' ? 'undecided' : each))
+    // The node may not have heard of the public or private pin above a block yet.
+    return known.map((each) => (each === 'unknown' ? each : 'undecided'))
   }
 
   /**
