@@ -55,6 +55,8 @@ describe('a backup @long', { timeout: 60_000 }, () => {
   let old: TestPeer
   let parent: string
   let file: string
+  /** At the time of the backup. */
+  let before: ReturnType<TestPeer['cluster']['clusterStatus']>
   const must = async (...argv: string[]): Promise<void> => {
     const { code, stderr } = await pinset(old.directory, argv)
     if (code !== 0) throw new Error(stderr)
@@ -81,7 +83,13 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     const idempotencyKey = `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000`
     await old.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a'), name: 'a' }, { idempotencyKey })
     await vi.waitUntil(async () => (await Array.fromAsync(old.admin.publications()))[0]?.value, 30_000)
-    await must('state', 'export', file)
+
+    // The peer still records things by itself, such as the sizes of pins.
+    do {
+      before = old.cluster.clusterStatus()
+      await rm(file, { force: true })
+      await must('state', 'export', file)
+    } while (old.cluster.clusterStatus().appliedIndex !== before.appliedIndex)
   }, 120_000)
   afterAll(async () => {
     await old.stop()
@@ -99,7 +107,6 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     const tables = new Set((await Array.fromAsync(snapshot.rows())).flat().map(({ table }) => table))
     // For a new table, add a row in `beforeAll`.
     expect(createPinsetMachine({ extensions: EXTENSIONS }).tables.filter(({ name }) => !tables.has(name))).toEqual([])
-    const before = old.cluster.clusterStatus()
     // This compares the restored rows with their digest.
     await Array.fromAsync(writeBackupFile(snapshot))
     expect(Buffer.from(snapshot.meta.digest).toString('hex')).toBe(before.stateDigest)
