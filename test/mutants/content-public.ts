@@ -22,6 +22,14 @@ export const publicMutants: readonly Mutant[] = [
     test: { file, name: 'while their peer is off: refused' },
   },
   {
+    id: 'content-public-upload-is-not-announced',
+    file: 'packages/cluster/src/pins/import-entries.ts',
+    find: 'await announcer?.announce(uploadId, options)',
+    replace: '',
+    harm: 'A pin publishes the blocks of an upload during which its peer has crashed.',
+    test: { file, name: 'are announced before the node gets them' },
+  },
+  {
     id: 'content-public-name-publishes-private-cid',
     file: gate,
     find: "if (wish?.from === 'caller') {",

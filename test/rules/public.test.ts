@@ -1,8 +1,8 @@
 /** Content becomes public only by an explicit wish, and without files such as `.env`. */
 import { CID } from 'multiformats/cid'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { UploadAnnouncer } from '../../packages/cluster/src/privacy/upload-announcer.ts'
 import {
   blocksToCar,
   type Files,
@@ -137,6 +137,13 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
       expect((await holder.ask('root', 'POST /add?visibility=public', car(body))).text).toContain('dropped_blocks')
       return site.cid
     },
+    async unchecked(holder: TestPeer): Promise<string> {
+      const [site, page] = await Promise.all([folderToCar(SITE), folderToCar({ page: 'harmless' })])
+      await holder.ask('root', 'POST /add?visibility=public', car(page.car))
+      const body = blocksToCar([page.cid], site.blocks)
+      expect((await holder.ask('root', 'POST /add?visibility=public', car(body))).text).toContain('unchecked_blocks')
+      return site.cid
+    },
     async 'a part'(holder: TestPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
       expect((await holder.ask('root', 'POST /add', car(blocksToCar([], blocks)))).status).toBe(204)
@@ -157,16 +164,13 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     },
   )
 
-  it.each(['refused', 'refused beside a direct pin', 'incomplete', 'dropped'] as const)(
+  it.each(['refused', 'refused beside a direct pin', 'incomplete', 'dropped', 'a part', 'unchecked'] as const)(
     'stay hidden while their peer is off: %s',
     async (kind) => {
       const cluster = await startCluster(3)
       onTestFinished(cluster.stop)
       const [other, , holder = other] = cluster.peers
-      using announce = vi.spyOn(UploadAnnouncer.prototype, 'announce')
       const cid = await UPLOADS[kind](holder)
-      // The response waits only briefly for the announcement.
-      await announce.mock.results[0]?.value
 
       let pinned: unknown
       await holder.restart({
@@ -180,11 +184,44 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     },
   )
 
+  it('are announced before the node gets them, so a crash changes nothing', async () => {
+    const cluster = await startCluster(3)
+    onTestFinished(cluster.stop)
+    const [other, , holder = other] = cluster.peers
+    // The node writes only large blocks before the end of an upload.
+    const { cid: root, blocks } = await folderToCar({ first: 'a'.repeat(200_000), second: 'b'.repeat(200_000) })
+    const cid = String(blocks[0]?.cid)
+    const mayEnd = Promise.withResolvers<void>()
+    async function* body(): AsyncGenerator<Uint8Array> {
+      yield blocksToCar([root], blocks)
+      await mayEnd.promise
+    }
+    const uploading = holder.admin.addCar(body())
+    await until(() => holder.node.store.size(CID.parse(cid)) !== undefined)
+
+    // The other members cannot tell this from a crash.
+    const provenance = vi.spyOn(holder.node.access, 'provenance').mockImplementation(() => {
+      throw new Error('the node has crashed')
+    })
+    const pinned = json(await other.ask('root', `POST /pins/${cid}`))
+    provenance.mockRestore()
+    mayEnd.resolve()
+    await uploading
+
+    expect(pinned).toMatchObject({ visibility: 'undecided' })
+  })
+
   it('cause no doubt about a peer whose uploads have pins or no blocks', async () => {
     const cluster = await startCluster(3)
     onTestFinished(cluster.stop)
     const [other, , holder = other] = cluster.peers
     await holder.add('root', 'visibility=public', { page: 'for everybody' })
+    const parts = await folderToCar({ page: 'in two parts' })
+    const options = { uploadId: randomUUID(), pin: { visibility: 'public' } } as const
+    await holder.admin.addCar([blocksToCar([], parts.blocks)], options)
+    await holder.admin.addCar([blocksToCar([parts.cid], [])], options)
+    const large = await holder.writeFiles({ film: randomBytes(5 << 20) })
+    expect(await holder.run(['add', large, '--public'])).toMatchObject({ code: 0 })
     expect((await holder.ask('root', 'POST /add', car(Buffer.from('no CAR file')))).status).toBe(400)
     const foreign = await folderToCar({ page: 'from elsewhere' })
 

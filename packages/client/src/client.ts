@@ -323,7 +323,8 @@ export interface ContentCalls {
    * Needs the scope `pin`.
    *
    * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may
-   * delete them. If no such file follows, set `noPin`, so that all peers know that the blocks are private.
+   * delete them. Give all these files one `uploadId`. Otherwise new pins by CID wait while this peer is off, for up to
+   * seven days, because they might publish the blocks.
    *
    * @example
    *   const [root] = await client.addCar(createReadStream('site.car'), { pin: { name: 'site' } })
@@ -333,7 +334,7 @@ export interface ContentCalls {
    */
   addCar(
     car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-    options?: Pick<ClientAddOptions, 'allowEmpty' | 'expectedBytes' | 'pin' | 'noPin' | 'signal'>,
+    options?: Pick<ClientAddOptions, 'allowEmpty' | 'expectedBytes' | 'pin' | 'noPin' | 'signal' | 'uploadId'>,
   ): Operation<AddedRoot>
   /**
    * For each CID, in order: whether the IPFS node of this peer stores its whole DAG, without known damage. Use it to

@@ -304,8 +304,8 @@ function chosen(options: ClientPinOptions = {}): Input<string, typeof REST.pin.q
 }
 
 function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add.query> {
-  const { pin, format, allowEmpty, expectedBytes, noPin, signal } = options
-  return { ...chosen(pin), ...chosenUnixfsOptions(options), format, allowEmpty, expectedBytes, noPin, signal }
+  const { pin, format, allowEmpty, expectedBytes, noPin, uploadId, signal } = options
+  return { ...chosen(pin), ...chosenUnixfsOptions(options), format, allowEmpty, expectedBytes, noPin, uploadId, signal }
 }
 
 function find(http: Http, what: PinInput, options?: FindOptions): Promise<FoundPin> {

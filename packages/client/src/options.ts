@@ -170,6 +170,11 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
    * @default false
    */
   readonly noPin?: boolean
+  /**
+   * The same random UUID for all CAR files of one upload. The roots of the last file must link to all
+   * their blocks. The peer then knows that no block is left without a pin.
+   */
+  readonly uploadId?: string
 }
 
 /** The options for reading content. */

@@ -1,4 +1,11 @@
-import { DEFAULT_PIN_OPTIONS, type PeerId, type PinStatus, type Provenance, silentLogger } from '@pinset/interface'
+import {
+  BLOCK_LIST_LIMITS,
+  DEFAULT_PIN_OPTIONS,
+  type PeerId,
+  type PinStatus,
+  type Provenance,
+  silentLogger,
+} from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -7,7 +14,7 @@ import { clusterPins } from '../src/cluster-pins.ts'
 import type { ClusterComponents } from '../src/components.ts'
 import { PrivateContent } from '../src/privacy/private-content.ts'
 import { PrivateCopies } from '../src/privacy/private-copies.ts'
-import { UPLOADERS_EXTENSION } from '../src/privacy/uploaders.ts'
+import { hasAnnounced, listUploaders, UPLOADERS_EXTENSION } from '../src/privacy/uploaders.ts'
 import { VisibilityGate, type VisibilityGateComponents } from '../src/privacy/visibility-gate.ts'
 import { INFO, LACKING_PRIVATE, LIST_BLOCKS, MAX_UNFINISHED, PROVENANCE } from '../src/rpc/methods.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
@@ -199,18 +206,70 @@ describe('PrivateContent.announcer', () => {
       })
     }
 
-    await content.announcer?.announce({})
+    await content.announcer?.announce('upload', {})
+    await content.announcer?.untilMembersKnow()
     expect([...applied.values()]).toEqual([consensus.revision, consensus.revision])
   })
 
-  it('waits until the state and the filter of a silent member have expired @long', async () => {
+  it('waits until the filter of a silent member has expired @long', async () => {
     const { consensus, rpc, content } = await start()
     consensus.isReachable = false
     rpc.respond(SELF.peerId, PROVENANCE, () => [])
+    await content.announcer?.announce('upload', {})
 
     const startMs = performance.now()
-    await content.announcer?.announce({})
-    expect(performance.now() - startMs).toBeGreaterThan(3_400)
+    await content.announcer?.untilMembersKnow()
+    expect(performance.now() - startMs).toBeGreaterThan(0.9 * BLOCK_LIST_LIMITS.validMs)
+  })
+
+  it('needs one entry for a series of uploads, and one to withdraw it', async () => {
+    const { consensus, content } = await start()
+    const before = await consensus.put(DIARY)
+
+    for (const id of ['first', 'second']) await content.announcer?.announce(id, {})
+    for (const id of ['first', 'second']) await content.announcer?.end(id, [DIARY.cid])
+    await vi.waitUntil(() => !hasAnnounced(consensus, SELF.peerId), 10_000)
+
+    expect(consensus.revision).toBe(before + 2)
+  })
+
+  it('keeps the announcement while one of its uploads has no pin', async () => {
+    const { consensus, content } = await start()
+    await consensus.put(DIARY)
+
+    for (const id of ['pinned', 'refused']) await content.announcer?.announce(id, {})
+    await content.announcer?.end('pinned', [DIARY.cid])
+    await content.announcer?.end('refused', [INNER])
+    await content.announcer?.stop()
+
+    expect(hasAnnounced(consensus, SELF.peerId)).toBe(true)
+  })
+
+  it('never withdraws the announcement of a process that has crashed', async () => {
+    const { consensus, content } = await start()
+    await consensus.put(DIARY)
+    await consensus.logChange(UPLOADERS_EXTENSION, { peerId: SELF.peerId, id: 'crashed', isWithdrawn: false })
+
+    await content.announcer?.announce('upload', {})
+    await content.announcer?.end('upload', [DIARY.cid])
+    await content.announcer?.stop()
+
+    expect(listUploaders(consensus)).toMatchObject([{ id: 'crashed' }])
+  })
+
+  it('counts for a silent member, although this peer has not applied it yet', async () => {
+    const { consensus, content } = await start()
+    consensus.isReachable = false
+    expect(await content.check([INNER])).toEqual(['foreign'])
+
+    const find = consensus.find.bind(consensus)
+    vi.spyOn(consensus, 'find').mockImplementation(async (cids, options) => {
+      const command = { peerId: HOLDER.peerId, id: 'late', isWithdrawn: false }
+      if (options?.consistency === 'linearizable') await consensus.logChange(UPLOADERS_EXTENSION, command)
+      return await find(cids, options)
+    })
+
+    expect(await content.check([INNER])).toEqual(['undecided'])
   })
 })
 

@@ -112,6 +112,9 @@ export const FACTOR = number(-1, 1_000_000)
 /** An index of the log, as in the header `X-Pinset-Revision`. */
 export const REVISION = number(0, Number.MAX_SAFE_INTEGER)
 
+/** A UUID of any version. */
+export const UUID: Parameter<string> = lazyParameter(() => z.uuid(expecting('a UUID')))
+
 /** One of these words. */
 export function word<const Word extends string>(words: readonly Word[]): Parameter<Word> {
   return lazyParameter(() =>

@@ -50,6 +50,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         noPin,
         isOneVersion,
         expectedBytes: query.expectedBytes,
+        uploadId: query.uploadId,
         versionOf: pinOptions,
         onProtected: pinRoot.onProtected,
         signal: call.signal,

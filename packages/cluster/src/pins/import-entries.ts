@@ -1,7 +1,8 @@
 /** Stores an upload, protects it until it has its pins, and keeps it private if it gets none. */
-import type { AddedEntry, AddSource, ImportOptions, ImportStats, Lease } from '@pinset/interface'
+import type { AddedEntry, AddSource, ImportOptions, Lease } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
 
 import type { ClusterComponents } from '../components.ts'
 import { gatherBlocks } from './gather-blocks.ts'
@@ -13,8 +14,8 @@ export async function* importEntries(
   options: ImportOptions = {},
 ): AsyncGenerator<AddedEntry> {
   const { ipfs, privateContent, tracker } = components
+  const { uploadId = randomUUID() } = options
   const announcer = options.isFeature === true ? undefined : privateContent.announcer
-  if (options.noPin === true) await announcer?.announce(options)
 
   let own: AsyncDisposable | undefined
   const keepProtection = (protection: AsyncDisposable): void => {
@@ -22,43 +23,42 @@ export async function* importEntries(
   }
   const { onProtected = keepProtection } = options
 
-  /** True while the node may have blocks that the roots of the upload will not cover. */
-  let hasLooseBlocks = false
+  let isAnnounced = false
   async function* meter(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of options.meter?.(chunks) ?? chunks) {
-      hasLooseBlocks = true
+      if (!isAnnounced) {
+        await announcer?.announce(uploadId, options)
+        if (options.noPin === true) await announcer?.untilMembersKnow()
+        isAnnounced = true
+      }
       yield chunk
     }
   }
-  // This includes a CAR file without roots, because a later request usually names its root.
-  const onImported = (stats: ImportStats): void => {
-    hasLooseBlocks = false
-    options.onImported?.(stats)
-  }
 
+  let hasLease = false
+  let rootsLinkToAll = false
+  const endAnnouncement = async (roots: readonly CID[]): Promise<void> => {
+    const isCovered = rootsLinkToAll && (await announcer?.end(uploadId, roots))
+    if (isCovered === false) await announcer?.untilMembersKnow()
+  }
   const onLease = (lease: Lease): void => {
+    hasLease = true
     const endLease = tracker.uploads.begin(lease)
     onProtected({
       async [Symbol.asyncDispose]() {
-        await Promise.all([endLease(), announcer?.announceUnlessPinned(lease.roots)])
+        await Promise.all([endLease(), endAnnouncement(lease.roots)])
       },
     })
   }
 
   try {
     const gather = (root: CID): AsyncIterable<Uint8Array> => gatherBlocks(components, root, options)
-    for await (const entry of ipfs.add(entriesFromSource(entries), {
-      ...options,
-      meter,
-      onImported,
-      onLease,
-      gather,
-    })) {
-      if (entry.droppedBlocks) hasLooseBlocks = true
+    for await (const entry of ipfs.add(entriesFromSource(entries), { ...options, meter, onLease, gather })) {
+      rootsLinkToAll = entry.droppedBlocks === undefined && entry.uncheckedBlocks === undefined
       yield entry
     }
   } finally {
-    if (hasLooseBlocks) await announcer?.announceLate()
+    if (isAnnounced && !hasLease) await announcer?.untilMembersKnow()
     await own?.[Symbol.asyncDispose]()
   }
 }

@@ -8,7 +8,6 @@
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
-  BLOCK_LIST_LIMITS,
   type Consensus,
   type IpfsAccess,
   type Logger,
@@ -27,7 +26,7 @@ import { addAbortListener } from 'node:events'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { LACKING_PRIVATE, LIST_BLOCKS, MAX_PROVENANCES, PROVENANCE, splitList } from '../rpc/methods.ts'
 import { BlockFilter } from './block-filter.ts'
-import { PrivateCopies, type PrivateCopiesComponents, REMOVED_MS } from './private-copies.ts'
+import { PrivateCopies, type PrivateCopiesComponents } from './private-copies.ts'
 import { QuickPoll } from './quick-poll.ts'
 import { UploadAnnouncer } from './upload-announcer.ts'
 import { hasAnnounced, listUploaders } from './uploaders.ts'
@@ -96,10 +95,7 @@ export class PrivateContent implements Startable {
     this.#self = self
     this.#copies = new PrivateCopies(components, this.#stopped.signal)
     this.#filter = new BlockFilter(components, (failed, signal) => this.#chooseWitnesses(failed, signal))
-
-    // A member relies on its old state, and then on its filter.
-    const staleMs = CURRENT_MS + BLOCK_LIST_LIMITS.validMs
-    this.announcer = components.access && new UploadAnnouncer(components, { peerId: self, staleMs })
+    this.announcer = components.access && new UploadAnnouncer(components, self)
   }
 
   async start(): Promise<void> {
@@ -245,8 +241,11 @@ export class PrivateContent implements Startable {
     const { consensus } = this.#components
     const { membership, index } = consensus.peers()
     const silent = membership.members.filter(({ peerId }) => !peerIds.includes(peerId))
-    if (silent.some(({ peerId }) => hasAnnounced(consensus, peerId, REMOVED_MS))) return Infinity
     if (silent.length > 0) {
+      // A silent member may have announced an upload a moment ago.
+      await consensus.find([], { consistency: 'linearizable', signal: this.#stopped.signal })
+      if (silent.some(({ peerId }) => hasAnnounced(consensus, peerId))) return Infinity
+
       // A silent member may be the only one that knows the blocks of a removed pin.
       const knowAll = (await this.#copies.areAllOn(peerIds)) && this.#copies.wereRemovedOn(peerIds)
       return knowAll ? this.#lastRemoval : Infinity

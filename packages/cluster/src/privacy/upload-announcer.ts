@@ -1,13 +1,28 @@
 /**
- * Tells the cluster when this peer has uploaded blocks without a pin. They are private, but only its IPFS node knows
- * them. While this peer is silent, other members then leave new pins of unknown CIDs undecided.
+ * Tells the cluster that this peer may have uploaded blocks without a pin. They are private, but only its IPFS node
+ * knows them. While this peer is silent, other members then leave new pins of unknown CIDs undecided.
+ *
+ * Invariant: the log has an announcement before the node gets a block of an upload. The peer withdraws it only when
+ * pins cover all its uploads. So a refusal, an error and a crash all leave it in place.
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
-import type { AbortOptions, Consensus, Logger, PeerId, PinRecord, Rpc, Startable } from '@pinset/interface'
+import {
+  type AbortOptions,
+  BLOCK_LIST_LIMITS,
+  type Consensus,
+  type Logger,
+  type PeerId,
+  type PinRecord,
+  type Rpc,
+  type Startable,
+} from '@pinset/interface'
 import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
+import { raceSignal } from 'race-signal'
 
+import { explainNoLeader } from '../catch-up.ts'
 import { PROVENANCE } from '../rpc/methods.ts'
 import { UPLOADERS_EXTENSION } from './uploaders.ts'
 
@@ -17,36 +32,51 @@ export interface UploadAnnouncerComponents {
   readonly logger: Logger
 }
 
-export interface UploadAnnouncerInit {
-  readonly peerId: PeerId
-  /** A member that does not respond decides from its old state for at most this time. */
-  readonly staleMs: number
+/** One announcement serves all uploads until its withdrawal. */
+interface Announcement {
+  readonly id: string
+  /** In Unix milliseconds. */
+  readonly createdMs: number
+  /** The ids of the uploads whose blocks have no pin yet. */
+  readonly uploads: Set<string>
+  /** The write to the log, which gives its revision. A failed write is forgotten. */
+  writing?: Promise<number> | undefined
+  spreading?: Promise<void>
 }
 
-/** A peer announces at most once in this time. */
-const ANNOUNCEMENT_MS = 3_600_000
-/** How long the response to an upload waits for the announcement. */
-const WAIT_MS = 1_000
-const RETRY_MS = 5_000
+/** After this time, the next upload gets a new announcement, because announcements expire. */
+const RENEWAL_MS = 24 * 3_600_000
+/** The withdrawal waits this long for another upload. So a series of uploads needs only two log entries. */
+const LINGER_MS = 500
+/** How long a stop waits for the last withdrawal. */
+const STOP_MS = 1_000
+const MAX_UPLOADS = 10_000
+/** Stands for all uploads above `MAX_UPLOADS`. No upload has this id, so the announcement stays. */
+const OTHER_UPLOADS = ''
 
 export class UploadAnnouncer implements Startable {
   readonly #components: UploadAnnouncerComponents
-  readonly #init: UploadAnnouncerInit
-  /** Repeats a late announcement until the cluster has it. */
+  readonly #self: PeerId
   readonly #worker: Worker
-  #nextAttempt = Promise.withResolvers<void>()
-  /** The end of the last announcement, in Unix milliseconds. */
-  #announcedMs = -Infinity
+  readonly #stopped = new AbortController()
+  #current: Announcement | undefined
+  /** The worker repeats this withdrawal until the log has it. */
+  #withdrawing: Announcement | undefined
+  /** When the last upload has ended, as in `performance.now()`. */
+  #lastEndMs = 0
 
-  constructor(components: UploadAnnouncerComponents, init: UploadAnnouncerInit) {
+  constructor(components: UploadAnnouncerComponents, self: PeerId) {
     this.#components = components
-    this.#init = init
+    this.#self = self
 
-    const task = 'announce an upload without a pin'
-    const { logger } = components
-    this.#worker = new Worker({ task, logger, firstAfterMs: Infinity, retryMs: RETRY_MS }, (signal) =>
-      this.#attempt(signal),
-    )
+    const init = { task: 'withdraw the announcement of an upload', logger: components.logger, firstAfterMs: Infinity }
+    this.#worker = new Worker(init, async (signal) => {
+      const lingerMs = this.#lastEndMs + LINGER_MS - performance.now()
+      if (lingerMs > 0) return lingerMs
+
+      await this.#withdraw(signal)
+      return Infinity
+    })
   }
 
   async start(): Promise<void> {
@@ -55,52 +85,98 @@ export class UploadAnnouncer implements Startable {
 
   async stop(): Promise<void> {
     await this.#worker.stop()
+    await waitBriefly(this.#withdraw(this.#stopped.signal), STOP_MS).catch(() => {}) // the announcement stays
+    this.#stopped.abort(new Error('the peer is stopping'))
   }
 
-  /** Call this before the first block of an upload without a pin. Throws the same errors as `Consensus.logPin`. */
-  async announce({ signal }: AbortOptions): Promise<void> {
-    if (this.#hasAnnounced) return
+  /**
+   * Call this before the first block of each request of an upload.
+   *
+   * @throws the errors of `Consensus.logPin`. Then store no block.
+   */
+  async announce(uploadId: string, { signal }: AbortOptions): Promise<void> {
+    const announcement = this.#findOrCreate()
+    const { uploads } = announcement
+    uploads.add(uploads.size < MAX_UPLOADS ? uploadId : OTHER_UPLOADS)
 
-    const { consensus, rpc } = this.#components
-    const { peerId: self, staleMs } = this.#init
-    const { revision } = await consensus.logChange(UPLOADERS_EXTENSION, { peerId: self }, { signal })
-
-    // The client may send its pin to any member next. A member responds when it has applied this revision.
-    const request = { cids: [], minRevision: revision }
-    const { members } = consensus.peers().membership
-    const calls = members.map(({ peerId }) => rpc.call(peerId, PROVENANCE, request, { signal }))
-    await Promise.all(calls).catch(() => delay(staleMs, undefined, { signal }))
-    this.#announcedMs = Date.now()
+    announcement.writing ??= this.#write(announcement)
+    await raceSignal(announcement.writing, signal).catch(explainNoLeader)
   }
 
-  /** Call this when an upload has left blocks without a pin. Waits briefly for the cluster. Never rejects. */
-  async announceLate(): Promise<void> {
-    if (this.#hasAnnounced) return
-
-    this.#worker.wake()
-    await waitBriefly(this.#nextAttempt.promise, WAIT_MS)
-  }
-
-  /** Like `announceLate`, unless each root of an upload has a pin that covers its blocks. */
-  async announceUnlessPinned(roots: readonly CID[]): Promise<void> {
-    if (this.#hasAnnounced) return
+  /**
+   * Call this at the end of an upload whose roots link to all its blocks. Never rejects.
+   *
+   * @returns true if pins cover the roots. Then the upload no longer needs the announcement.
+   */
+  async end(uploadId: string, roots: readonly CID[]): Promise<boolean> {
+    const uploads = this.#current?.uploads
+    if (uploads?.has(uploadId) !== true) return true
 
     const found = await this.#components.consensus.find(roots).catch(() => undefined)
-    if (found?.records.every(coversBlocks) !== true) await this.announceLate()
+    if (found?.records.every(coversBlocks) !== true) return false
+
+    uploads.delete(uploadId)
+    if (uploads.size === 0) this.#withdrawSoon()
+    return true
   }
 
-  get #hasAnnounced(): boolean {
-    return Math.abs(Date.now() - this.#announcedMs) < ANNOUNCEMENT_MS
+  /** Call this before a client learns of blocks without a pin, because it may pin them at any member. Never rejects. */
+  async untilMembersKnow(): Promise<void> {
+    const announcement = this.#current
+    if (announcement?.writing === undefined) return
+
+    announcement.spreading ??= announcement.writing.then((revision) => this.#spread(revision))
+    await announcement.spreading.catch(() => {}) // no block was stored
   }
 
-  async #attempt(signal: AbortSignal): Promise<number> {
-    try {
-      await this.announce({ signal })
-      return Infinity
-    } finally {
-      this.#nextAttempt.resolve()
-      this.#nextAttempt = Promise.withResolvers()
+  #findOrCreate(): Announcement {
+    if (this.#current === undefined || Math.abs(Date.now() - this.#current.createdMs) > RENEWAL_MS) {
+      this.#current = { id: randomUUID(), createdMs: Date.now(), uploads: new Set() }
     }
+    return this.#current
+  }
+
+  async #write(announcement: Announcement): Promise<number> {
+    const command = { peerId: this.#self, id: announcement.id, isWithdrawn: false }
+    const options = { signal: this.#stopped.signal }
+    try {
+      return (await this.#components.consensus.logChange(UPLOADERS_EXTENSION, command, options)).revision
+    } catch (err) {
+      // No upload has stored a block yet. But the write may still commit.
+      announcement.writing = undefined
+      announcement.uploads.clear()
+      this.#withdrawSoon()
+      throw err
+    }
+  }
+
+  /** A member responds when it has applied this revision. The `BlockFilter` of a silent member expires by itself. */
+  async #spread(minRevision: number): Promise<void> {
+    const { consensus, rpc } = this.#components
+    const { signal } = this.#stopped
+    const expired = delay(BLOCK_LIST_LIMITS.validMs)
+
+    const { members } = consensus.peers().membership
+    const calls = members.map(({ peerId }) => rpc.call(peerId, PROVENANCE, { cids: [], minRevision }, { signal }))
+    await Promise.race([Promise.all(calls).catch(() => expired), expired])
+  }
+
+  #withdrawSoon(): void {
+    this.#lastEndMs = performance.now()
+    this.#worker.wake()
+  }
+
+  async #withdraw(signal: AbortSignal): Promise<void> {
+    if (this.#withdrawing === undefined && this.#current?.uploads.size === 0) {
+      this.#withdrawing = this.#current
+      this.#current = undefined
+    }
+    if (this.#withdrawing === undefined) return
+
+    const command = { peerId: this.#self, id: this.#withdrawing.id, isWithdrawn: true }
+    await this.#components.consensus.logChange(UPLOADERS_EXTENSION, command, { signal })
+    this.#withdrawing = undefined
+    await this.#withdraw(signal)
   }
 }
 

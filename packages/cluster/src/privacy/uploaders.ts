@@ -1,4 +1,4 @@
-/** The table of the peers that have stored an upload without a pin. `UploadAnnouncer` writes it. */
+/** The table of the peers that may have uploaded blocks without a pin. `UploadAnnouncer` writes it. */
 import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
 import type { PeerId } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
@@ -6,10 +6,12 @@ import type { Table } from '@pinset/replica'
 import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
+import { REMOVED_MS } from './private-copies.ts'
 
 const MAX_UPLOADERS = 512
 
-const announcement = z.object({ peerId: field.text({ max: 128 }) })
+const announcement = z.object({ peerId: field.text({ max: 128 }), id: field.text({ max: 64 }) })
+const command = announcement.extend({ isWithdrawn: z.boolean() })
 const uploader = announcement.extend({ timeMs: field.int() })
 const row = createCodec('uploaders', pb.Uploaders, z.object({ peers: field.list(uploader, MAX_UPLOADERS) }))
 
@@ -19,24 +21,31 @@ const NOBODY: readonly Uploader[] = []
 /** Has one row, with an empty key. */
 const UPLOADERS: Table<ValueOf<typeof row>> = { name: 'uploaders', inMemory: true, ...row }
 
-export const UPLOADERS_EXTENSION: Extension<ValueOf<typeof announcement>> = {
+export const UPLOADERS_EXTENSION: Extension<ValueOf<typeof command>> = {
   name: 'uploaders',
   tables: [UPLOADERS],
-  codec: createCodec('announce upload', pb.AnnounceUpload, announcement),
+  codec: createCodec('announce upload', pb.AnnounceUpload, command),
 
-  apply({ peerId }, { rows, timeMs }) {
-    const others = rows.get(UPLOADERS, '')?.peers.filter((each) => each.peerId !== peerId) ?? []
-    rows.set(UPLOADERS, '', { peers: [...others, { peerId, timeMs }].slice(-MAX_UPLOADERS) })
+  apply({ peerId, id, isWithdrawn }, { rows, timeMs }) {
+    const before = rows.get(UPLOADERS, '')?.peers ?? NOBODY
+    const others = before.filter((each) => each.id !== id && !hasExpired(each, timeMs))
+    const peers = isWithdrawn ? others : [...others, { peerId, id, timeMs }].slice(-MAX_UPLOADERS)
+    rows.set(UPLOADERS, '', peers.length === 0 ? undefined : { peers })
     return { kind: 'done' }
   },
 }
 
-/** The peers that have stored an upload without a pin, and when they last said so. A change replaces the array. */
+/** The announcements that were not withdrawn. A change replaces the array. */
 export function listUploaders(consensus: Pick<ExtensionHost, 'all'>): readonly Uploader[] {
   return consensus.all(UPLOADERS).get('')?.peers ?? NOBODY
 }
 
-/** Whether this peer has announced an upload within the last `maxAgeMs`. */
-export function hasAnnounced(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId, maxAgeMs: number): boolean {
-  return listUploaders(consensus).some((each) => each.peerId === peerId && Date.now() - each.timeMs < maxAgeMs)
+/** Whether this peer may have uploaded blocks without a pin. */
+export function hasAnnounced(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId): boolean {
+  return listUploaders(consensus).some((each) => each.peerId === peerId && !hasExpired(each, Date.now()))
+}
+
+/** An upload without a pin counts as long as a removed pin. */
+function hasExpired({ timeMs }: Uploader, nowMs: number): boolean {
+  return nowMs - timeMs >= REMOVED_MS
 }

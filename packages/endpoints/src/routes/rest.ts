@@ -25,6 +25,7 @@ import {
   REVISION,
   TEXT,
   TIME,
+  UUID,
   values,
   word,
 } from '../parameter.ts'
@@ -233,6 +234,10 @@ export const CONTENT = {
       'expected-bytes': about(
         'About how many new bytes the upload has; by default `Content-Length`, minus the size of the newest version. If they cannot fit, no removed content is deleted',
         number(0, Number.MAX_SAFE_INTEGER),
+      ),
+      'upload-id': about(
+        'The same UUID for all CAR files of one upload. The roots of the last file must link to all their blocks',
+        UUID,
       ),
       ...ADD_OPTIONS,
     },

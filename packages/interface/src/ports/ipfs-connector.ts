@@ -214,11 +214,10 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 
 /** The options of `Cluster.createImportStream`. */
 export interface ImportOptions extends AddOptions {
-  /**
-   * The caller will not pin the content. The peer tells the cluster, so that a later pin by CID does not publish the
-   * content. This may need a quorum.
-   */
+  /** The caller will not pin the content. So the stream begins when all members would keep a pin of it private. */
   readonly noPin?: boolean
+  /** The same random UUID for all parts of one upload. The roots of the last part must link to all their blocks. */
+  readonly uploadId?: string | undefined
   /** The blocks are not from a user, so the peer tells the cluster nothing about them. No API passes this on. */
   readonly isFeature?: boolean
   /**
