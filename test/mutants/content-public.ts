@@ -16,15 +16,15 @@ export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-refused-upload-is-not-announced',
     file: 'packages/cluster/src/privacy/upload-announcer.ts',
-    find: 'found?.records.every(coversBlocks) !== true',
-    replace: 'false',
+    find: 'found?.records.every(coversBlocks) === true',
+    replace: 'true',
     harm: 'A pin publishes a refused upload while its peer is off.',
     test: { file, name: 'while their peer is off: refused' },
   },
   {
     id: 'content-public-upload-is-not-announced',
     file: 'packages/cluster/src/pins/import-entries.ts',
-    find: 'await announcer?.announce(uploadId, options)',
+    find: 'await privacy?.announce()',
     replace: '',
     harm: 'A pin publishes the blocks of an upload during which its peer has crashed.',
     test: { file, name: 'are announced before the node gets them' },

@@ -3,6 +3,8 @@ import { CID } from 'multiformats/cid'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { UploadAnnouncer } from '../../packages/cluster/src/privacy/upload-announcer.ts'
+import { flushAnnouncers } from '../peers/announcers.ts'
 import {
   blocksToCar,
   type Files,
@@ -137,6 +139,19 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
       expect((await holder.ask('root', 'POST /add?visibility=public', car(body))).text).toContain('dropped_blocks')
       return site.cid
     },
+    async 'refused, with blocks from long ago'(holder: TestPeer): Promise<string> {
+      const { cid, blocks } = await folderToCar(SITE)
+      using announce = vi.spyOn(UploadAnnouncer.prototype, 'announce')
+      using transfer = holder.node.store.begin()
+      for (const block of blocks) await transfer.put(block.cid, block.bytes)
+      await transfer.flush()
+      expect((await holder.ask('root', 'POST /add?visibility=public', car(blocksToCar([cid], [])))).text).toContain(
+        '.env',
+      )
+      // The response waits only briefly for this announcement.
+      await announce.mock.results[0]?.value
+      return cid
+    },
     async unchecked(holder: TestPeer): Promise<string> {
       const [site, page] = await Promise.all([folderToCar(SITE), folderToCar({ page: 'harmless' })])
       await holder.ask('root', 'POST /add?visibility=public', car(page.car))
@@ -164,25 +179,30 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     },
   )
 
-  it.each(['refused', 'refused beside a direct pin', 'incomplete', 'dropped', 'a part', 'unchecked'] as const)(
-    'stay hidden while their peer is off: %s',
-    async (kind) => {
-      const cluster = await startCluster(3)
-      onTestFinished(cluster.stop)
-      const [other, , holder = other] = cluster.peers
-      const cid = await UPLOADS[kind](holder)
+  it.each([
+    'refused',
+    'refused beside a direct pin',
+    'incomplete',
+    'dropped',
+    'a part',
+    'unchecked',
+    'refused, with blocks from long ago',
+  ] as const)('stay hidden while their peer is off: %s', async (kind) => {
+    const cluster = await startCluster(3)
+    onTestFinished(cluster.stop)
+    const [other, , holder = other] = cluster.peers
+    const cid = await UPLOADS[kind](holder)
 
-      let pinned: unknown
-      await holder.restart({
-        async whileStopped() {
-          pinned = json(await other.ask('root', `POST /pins/${cid}`))
-        },
-      })
+    let pinned: unknown
+    await holder.restart({
+      async whileStopped() {
+        pinned = json(await other.ask('root', `POST /pins/${cid}`))
+      },
+    })
 
-      expect(pinned).toMatchObject({ visibility: 'undecided' })
-      await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
-    },
-  )
+    expect(pinned).toMatchObject({ visibility: 'undecided' })
+    await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
+  })
 
   it('are announced before the node gets them, so a crash changes nothing', async () => {
     const cluster = await startCluster(3)
@@ -220,10 +240,14 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     const options = { uploadId: randomUUID(), pin: { visibility: 'public' } } as const
     await holder.admin.addCar([blocksToCar([], parts.blocks)], options)
     await holder.admin.addCar([blocksToCar([parts.cid], [])], options)
+    const uploadId = randomUUID()
+    await holder.admin.addCar([blocksToCar([], parts.blocks)], { uploadId })
+    await holder.admin.addCar([blocksToCar([], [])], { uploadId })
     const large = await holder.writeFiles({ film: randomBytes(5 << 20) })
     expect(await holder.run(['add', large, '--public'])).toMatchObject({ code: 0 })
     expect((await holder.ask('root', 'POST /add', car(Buffer.from('no CAR file')))).status).toBe(400)
     const foreign = await folderToCar({ page: 'from elsewhere' })
+    await flushAnnouncers()
 
     await holder.restart({
       async whileStopped() {

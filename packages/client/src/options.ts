@@ -171,8 +171,8 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
    */
   readonly noPin?: boolean
   /**
-   * The same random UUID for all CAR files of one upload. The roots of the last file must link to all
-   * their blocks. The peer then knows that no block is left without a pin.
+   * A random UUID, the same for all CAR files of one upload. The last file has the roots, which must link to all blocks
+   * of the upload. If pins exist already, it is empty. The peer then knows that no block is left without a pin.
    */
   readonly uploadId?: string
 }

@@ -206,8 +206,8 @@ describe('PrivateContent.announcer', () => {
       })
     }
 
-    await content.announcer?.announce('upload', {})
-    await content.announcer?.untilMembersKnow()
+    const request = await content.announcer?.announce({})
+    await request?.untilMembersKnow()
     expect([...applied.values()]).toEqual([consensus.revision, consensus.revision])
   })
 
@@ -215,46 +215,54 @@ describe('PrivateContent.announcer', () => {
     const { consensus, rpc, content } = await start()
     consensus.isReachable = false
     rpc.respond(SELF.peerId, PROVENANCE, () => [])
-    await content.announcer?.announce('upload', {})
+    const request = await content.announcer?.announce({})
 
     const startMs = performance.now()
-    await content.announcer?.untilMembersKnow()
+    await request?.untilMembersKnow()
     expect(performance.now() - startMs).toBeGreaterThan(0.9 * BLOCK_LIST_LIMITS.validMs)
   })
 
-  it('needs one entry for a series of uploads, and one to withdraw it', async () => {
+  it('needs one entry for all running requests, and one to withdraw it', async () => {
     const { consensus, content } = await start()
-    const before = await consensus.put(DIARY)
+    const before = consensus.revision
 
-    for (const id of ['first', 'second']) await content.announcer?.announce(id, {})
-    for (const id of ['first', 'second']) await content.announcer?.end(id, [DIARY.cid])
+    const requests = [await content.announcer?.announce({}), await content.announcer?.announce({})]
+    for (const request of requests) request?.release()
     await vi.waitUntil(() => !hasAnnounced(consensus, SELF.peerId), 10_000)
 
     expect(consensus.revision).toBe(before + 2)
   })
 
-  it('keeps the announcement while one of its uploads has no pin', async () => {
+  it('keeps the announcement for a refused request, also after the end of its upload', async () => {
     const { consensus, content } = await start()
-    await consensus.put(DIARY)
+    const [part] = [await content.announcer?.announce({}), await content.announcer?.announce({})]
 
-    for (const id of ['pinned', 'refused']) await content.announcer?.announce(id, {})
-    await content.announcer?.end('pinned', [DIARY.cid])
-    await content.announcer?.end('refused', [INNER])
-    await content.announcer?.stop()
+    part?.joinUpload('upload')
+    content.announcer?.endUpload('upload')
+    await content.announcer?.flush()
 
     expect(hasAnnounced(consensus, SELF.peerId)).toBe(true)
   })
 
   it('never withdraws the announcement of a process that has crashed', async () => {
     const { consensus, content } = await start()
-    await consensus.put(DIARY)
     await consensus.logChange(UPLOADERS_EXTENSION, { peerId: SELF.peerId, id: 'crashed', isWithdrawn: false })
 
-    await content.announcer?.announce('upload', {})
-    await content.announcer?.end('upload', [DIARY.cid])
-    await content.announcer?.stop()
+    const request = await content.announcer?.announce({})
+    request?.release()
+    await content.announcer?.flush()
 
     expect(listUploaders(consensus)).toMatchObject([{ id: 'crashed' }])
+  })
+
+  it('keeps three announcements of each peer, so many crashes push out no other peer', async () => {
+    const { consensus } = await start()
+    await consensus.logChange(UPLOADERS_EXTENSION, { peerId: HOLDER.peerId, id: 'other', isWithdrawn: false })
+
+    for (const id of 'abcde')
+      await consensus.logChange(UPLOADERS_EXTENSION, { peerId: SELF.peerId, id, isWithdrawn: false })
+
+    expect(listUploaders(consensus).map(({ id }) => id)).toEqual(['other', 'c', 'd', 'e'])
   })
 
   it('counts for a silent member, although this peer has not applied it yet', async () => {

@@ -52,6 +52,7 @@ const ROUTES = Object.entries(TABLES).flatMap(([api, table]) =>
 const peer = await startPeer()
 afterAll(() => peer.stop())
 const { cluster, ask } = peer
+const firstRevision = cluster.clusterStatus().appliedIndex
 
 const { '': folder, 'hush.txt': file = '' } = await peer.add('bob', 'name=hush&meta-hush=hush', {
   'hush.txt': 'hush',
@@ -99,7 +100,6 @@ function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid:
   }
   return [`${route.method} ${path}?${query.toString()}`, request]
 }
-const firstRevision = cluster.clusterStatus().appliedIndex - 2
 
 async function removePinsOfAlice(): Promise<void> {
   await using view = await cluster.state()

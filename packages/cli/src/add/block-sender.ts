@@ -10,7 +10,6 @@ import { MAX_CIDS_ASKED } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { joinSmall, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
-import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
 
@@ -39,7 +38,6 @@ export class BlockSender {
   readonly signal: AbortSignal
   readonly #init: BlockSenderInit
   readonly #abort = new AbortController()
-  readonly #uploadId = randomUUID()
   #batch = new Map<string, Block>()
   #batchBytes = 0
   #sending = Promise.resolve()
@@ -69,12 +67,7 @@ export class BlockSender {
     const rest = await this.#missing(this.#takeBatch())
     await this.#endRequest()
     this.signal.throwIfAborted()
-    return await pinRoots(
-      this.#init.client,
-      [root],
-      { ...options, uploadId: this.#uploadId, signal: this.signal },
-      rest,
-    )
+    return await pinRoots(this.#init.client, [root], { ...options, signal: this.signal }, rest)
   }
 
   /** Ends the request if it still runs. */
@@ -134,8 +127,7 @@ export class BlockSender {
     body.on('error', () => {}) // the request has failed, and reports the reason
     body.write(carHeader([]))
     const send = async (): Promise<void> => {
-      const part = { ...options, expectedBytes: estimateBytes(), uploadId: this.#uploadId, signal: this.signal }
-      await client.addCar(body, part)
+      await client.addCar(body, { ...options, expectedBytes: estimateBytes(), signal: this.signal })
       if (!body.writableEnded) throw endedEarly()
     }
     this.#request = { body, ended: send().catch((error: unknown) => this.#abort.abort(error)) }

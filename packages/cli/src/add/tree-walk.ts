@@ -58,9 +58,16 @@ interface Known {
 
 export class TreeWalk {
   readonly #init: TreeWalkInit
+  /** The reads of files that have begun, and whose blocks the DAG does not contain. */
+  #unusedReads = 0
 
   constructor(init: TreeWalkInit) {
     this.#init = init
+  }
+
+  /** True if a file has changed or failed during a read. */
+  get hasUnusedBlocks(): boolean {
+    return this.#unusedReads > 0
   }
 
   /**
@@ -156,8 +163,12 @@ export class TreeWalk {
       const pieces = source.read(found, count, (stats) => {
         read.stamp = stampOf(stats)
       })
+      this.#unusedReads += 1
       const built = await builder.file(pieces, attributesOf(found.stats))
-      if (read.stamp === stamp) return entryOf(built, waitMs < Infinity ? stamp : '')
+      if (read.stamp === stamp) {
+        this.#unusedReads -= 1
+        return entryOf(built, waitMs < Infinity ? stamp : '')
+      }
       onBytes(-read.bytes)
       // This throws if the change was a deletion.
       found = refreshed(found)

@@ -4,6 +4,7 @@ import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset
 import { attempt } from '@pinset/model'
 import { createBuilder, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
@@ -168,9 +169,10 @@ export class Uploader {
       this.#hasResponded = true
       return result
     }
+    const uploadId = randomUUID()
     const sender = new BlockSender({
       client: this.#context.client,
-      options: optionsOf(counts),
+      options: { ...optionsOf(counts), uploadId },
       estimateBytes: () => Math.max(0, this.#estimateBytes(paths) - upload.storedBytes),
       hasBlocks: (cids, signal) => has(cids, true, signal),
       partBytes: this.#partBytes,
@@ -192,7 +194,8 @@ export class Uploader {
       if (skipped > MAX_NAMED) this.#note(`left out ${skipped - MAX_NAMED} more sockets, pipes or devices`)
       if (vanished > MAX_NAMED) this.#note(`left out ${vanished - MAX_NAMED} more files that were deleted meanwhile`)
       if (built === undefined) return { ...counts, roots: [] }
-      const added = await sender.finish(built.cid, optionsOf(counts))
+      // With the id, the last request promises that the root links to the blocks of all parts.
+      const added = await sender.finish(built.cid, { ...optionsOf(counts), ...(!walk.hasUnusedBlocks && { uploadId }) })
       await print?.([...files, ...directories.values()])
       const only = isWrapped ? undefined : paths[0]
       const contentBytes = only?.stats.isFile() === true ? counts.bytes : 0

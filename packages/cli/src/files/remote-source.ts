@@ -2,8 +2,10 @@
  * The sources of `pinset state import --from` and `import-blocks`. The command reads them, so the peer needs no token
  * and no way to reach them.
  */
+import { carHeader } from '@pinset/dag'
 import { bytesText, countText, numberText } from '@pinset/model'
 import { copyContent, type Destination, hideSecrets, openSource, type PinToCopy, type Source } from '@pinset/sources'
+import { randomUUID } from 'node:crypto'
 
 import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -40,13 +42,16 @@ export async function copyPins(
 ): Promise<Error | undefined> {
   const { client, progress } = context
   // These CAR files have no roots, and their pins are recorded already.
-  const destination: Destination = { ...client, store: async (car) => await client.addCar(car) }
+  const uploadId = randomUUID()
+  const destination: Destination = { ...client, store: async (car) => await client.addCar(car, { uploadId }) }
   const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
     progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),
   ).catch((error: unknown) => {
     context.note('the content is not complete; to continue, run the same command again')
     throw error
   })
+  // An empty file ends the upload.
+  if (bytes > 0) await client.addCar([carHeader([])], { uploadId })
   progress.remove()
   if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)
   for (const line of someOf([...failures].map(([cid, reason]) => `${cid}: ${reason}`))) context.note(line)

@@ -2,9 +2,9 @@
 import type { AddedEntry, AddSource, ImportOptions, Lease } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { randomUUID } from 'node:crypto'
 
 import type { ClusterComponents } from '../components.ts'
+import { UploadPrivacy } from '../privacy/upload-privacy.ts'
 import { gatherBlocks } from './gather-blocks.ts'
 
 /** See `Cluster.createImportStream`. */
@@ -14,8 +14,8 @@ export async function* importEntries(
   options: ImportOptions = {},
 ): AsyncGenerator<AddedEntry> {
   const { ipfs, privateContent, tracker } = components
-  const { uploadId = randomUUID() } = options
   const announcer = options.isFeature === true ? undefined : privateContent.announcer
+  const privacy = announcer && new UploadPrivacy(announcer, options)
 
   let own: AsyncDisposable | undefined
   const keepProtection = (protection: AsyncDisposable): void => {
@@ -23,42 +23,36 @@ export async function* importEntries(
   }
   const { onProtected = keepProtection } = options
 
-  let isAnnounced = false
   async function* meter(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of options.meter?.(chunks) ?? chunks) {
-      if (!isAnnounced) {
-        await announcer?.announce(uploadId, options)
-        if (options.noPin === true) await announcer?.untilMembersKnow()
-        isAnnounced = true
-      }
+      await privacy?.announce()
       yield chunk
     }
   }
 
-  let hasLease = false
+  let hasRoots = false
   let rootsLinkToAll = false
-  const endAnnouncement = async (roots: readonly CID[]): Promise<void> => {
-    const isCovered = rootsLinkToAll && (await announcer?.end(uploadId, roots))
-    if (isCovered === false) await announcer?.untilMembersKnow()
-  }
   const onLease = (lease: Lease): void => {
-    hasLease = true
+    hasRoots = true
     const endLease = tracker.uploads.begin(lease)
     onProtected({
       async [Symbol.asyncDispose]() {
-        await Promise.all([endLease(), endAnnouncement(lease.roots)])
+        await Promise.all([endLease(), privacy?.endWithRoots(lease.roots, { rootsLinkToAll })])
       },
     })
   }
 
   try {
+    if (options.noPin === true) await privacy?.announceToAll()
+
     const gather = (root: CID): AsyncIterable<Uint8Array> => gatherBlocks(components, root, options)
     for await (const entry of ipfs.add(entriesFromSource(entries), { ...options, meter, onLease, gather })) {
       rootsLinkToAll = entry.droppedBlocks === undefined && entry.uncheckedBlocks === undefined
       yield entry
     }
+    if (!hasRoots) privacy?.endWithoutRoots()
   } finally {
-    if (isAnnounced && !hasLease) await announcer?.untilMembersKnow()
+    if (!hasRoots) await privacy?.untilMembersKnow()
     await own?.[Symbol.asyncDispose]()
   }
 }

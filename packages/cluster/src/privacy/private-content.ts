@@ -23,6 +23,7 @@ import { absenceText, bothVersionsOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
+import { catchUp } from '../catch-up.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { LACKING_PRIVATE, LIST_BLOCKS, MAX_PROVENANCES, PROVENANCE, splitList } from '../rpc/methods.ts'
 import { BlockFilter } from './block-filter.ts'
@@ -243,8 +244,8 @@ export class PrivateContent implements Startable {
     const silent = membership.members.filter(({ peerId }) => !peerIds.includes(peerId))
     if (silent.length > 0) {
       // A silent member may have announced an upload a moment ago.
-      await consensus.find([], { consistency: 'linearizable', signal: this.#stopped.signal })
-      if (silent.some(({ peerId }) => hasAnnounced(consensus, peerId))) return Infinity
+      const isCurrent = await catchUp(consensus, { signal: this.#stopped.signal })
+      if (!isCurrent || silent.some(({ peerId }) => hasAnnounced(consensus, peerId))) return Infinity
 
       // A silent member may be the only one that knows the blocks of a removed pin.
       const knowAll = (await this.#copies.areAllOn(peerIds)) && this.#copies.wereRemovedOn(peerIds)

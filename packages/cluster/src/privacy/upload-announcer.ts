@@ -9,8 +9,10 @@ import type { ExtensionHost } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
   BLOCK_LIST_LIMITS,
+  CommitOutcomeUnknownError,
   type Consensus,
   type Logger,
+  NoLeaderError,
   type PeerId,
   type PinRecord,
   type Rpc,
@@ -22,7 +24,6 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
-import { explainNoLeader } from '../catch-up.ts'
 import { PROVENANCE } from '../rpc/methods.ts'
 import { UPLOADERS_EXTENSION } from './uploaders.ts'
 
@@ -32,27 +33,38 @@ export interface UploadAnnouncerComponents {
   readonly logger: Logger
 }
 
-/** One announcement serves all uploads until its withdrawal. */
+/** One request with blocks. As long as nobody calls its methods, its announcement stays. */
+export interface AnnouncedRequest {
+  /** The request has stored no block, or pins cover all its blocks. */
+  release(): void
+  /** The request was a part of this upload. `UploadAnnouncer.endUpload` releases all its parts. */
+  joinUpload(uploadId: string): void
+  /** Call this before a client learns of blocks without a pin, because it may pin them at any member. Never rejects. */
+  untilMembersKnow(): Promise<void>
+}
+
+/** One announcement serves all requests until its withdrawal. */
 interface Announcement {
   readonly id: string
   /** In Unix milliseconds. */
   readonly createdMs: number
-  /** The ids of the uploads whose blocks have no pin yet. */
+  /** The number of requests whose blocks may have no pin, without the parts in `uploads`. */
+  requests: number
+  /** The ids of the uploads whose last part is missing. */
   readonly uploads: Set<string>
   /** The write to the log, which gives its revision. A failed write is forgotten. */
   writing?: Promise<number> | undefined
   spreading?: Promise<void>
 }
 
-/** After this time, the next upload gets a new announcement, because announcements expire. */
+/** After this time, the next request gets a new announcement, because announcements expire. */
 const RENEWAL_MS = 24 * 3_600_000
-/** The withdrawal waits this long for another upload. So a series of uploads needs only two log entries. */
-const LINGER_MS = 500
+/** The shortest time between two withdrawals. So a stream of uploads needs at most two log entries in this time. */
+const REST_MS = 1_000
 /** How long a stop waits for the last withdrawal. */
 const STOP_MS = 1_000
+/** The parts of further uploads keep the announcement in place. */
 const MAX_UPLOADS = 10_000
-/** Stands for all uploads above `MAX_UPLOADS`. No upload has this id, so the announcement stays. */
-const OTHER_UPLOADS = ''
 
 export class UploadAnnouncer implements Startable {
   readonly #components: UploadAnnouncerComponents
@@ -62,19 +74,15 @@ export class UploadAnnouncer implements Startable {
   #current: Announcement | undefined
   /** The worker repeats this withdrawal until the log has it. */
   #withdrawing: Announcement | undefined
-  /** When the last upload has ended, as in `performance.now()`. */
-  #lastEndMs = 0
 
   constructor(components: UploadAnnouncerComponents, self: PeerId) {
     this.#components = components
     this.#self = self
 
-    const init = { task: 'withdraw the announcement of an upload', logger: components.logger, firstAfterMs: Infinity }
-    this.#worker = new Worker(init, async (signal) => {
-      const lingerMs = this.#lastEndMs + LINGER_MS - performance.now()
-      if (lingerMs > 0) return lingerMs
-
-      await this.#withdraw(signal)
+    const { logger } = components
+    const task = 'withdraw the announcement of an upload'
+    this.#worker = new Worker({ task, logger, firstAfterMs: Infinity, minRestMs: () => REST_MS }, async () => {
+      await this.flush()
       return Infinity
     })
   }
@@ -84,70 +92,94 @@ export class UploadAnnouncer implements Startable {
   }
 
   async stop(): Promise<void> {
-    await this.#worker.stop()
-    await waitBriefly(this.#withdraw(this.#stopped.signal), STOP_MS).catch(() => {}) // the announcement stays
+    await waitBriefly(this.flush(), STOP_MS).catch(() => {}) // the announcement stays
     this.#stopped.abort(new Error('the peer is stopping'))
+    await this.#worker.stop()
   }
 
   /**
-   * Call this before the first block of each request of an upload.
+   * Call this before the first block of a request.
    *
-   * @throws the errors of `Consensus.logPin`. Then store no block.
+   * @throws {NoLeaderError} when the log has not confirmed the announcement. Also throws the other errors of
+   *   `Consensus.logPin`. Then store no block.
    */
-  async announce(uploadId: string, { signal }: AbortOptions): Promise<void> {
+  async announce({ signal }: AbortOptions): Promise<AnnouncedRequest> {
     const announcement = this.#findOrCreate()
-    const { uploads } = announcement
-    uploads.add(uploads.size < MAX_UPLOADS ? uploadId : OTHER_UPLOADS)
+    announcement.requests += 1
+    const release = (): void => {
+      announcement.requests -= 1
+      this.#worker.wake()
+    }
 
     announcement.writing ??= this.#write(announcement)
-    await raceSignal(announcement.writing, signal).catch(explainNoLeader)
+    const revision = await raceSignal(announcement.writing, signal).catch((err: unknown) => {
+      release()
+      throw err
+    })
+
+    return {
+      release,
+      joinUpload(uploadId) {
+        if (announcement.uploads.size >= MAX_UPLOADS) return
+        announcement.uploads.add(uploadId)
+        release()
+      },
+      untilMembersKnow: () => (announcement.spreading ??= this.#spread(revision)),
+    }
   }
 
-  /**
-   * Call this at the end of an upload whose roots link to all its blocks. Never rejects.
-   *
-   * @returns true if pins cover the roots. Then the upload no longer needs the announcement.
-   */
-  async end(uploadId: string, roots: readonly CID[]): Promise<boolean> {
-    const uploads = this.#current?.uploads
-    if (uploads?.has(uploadId) !== true) return true
+  /** Pins cover the blocks of all parts with this id. */
+  endUpload(uploadId: string): void {
+    if (this.#current?.uploads.delete(uploadId) === true) this.#worker.wake()
+  }
 
+  /** Whether each root has a pin that covers its blocks. False if the pinset cannot be read. */
+  async arePinned(roots: readonly CID[]): Promise<boolean> {
     const found = await this.#components.consensus.find(roots).catch(() => undefined)
-    if (found?.records.every(coversBlocks) !== true) return false
-
-    uploads.delete(uploadId)
-    if (uploads.size === 0) this.#withdrawSoon()
-    return true
+    return found?.records.every(coversBlocks) === true
   }
 
-  /** Call this before a client learns of blocks without a pin, because it may pin them at any member. Never rejects. */
-  async untilMembersKnow(): Promise<void> {
-    const announcement = this.#current
-    if (announcement?.writing === undefined) return
+  /** Withdraws the announcement now, unless a request needs it. Throws the errors of `Consensus.logPin`. */
+  async flush(): Promise<void> {
+    const current = this.#current
+    if (this.#withdrawing === undefined && current?.requests === 0 && current.uploads.size === 0) {
+      this.#withdrawing = current
+      this.#current = undefined
+    }
+    const announcement = this.#withdrawing
+    if (announcement === undefined) return
 
-    announcement.spreading ??= announcement.writing.then((revision) => this.#spread(revision))
-    await announcement.spreading.catch(() => {}) // no block was stored
+    // A withdrawal before its announcement would have no effect.
+    await announcement.writing?.catch(() => {})
+    await this.#log(announcement, { isWithdrawn: true })
+    if (this.#withdrawing === announcement) this.#withdrawing = undefined
+    await this.flush()
   }
 
   #findOrCreate(): Announcement {
     if (this.#current === undefined || Math.abs(Date.now() - this.#current.createdMs) > RENEWAL_MS) {
-      this.#current = { id: randomUUID(), createdMs: Date.now(), uploads: new Set() }
+      this.#current = { id: randomUUID(), createdMs: Date.now(), requests: 0, uploads: new Set() }
     }
     return this.#current
   }
 
   async #write(announcement: Announcement): Promise<number> {
-    const command = { peerId: this.#self, id: announcement.id, isWithdrawn: false }
-    const options = { signal: this.#stopped.signal }
     try {
-      return (await this.#components.consensus.logChange(UPLOADERS_EXTENSION, command, options)).revision
+      return await this.#log(announcement, { isWithdrawn: false })
     } catch (err) {
-      // No upload has stored a block yet. But the write may still commit.
       announcement.writing = undefined
-      announcement.uploads.clear()
-      this.#withdrawSoon()
-      throw err
+      if (!(err instanceof CommitOutcomeUnknownError)) throw err
+
+      // Only the announcement may have taken effect.
+      const message = 'the upload could not begin without a quorum; nothing has changed, so you can repeat it'
+      throw new NoLeaderError(message, { cause: err })
     }
+  }
+
+  async #log({ id }: Announcement, { isWithdrawn }: { readonly isWithdrawn: boolean }): Promise<number> {
+    const command = { peerId: this.#self, id, isWithdrawn }
+    const { signal } = this.#stopped
+    return (await this.#components.consensus.logChange(UPLOADERS_EXTENSION, command, { signal })).revision
   }
 
   /** A member responds when it has applied this revision. The `BlockFilter` of a silent member expires by itself. */
@@ -159,24 +191,6 @@ export class UploadAnnouncer implements Startable {
     const { members } = consensus.peers().membership
     const calls = members.map(({ peerId }) => rpc.call(peerId, PROVENANCE, { cids: [], minRevision }, { signal }))
     await Promise.race([Promise.all(calls).catch(() => expired), expired])
-  }
-
-  #withdrawSoon(): void {
-    this.#lastEndMs = performance.now()
-    this.#worker.wake()
-  }
-
-  async #withdraw(signal: AbortSignal): Promise<void> {
-    if (this.#withdrawing === undefined && this.#current?.uploads.size === 0) {
-      this.#withdrawing = this.#current
-      this.#current = undefined
-    }
-    if (this.#withdrawing === undefined) return
-
-    const command = { peerId: this.#self, id: this.#withdrawing.id, isWithdrawn: true }
-    await this.#components.consensus.logChange(UPLOADERS_EXTENSION, command, { signal })
-    this.#withdrawing = undefined
-    await this.#withdraw(signal)
   }
 }
 

@@ -9,6 +9,8 @@ import { pinset as pb } from '../../generated/messages.js'
 import { REMOVED_MS } from './private-copies.ts'
 
 const MAX_UPLOADERS = 512
+/** A peer can still withdraw at most two announcements. So it never loses the newest one that has to stay. */
+const MAX_PER_PEER = 3
 
 const announcement = z.object({ peerId: field.text({ max: 128 }), id: field.text({ max: 64 }) })
 const command = announcement.extend({ isWithdrawn: z.boolean() })
@@ -27,9 +29,9 @@ export const UPLOADERS_EXTENSION: Extension<ValueOf<typeof command>> = {
   codec: createCodec('announce upload', pb.AnnounceUpload, command),
 
   apply({ peerId, id, isWithdrawn }, { rows, timeMs }) {
-    const before = rows.get(UPLOADERS, '')?.peers ?? NOBODY
-    const others = before.filter((each) => each.id !== id && !hasExpired(each, timeMs))
-    const peers = isWithdrawn ? others : [...others, { peerId, id, timeMs }].slice(-MAX_UPLOADERS)
+    const rest = listWithout(rows.get(UPLOADERS, '')?.peers ?? NOBODY, id)
+    const dropped = rest.filter((each) => each.peerId === peerId).at(-MAX_PER_PEER)
+    const peers = isWithdrawn ? rest : [...listWithout(rest, dropped?.id), { peerId, id, timeMs }].slice(-MAX_UPLOADERS)
     rows.set(UPLOADERS, '', peers.length === 0 ? undefined : { peers })
     return { kind: 'done' }
   },
@@ -40,12 +42,11 @@ export function listUploaders(consensus: Pick<ExtensionHost, 'all'>): readonly U
   return consensus.all(UPLOADERS).get('')?.peers ?? NOBODY
 }
 
-/** Whether this peer may have uploaded blocks without a pin. */
+/** Whether this peer may have uploaded blocks without a pin. Such blocks count as long as a removed pin. */
 export function hasAnnounced(consensus: Pick<ExtensionHost, 'all'>, peerId: PeerId): boolean {
-  return listUploaders(consensus).some((each) => each.peerId === peerId && !hasExpired(each, Date.now()))
+  return listUploaders(consensus).some((each) => each.peerId === peerId && Date.now() - each.timeMs < REMOVED_MS)
 }
 
-/** An upload without a pin counts as long as a removed pin. */
-function hasExpired({ timeMs }: Uploader, nowMs: number): boolean {
-  return nowMs - timeMs >= REMOVED_MS
+function listWithout(uploaders: readonly Uploader[], id: string | undefined): readonly Uploader[] {
+  return uploaders.filter((each) => each.id !== id)
 }

@@ -236,7 +236,7 @@ export const CONTENT = {
         number(0, Number.MAX_SAFE_INTEGER),
       ),
       'upload-id': about(
-        'The same UUID for all CAR files of one upload. The roots of the last file must link to all their blocks',
+        'A random UUID, the same for all CAR files of one upload. The last file has the roots, which must link to all blocks of the upload. If pins exist already, it is empty',
         UUID,
       ),
       ...ADD_OPTIONS,

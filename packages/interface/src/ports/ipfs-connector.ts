@@ -216,7 +216,7 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 export interface ImportOptions extends AddOptions {
   /** The caller will not pin the content. So the stream begins when all members would keep a pin of it private. */
   readonly noPin?: boolean
-  /** The same random UUID for all parts of one upload. The roots of the last part must link to all their blocks. */
+  /** The same for all CAR files of one upload. The last file has the roots or is empty; pins then cover all parts. */
   readonly uploadId?: string | undefined
   /** The blocks are not from a user, so the peer tells the cluster nothing about them. No API passes this on. */
   readonly isFeature?: boolean
