@@ -208,15 +208,15 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     const cluster = await startCluster(3)
     onTestFinished(cluster.stop)
     const [other, , holder = other] = cluster.peers
-    // The node writes only large blocks before the end of an upload.
-    const { cid: root, blocks } = await folderToCar({ first: 'a'.repeat(200_000), second: 'b'.repeat(200_000) })
+    // The node writes the blocks of an upload in large batches.
+    const { cid: root, blocks } = await folderToCar({ film: randomBytes(8 << 20) })
     const cid = String(blocks[0]?.cid)
     const mayEnd = Promise.withResolvers<void>()
     async function* body(): AsyncGenerator<Uint8Array> {
       yield blocksToCar([root], blocks)
       await mayEnd.promise
     }
-    const uploading = holder.admin.addCar(body())
+    const uploading = Array.fromAsync(holder.admin.addCar(body()))
     await until(() => holder.node.store.size(CID.parse(cid)) !== undefined)
 
     // The other members cannot tell this from a crash.
