@@ -61,6 +61,8 @@ export class QuotaGuard {
   /** One decision runs at a time, so two pins cannot take the same free bytes. */
   readonly #inTurn = pLimit(1)
   #seenRevision = 0
+  /** As in `performance.now()`. */
+  #lastReadMs = -Infinity
   #pruneAt = MIN_PRUNED
 
   constructor(context: TrackerContext) {
@@ -138,14 +140,26 @@ export class QuotaGuard {
     }
   }
 
-  /** Whether pins wait for room in a quota. */
-  get hasStopped(): boolean {
-    return this.#stopped.size > 0
+  /**
+   * Begins the work again for the stopped pins that fit now. Reads the quotas at most once in `quotaPauseMs`.
+   *
+   * @returns the time until this is due again.
+   */
+  async resumeFitting(): Promise<number> {
+    const { settings, table } = this.#context
+    if (this.#stopped.size === 0) return Infinity
+
+    if (performance.now() >= this.#lastReadMs + settings.quotaPauseMs) {
+      const fitting = await this.#takeFitting().finally(() => {
+        this.#lastReadMs = performance.now()
+      })
+      await table.begin(fitting.map((cid) => ({ cid, queue: 'new' })))
+    }
+    return this.#lastReadMs + settings.quotaPauseMs - performance.now()
   }
 
   /** The stopped pins that can continue now. They do not count as stopped any more. */
-  async takeFitting(): Promise<readonly CID[]> {
-    if (!this.hasStopped) return []
+  async #takeFitting(): Promise<readonly CID[]> {
     return await this.#inTurn(async () => {
       await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
       if (view.revision === this.#seenRevision) return []

@@ -54,7 +54,6 @@ export function createSteps(parts: TrackerParts): Steps {
   /** Infinity before this peer has caught up. */
   const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
-  const quotaRestMs = (): number => (quotas.hasStopped ? settings.quotaPauseMs : 0)
   const waitMsOf = (queue: BatchQueue): number => Math.min(newPins.waitMs(queue), table.waitMs(queue))
   /** Such a worker for a queue that has rows in memory and in the table. */
   const inBatches = (task: string, queue: BatchQueue, step: Step): Worker =>
@@ -97,11 +96,9 @@ export function createSteps(parts: TrackerParts): Steps {
         (signal) => jobs.runDue(queue, signal, (batch) => reportSizes(parts, batch, signal)),
       ),
     ),
-    whileNodeWorks('fetch pins', (signal) => attempts.fillSlots(signal)),
-    new Worker({ task: 'read the quotas', logger, minRestMs: quotaRestMs }, async () => {
-      await table.begin((await quotas.takeFitting()).map((cid) => ({ cid, queue: 'new' })))
-      return quotas.hasStopped ? 0 : Infinity
-    }),
+    whileNodeWorks('fetch pins', async (signal) =>
+      Math.min(await quotas.resumeFitting(), await attempts.fillSlots(signal)),
+    ),
   ]
   const { scrub } = settings
   const all = [
