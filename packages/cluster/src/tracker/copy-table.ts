@@ -7,7 +7,7 @@
  *
  * The table is a cache. If it is lost, the tracker compares the whole pinset with the IPFS node again.
  */
-import type { PinMode, PinStatus } from '@pinset/interface'
+import { CorruptError, type PinMode, type PinStatus } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdir, rm } from 'node:fs/promises'
@@ -28,7 +28,7 @@ import {
   SCHEMA,
   type Search,
 } from './copy-row.ts'
-import { type SqliteError, SqliteThread, type Statement } from './sqlite-thread.ts'
+import { SqliteThread, type Statement } from './sqlite-thread.ts'
 
 /** Begins the work for a CID anew, because the pinset and the IPFS node may differ. */
 export interface NewWork {
@@ -75,7 +75,7 @@ export interface CopyTableInit {
   /** Called with taken rows whose work has begun anew, and their new queues. */
   readonly onInterrupt: (rows: readonly Pick<Row, 'key' | 'queue'>[]) => void
   /** Called once. From then on, the table ignores writes, and may lack the last ones. */
-  readonly onFailure: (error: SqliteError) => void
+  readonly onFailure: (error: Error) => void
 }
 
 /** The number of rows with one status and damage, and the sum of their sizes in the pinset. */
@@ -131,7 +131,7 @@ export class CopyTable {
   revision = 0
   notes: Notes = {}
   /** See `CopyTableInit.onFailure`. */
-  failure: SqliteError | null = null
+  failure: Error | null = null
   /**
    * Work that begins before the next request, by its key. So it shares one write, and no request can miss it. It holds
    * no pins or CIDs, because they are dear for the garbage collector.
@@ -151,7 +151,7 @@ export class CopyTable {
     await mkdir(this.#init.directory, { recursive: true, mode: 0o700 })
     await this.#open().catch(async (error: unknown) => {
       await this.close()
-      if (this.failure?.code !== 'ERR_CORRUPT') throw error
+      if (!(this.failure instanceof CorruptError)) throw error
       this.failure = null
       await this.#open()
     })
@@ -162,7 +162,7 @@ export class CopyTable {
     const thread = this.#thread
     this.#thread = null
     await thread?.close()
-    if (thread === null || this.failure?.code !== 'ERR_CORRUPT') return
+    if (thread === null || !(this.failure instanceof CorruptError)) return
     for (const suffix of ['-wal', '']) await rm(join(this.#init.directory, FILE + suffix), { force: true })
   }
 
@@ -371,7 +371,7 @@ export class CopyTable {
 
   async #open(): Promise<void> {
     let isOpen = false
-    const onFailure = (error: SqliteError): void => {
+    const onFailure = (error: Error): void => {
       this.failure = error
       if (isOpen) this.#init.onFailure(error)
     }

@@ -1,13 +1,14 @@
 /** Makes the IPFS node follow the pinset, and knows the status of each pin on this peer. */
-import type {
-  CollectGarbageOptions,
-  FoundPins,
-  Pin,
-  PinCounts,
-  PinRecord,
-  PinStatus,
-  Startable,
-  WantedRoots,
+import {
+  type CollectGarbageOptions,
+  type FoundPins,
+  isErrno,
+  type Pin,
+  type PinCounts,
+  type PinRecord,
+  type PinStatus,
+  type Startable,
+  type WantedRoots,
 } from '@pinset/interface'
 import { checkNotOnHold } from '@pinset/model'
 import { Worker } from '@pinset/resources'
@@ -270,8 +271,7 @@ export class PinTracker implements Startable {
    * tracker.
    */
   get hasFailedWrite(): boolean {
-    const { failure } = this.#parts.table
-    return failure !== null && failure.code !== 'ERR_SQLITE'
+    return isErrno(this.#parts.table.failure, 'EIO', 'ENOSPC', 'ERR_CORRUPT')
   }
 
   /**
@@ -384,7 +384,7 @@ export class PinTracker implements Startable {
   }
 
   get #advice(): string {
-    if (this.#parts.table.failure?.code === 'ENOSPC') return 'free some disk space'
+    if (isErrno(this.#parts.table.failure, 'ENOSPC')) return 'free some disk space'
     return this.hasFailedWrite ? 'check the disk' : 'restart this peer'
   }
 

@@ -4,6 +4,7 @@
  * Requests run in their order, so each one sees all earlier ones. Commits are rare, and no request waits for a sync.
  * After a crash, the database has lost its last requests, but never a part of one.
  */
+import { CorruptError } from '@pinset/interface'
 import { Worker } from 'node:worker_threads'
 
 /**
@@ -19,36 +20,22 @@ export interface SqliteInit {
   /**
    * Called once, when a request or a commit has failed. All changes since the last commit are undone. Only read from
    * then on.
+   *
+   * As with other files, damage is a `CorruptError`, and a failed disk has the code `EIO` or `ENOSPC`.
    */
-  readonly onFailure: (error: SqliteError) => void
+  readonly onFailure: (error: Error) => void
 }
 
+/** The numbers are explained in https://sqlite.org/rescode.html. */
 const SQLITE_CORRUPT = 11
-/**
- * https://sqlite.org/rescode.html. SQLite has no checksums, so damage can also look like a wrong statement (1) or value
- * (19, 20).
- */
-const CODES = new Map<number, SqliteError['code']>([
-  [1, 'ERR_CORRUPT'],
+/** SQLite has no checksums, so damage can also look like a wrong statement (1) or value (19, 20). */
+const DAMAGE_CODES = new Set([1, SQLITE_CORRUPT, 19, 20, 26])
+const DISK_CODES = new Map([
   [8, 'EIO'],
   [10, 'EIO'],
-  [SQLITE_CORRUPT, 'ERR_CORRUPT'],
   [13, 'ENOSPC'],
   [14, 'EIO'],
-  [19, 'ERR_CORRUPT'],
-  [20, 'ERR_CORRUPT'],
-  [26, 'ERR_CORRUPT'],
 ])
-
-export class SqliteError extends Error {
-  override readonly name = 'SqliteError'
-  readonly code: 'EIO' | 'ENOSPC' | 'ERR_CORRUPT' | 'ERR_SQLITE'
-
-  constructor({ message, errcode = 0 }: Failure) {
-    super(message)
-    this.code = CODES.get(errcode & 0xff) ?? 'ERR_SQLITE'
-  }
-}
 
 interface Failure {
   readonly message: string
@@ -83,7 +70,7 @@ export class SqliteThread {
    * Runs the statements as one request.
    *
    * @returns for each statement its parsed rows.
-   * @throws {SqliteError}
+   * @throws the errors of `SqliteInit.onFailure`.
    */
   async run<Results extends readonly unknown[][]>(...statements: readonly Statement[]): Promise<Results> {
     this.#thread ??= this.#startThread()
@@ -108,7 +95,7 @@ export class SqliteThread {
    *
    * @returns the error to throw.
    */
-  reportDamage(message: string): SqliteError {
+  reportDamage(message: string): Error {
     return this.#fail({ message, errcode: SQLITE_CORRUPT })
   }
 
@@ -138,8 +125,12 @@ export class SqliteThread {
     return { worker, pending, idleTimer: idleTimer.unref() }
   }
 
-  #fail(failure: Failure): SqliteError {
-    const error = new SqliteError(failure)
+  #fail({ message, errcode = 0 }: Failure): Error {
+    const code = errcode & 0xff
+    const error = DAMAGE_CODES.has(code)
+      ? new CorruptError(message)
+      : Object.assign(new Error(message), { code: DISK_CODES.get(code) })
+
     if (!this.#hasFailed) this.#init.onFailure(error)
     this.#hasFailed = true
     return error
