@@ -1,18 +1,15 @@
-/** The steps that pin and unpin many CIDs with one call to the IPFS node. */
-import type { CompleteCopy, PinStatus } from '@pinset/interface'
+/** The steps that pin, fetch and unpin many CIDs with one call to the IPFS node. */
+import type { CompleteCopy } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import { setTimeout } from 'node:timers/promises'
 
-import { MAX_BATCHED_BYTES } from './batch-fetcher.ts'
 import type { Row, RowChange } from './copy-row.ts'
 import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
 import type { NewPins } from './new-pins.ts'
 
-/** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
-const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
-/** A write may wait for the collection, so a long queue of unpins must not hold it up. */
-const UNPINS_WAIT_MS = 3_000
-const UNPINS_LOOK_MS = 20
+/** A larger pin gets an attempt of its own, which shows its progress and can give way to other pins. */
+export const MAX_BATCHED_BYTES = 4 << 20
+
+const BATCH_BYTES = { min: 1 << 20, first: 8 << 20, max: 64 << 20 }
 
 /**
  * Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed
@@ -109,6 +106,69 @@ function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): bool
 }
 
 /**
+ * The step for the queue `batch`. A pin that fails gets an attempt of its own, which reports the reason.
+ *
+ * A batch is limited by its bytes, and this limit follows the speed of the line. A call that takes too long is cut, so
+ * new pins never wait long. Its remaining pins stay in batches as long as each call completes some.
+ */
+export function createFetchStep(context: JobContext): Step {
+  let maxBytes = BATCH_BYTES.first
+
+  return async (due, signal) => {
+    const { jobs, settings } = context
+    const batch = selectFitting(due, maxBytes)
+
+    const limitMs = 2 * settings.firstSliceMs
+    const startMs = performance.now()
+    const { copies, wasCut } = await fetchBatch(context, batch, limitMs, signal)
+
+    const hasTimeLeft = performance.now() - startMs < limitMs / 3
+    if (wasCut) maxBytes = Math.max(maxBytes / 2, BATCH_BYTES.min)
+    else if (hasTimeLeft && batch.length < due.length) maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
+
+    const mayContinue = wasCut && copies.some((copy) => copy !== undefined)
+    const changes = new Map<Job, RowChange>()
+    for (const [at, job] of batch.entries()) {
+      const copy = copies[at]
+      if (copy !== undefined) changes.set(job, jobs.complete(job, copy))
+      else if (!mayContinue) changes.set(job, { queue: 'found', turns: 1 })
+    }
+    return due.map((job) => (changes.has(job) ? (changes.get(job) ?? null) : {}))
+  }
+}
+
+/** `wasCut`: the call has not ended by itself. Then `copies` has the pins that had arrived by then. */
+async function fetchBatch(
+  { ipfs, jobs }: JobContext,
+  batch: readonly Job[],
+  limitMs: number,
+  outer: AbortSignal,
+): Promise<{ readonly copies: readonly (CompleteCopy | undefined)[]; readonly wasCut: boolean }> {
+  const pins = batch.map((job) => jobs.toMake(job))
+  const sources = [...new Set(batch.map(({ row }) => row.source))]
+  const signal = AbortSignal.any([outer, AbortSignal.timeout(limitMs)])
+
+  try {
+    const results = await ipfs.fetch(pins, { sources, signal })
+    return { copies: results.map((result) => (result instanceof Error ? undefined : result)), wasCut: false }
+  } catch {
+    outer.throwIfAborted()
+    return { copies: await ipfs.pinStored(pins, { signal: outer }).catch(() => []), wasCut: true }
+  }
+}
+
+/** The most urgent jobs that fit into `maxBytes`, and at least one. */
+function selectFitting(due: readonly Job[], maxBytes: number): readonly Job[] {
+  const sorted = due.toSorted((a, b) => a.row.dueMs - b.row.dueMs)
+  let bytes = 0
+  for (const [at, { row }] of sorted.entries()) {
+    bytes += row.sourceBytes
+    if (bytes > maxBytes && at > 0) return sorted.slice(0, at)
+  }
+  return sorted
+}
+
+/**
  * Removes the pins of these rows from the node.
  *
  * @returns the change for each row.
@@ -132,43 +192,6 @@ export async function unpin(
   }
 }
 
-/**
- * Waits briefly for the queued unpins. Call this before a garbage collection, so that it treats their blocks as removed
- * content.
- */
-export async function waitForUnpins({ jobs, table, watch }: JobContext, signal: AbortSignal): Promise<void> {
-  const timeout = AbortSignal.timeout(UNPINS_WAIT_MS)
-  const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && table.failure === null
-
-  while (!timeout.aborted && canUnpin() && (await table.hasWork('unpin'))) {
-    await setTimeout(UNPINS_LOOK_MS, undefined, { signal })
-  }
-}
-
 export function keptByKubo(cid: CID): string {
   return `Kubo keeps the content for a pin that Pinset did not make; to free the space, run \`ipfs pin rm ${cid.toString()}\` there`
-}
-
-/**
- * Pins the stored content of all waiting rows, unless it exceeds a quota or the storage limit. Call this before a
- * garbage collection. `WantedRoots` alone is not enough: the node learns the links inside an identity CID only from
- * this call, and a pin costs a Kubo less than leases for all its blocks.
- */
-export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext, signal: AbortSignal): Promise<void> {
-  for (let after: CID | null = null; ;) {
-    const rows: readonly Row[] = await table.list(UNFINISHED, after, BATCH_ROWS)
-    after = rows.at(-1)?.cid ?? null
-    if (after === null) return
-    const fitting = rows.filter(({ errorCode }) => errorCode !== 'ERR_NO_SPACE')
-    const { records } = await consensus.find(
-      fitting.map(({ cid }) => cid),
-      { signal },
-    )
-    const waiting = fitting.flatMap(({ queue, mode }, at) => {
-      const record = records[at]
-      // The node has pinned a complete copy already, and its hand-over may be removing that pin now.
-      return record === undefined || (queue === 'hand-over' && mode === record.pin.mode) ? [] : record
-    })
-    await ipfs.pinStored(await quotas.admitStored(waiting, new Map(), signal), { isThorough: true, signal })
-  }
 }

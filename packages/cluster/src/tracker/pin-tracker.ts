@@ -17,7 +17,6 @@ import type { CID } from 'multiformats/cid'
 import { WritePace } from '../monitor/write-pace.ts'
 import type { Changes, PinInfoResponse } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
-import { pinWaiting, waitForUnpins } from './batches.ts'
 import { ChangedPins } from './changed-pins.ts'
 import type { PinTrackerComponents } from './context.ts'
 import type { Row } from './copy-row.ts'
@@ -33,7 +32,7 @@ import { createSteps, type TrackerParts, type Steps } from './steps.ts'
 import { type PinTrackerInit, TRACKER_DEFAULTS } from './tracker-settings.ts'
 import { Uploads } from './uploads.ts'
 import { type PeerContentCheck, Verifier } from './verifier.ts'
-import { PinsetRoots } from './wanted-roots.ts'
+import { PinsetRoots, pinWaiting, waitForUnpins } from './wanted-roots.ts'
 
 /** A CID, and its record if it is in the pinset. */
 interface Subject {

@@ -11,7 +11,7 @@ import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
 import type { Attempts } from './attempts.ts'
-import { MAX_BATCHED_BYTES } from './batch-fetcher.ts'
+import { MAX_BATCHED_BYTES } from './batches.ts'
 import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
 import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
 import { nothingCame } from './pin-info.ts'

@@ -3,8 +3,7 @@ import type { Startable } from '@pinset/interface'
 import { Worker, type WorkerInit } from '@pinset/resources'
 
 import type { Attempts } from './attempts.ts'
-import { BatchFetcher } from './batch-fetcher.ts'
-import { pinAndUnpin } from './batches.ts'
+import { createFetchStep, pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'
 import type { RowContext } from './cursor.ts'
 import { handOver } from './hand-over.ts'
@@ -72,11 +71,11 @@ export function createSteps(parts: TrackerParts): Steps {
     (signal) => pinAndUnpin(parts, newPins, signal),
     { subscribe: () => [consensus.events.on('pin:apply', () => pinner.wake())] },
   )
-  const fetcher = new BatchFetcher(parts)
+  const fetchStep = createFetchStep(parts)
   const queued = [
     pinner,
     inBatches('ask the members for content', 'ask', sources.askFirst),
-    ...Array.from({ length: PARALLEL_BATCHES }, () => inBatches('fetch pins from members', 'batch', fetcher.step)),
+    ...Array.from({ length: PARALLEL_BATCHES }, () => inBatches('fetch pins from members', 'batch', fetchStep)),
     whenDue(
       'ask for content again',
       () => table.waitMs('ask-again'),

@@ -1,5 +1,7 @@
 /**
- * Tells one garbage collection what the pinset wants. Each pin protects its stored blocks, complete or not, unless:
+ * Prepares one garbage collection, and tells it what the pinset wants.
+ *
+ * Each pin protects its stored blocks, complete or not, unless:
  *
  * - it is over its quota,
  * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
@@ -12,19 +14,27 @@ import {
   type Pin,
   type PinMode,
   type PinRecord,
+  type PinStatus,
   type WantedPin,
   type WantedRoots,
 } from '@pinset/interface'
 import { bothVersionsOf, cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { setTimeout } from 'node:timers/promises'
 
 import { splitList, STATUS } from '../rpc/methods.ts'
+import type { Row } from './copy-row.ts'
 import { BATCH_ROWS, type JobContext } from './jobs.ts'
 import type { AdmittedParts } from './quota-guard.ts'
 
 /** A peer that cannot catch up must still be able to free its disk. */
 const CATCH_UP_MS = 5_000
 const CATCH_UP_AGAIN_MS = 30_000
+/** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
+const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
+/** A write may wait for the collection, so a long queue of unpins must not hold it up. */
+const UNPINS_WAIT_MS = 3_000
+const UNPINS_LOOK_MS = 20
 
 export class PinsetRoots implements WantedRoots {
   readonly #context: JobContext
@@ -150,5 +160,42 @@ export class PinsetRoots implements WantedRoots {
     const holders = new Set(pins.flatMap(holdersOf).filter((id) => id !== jobs.peerId && !this.#silent.has(id)))
     await Promise.all([...holders].map((holder) => ask(holder).catch(() => this.#silent.add(holder))))
     return pinned
+  }
+}
+
+/**
+ * Waits briefly for the queued unpins. Call this before a garbage collection, so that it treats their blocks as removed
+ * content.
+ */
+export async function waitForUnpins({ jobs, table, watch }: JobContext, signal: AbortSignal): Promise<void> {
+  const timeout = AbortSignal.timeout(UNPINS_WAIT_MS)
+  const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && table.failure === null
+
+  while (!timeout.aborted && canUnpin() && (await table.hasWork('unpin'))) {
+    await setTimeout(UNPINS_LOOK_MS, undefined, { signal })
+  }
+}
+
+/**
+ * Pins the stored content of all waiting rows, unless it exceeds a quota or the storage limit. Call this before a
+ * garbage collection. `WantedRoots` alone is not enough: the node learns the links inside an identity CID only from
+ * this call, and a pin costs a Kubo less than leases for all its blocks.
+ */
+export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext, signal: AbortSignal): Promise<void> {
+  for (let after: CID | null = null; ;) {
+    const rows: readonly Row[] = await table.list(UNFINISHED, after, BATCH_ROWS)
+    after = rows.at(-1)?.cid ?? null
+    if (after === null) return
+    const fitting = rows.filter(({ errorCode }) => errorCode !== 'ERR_NO_SPACE')
+    const { records } = await consensus.find(
+      fitting.map(({ cid }) => cid),
+      { signal },
+    )
+    const waiting = fitting.flatMap(({ queue, mode }, at) => {
+      const record = records[at]
+      // The node has pinned a complete copy already, and its hand-over may be removing that pin now.
+      return record === undefined || (queue === 'hand-over' && mode === record.pin.mode) ? [] : record
+    })
+    await ipfs.pinStored(await quotas.admitStored(waiting, new Map(), signal), { isThorough: true, signal })
   }
 }
