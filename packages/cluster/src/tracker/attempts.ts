@@ -4,6 +4,7 @@
  */
 import {
   type CompleteCopy,
+  DOES_NOT_FIT,
   NoSpaceError,
   NotArrivedError,
   type PinProgress,
@@ -12,7 +13,6 @@ import {
 
 import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-row.ts'
 import { beganIn, type Job, type JobContext } from './jobs.ts'
-import { measureNeededSpace } from './needed-space.ts'
 import { type Attempt, nothingCame } from './pin-info.ts'
 import type { Fetch } from './quota-guard.ts'
 
@@ -30,6 +30,11 @@ interface Running extends Attempt {
 
 const ARRIVING_SLICE_MS = 60_000
 const SILENT_SLICE_MS = 20_000
+
+/** The free space must grow by this factor and by these bytes, because it changes a little all the time. */
+const GROWTH = 1.1
+const GROWTH_BYTES = 1e6
+const MEASURE_MS = 2_000
 
 const GIVE_WAY = new Error('others wait for this slot')
 const CHANGED = new Error('the pinset has changed')
@@ -163,10 +168,7 @@ export class Attempts {
       return jobs.complete(job, await (wasComplete ? fetch(signal, () => {}) : quotas.fetch(record, signal, fetch)))
     } catch (error) {
       if (!signal.aborted) await watch.check()
-      if (error instanceof NoSpaceError) {
-        const { message, neededBytes } = await measureNeededSpace(this.#context, { row, freeBytes, error })
-        return { ...jobs.fail(row, message, error.code), queue: 'found', neededBytes }
-      }
+      if (error instanceof NoSpaceError) return await this.#afterNoSpace(row, freeBytes, error)
       if (error instanceof QuotaExceededError) return { ...jobs.fail(row, error, error.code), queue: 'found' }
       return this.#afterEnd(job, attempt, error)
     }
@@ -201,6 +203,26 @@ export class Attempts {
     })
     if (result === undefined || result instanceof Error) throw result ?? new Error('the IPFS node has sent no result')
     return result
+  }
+
+  /**
+   * A pin that does not fit is fetched again only when the free space has grown, or when a person asks for it. Call
+   * this after a health check.
+   *
+   * @param freeBytes - the free space before the attempt.
+   */
+  async #afterNoSpace(row: Row, freeBytes: number, error: NoSpaceError): Promise<RowChange> {
+    const { ipfs, jobs, watch } = this.#context
+    const left = watch.storage?.freeBytes ?? 0
+    const signal = AbortSignal.timeout(MEASURE_MS)
+    const [declared = Infinity] = await ipfs.stat([row.cid], { signal }).catch(() => [])
+
+    // Other pins may have taken the space. But the declared size may be false, so it counts only once.
+    const tooLittle = Math.max(left, row.neededBytes === 0 ? Math.min(freeBytes, declared) : freeBytes)
+    const neededBytes = Math.min(Math.ceil(tooLittle * GROWTH + GROWTH_BYTES), Number.MAX_SAFE_INTEGER)
+
+    const message = `${DOES_NOT_FIT} ${error.message} \`pinset retry\` tries again at once.`
+    return { ...jobs.fail(row, message, error.code), queue: 'found', neededBytes }
   }
 
   /** The change for an attempt that was ended, or has failed. */
