@@ -4,10 +4,10 @@ import { rmSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
 
 import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
+import type { PinTrackerInit } from '../src/tracker/context.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
 import { BATCH_ROWS } from '../src/tracker/jobs.ts'
 import { HAS_ROOTS } from '../src/tracker/sources.ts'
-import type { PinTrackerInit } from '../src/tracker/tracker-settings.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
   becomes,

@@ -1,5 +1,5 @@
-/** What all parts of the pin tracker share. */
-import type { Consensus, IpfsConnector, Logger, Rpc } from '@pinset/interface'
+/** The components and settings of the pin tracker. All its parts share them. */
+import type { Consensus, IpfsConnector, Logger, Pin, Rpc } from '@pinset/interface'
 
 import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
@@ -7,7 +7,6 @@ import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
 import type { ChangedPins } from './changed-pins.ts'
 import type { CopyTable } from './copy-table.ts'
-import type { TrackerSettings } from './tracker-settings.ts'
 
 export interface PinTrackerComponents {
   readonly consensus: Consensus
@@ -30,4 +29,41 @@ export interface TrackerContext extends PinTrackerComponents {
   readonly stopping: AbortSignal
   /** Call this when a row has changed or may have become due, or a step may have become possible. */
   readonly wake: () => void
+}
+
+export interface ScrubSettings {
+  /** A copy is checked when its last check is this old. */
+  readonly intervalMs: number
+  readonly bytesPerSecond: number
+}
+
+export interface PinTrackerInit extends Partial<typeof TRACKER_DEFAULTS> {
+  /** The folder of the table of copies. */
+  readonly directory: string
+  /** The number of attempts that may run at the same time, for each queue. */
+  readonly concurrency: number
+  /** Whether this peer has to pin the content. */
+  readonly isAllocatedHere: (pin: Pin) => boolean
+}
+
+type TrackerSettings = Readonly<Required<PinTrackerInit>>
+
+export const TRACKER_DEFAULTS = {
+  /** The pause before the first retry. It doubles up to `maxRetryDelayMs`. */
+  retryDelayMs: 1_000,
+  maxRetryDelayMs: 300_000,
+  /** The pause between two comparisons of the whole pinset with a Kubo, whose pins other programs can change. */
+  reconcileIntervalMs: 3_600_000,
+  /** How long the first attempt may run while others wait. */
+  firstSliceMs: 2_000,
+  /** After this time without data, the status of a pin says so. */
+  silentMs: 10_000,
+  /** How long a check of the bytes counts for `check`. */
+  freshMs: 600_000,
+  /** How long each holder of a pin waits for the one before it to record the size. */
+  sizeTurnMs: 2_000,
+  /** The pause between two looks at the quotas of stopped pins. */
+  quotaPauseMs: 1_000,
+  /** Null: no scrub. */
+  scrub: null as ScrubSettings | null,
 }

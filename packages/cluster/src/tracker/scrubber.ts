@@ -8,9 +8,9 @@ import type { Pin, PinRecord, VerifyOptions } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { setTimeout as delay } from 'node:timers/promises'
 
+import type { ScrubSettings } from './context.ts'
 import type { RowContext } from './cursor.ts'
 import type { Reconciler } from './reconciler.ts'
-import type { ScrubSettings } from './tracker-settings.ts'
 import type { Verifier } from './verifier.ts'
 
 interface ScrubContext extends RowContext {
