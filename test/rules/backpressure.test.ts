@@ -91,10 +91,14 @@ describe('a writer @long', () => {
     const [first, writer = first] = peers
     const { pauses, checks } = watchThrottle()
     for (let absent = 0; absent < 2 * maxBacklog; absent += pinsPerCheck) await pinList(writer, 'absent')
-    for (const { cluster } of peers) await until(() => cluster.catchUp())
+    for (const { cluster } of peers) {
+      await until(async () => ((await cluster.id()).pins?.byStatus.pin_error ?? 0) > maxBacklog)
+    }
 
     const checksWithAll = checks()
     while (checks() < checksWithAll + 2) await pinList(writer, 'absent')
+    // The first of these checks has had its responses now.
+    await pinList(writer, 'absent')
     expect(pauses()).toBe(0)
   })
 })
