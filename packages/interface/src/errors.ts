@@ -166,5 +166,7 @@ export function toError(thrown: unknown): Error {
 
 /** The message of any thrown value. */
 export function messageOf(thrown: unknown): string {
-  return toError(firstError(thrown)).message
+  // A new error would record a stack trace, which is slow.
+  const first = firstError(thrown)
+  return first instanceof Error ? first.message : String(first)
 }
