@@ -3,6 +3,7 @@ import type { AddedRoot, ClientAddOptions } from '@pinset/client'
 import { splitCar } from '@pinset/dag'
 import { countText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
 import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
 import { basename } from 'node:path'
 
@@ -10,7 +11,7 @@ import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { cannotRead } from '../files/read-files.ts'
 import { transferReporter } from '../views/progress.ts'
-import { pinRoots } from './block-sender.ts'
+import { endUpload, pinRoots } from './block-sender.ts'
 import type { Uploaded } from './uploader.ts'
 
 const READ_BYTES = 1 << 20
@@ -47,13 +48,16 @@ export async function uploadCarFiles(
   // One request has one name for its pins. If the names differ, each file gets its own request afterwards.
   const pinsLater = options.noPin !== true && paths.some((path) => optionsOf(path).pin?.name !== options.pin?.name)
   const expectedBytes = Math.max(0, totalBytes - storedBytes)
-  const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car', expectedBytes })
+  const uploadId = randomUUID()
+  const asPart = pinsLater && { noPin: true, uploadId }
+  const added = await client.add(files, { ...options, ...asPart, format: 'car', expectedBytes })
   if (added.length === 0) {
     throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
   }
   noteUnlinked(context, added[0])
 
   const roots = pinsLater ? await pinEachFile(context, paths, optionsOf, added[0]?.dagBytes ?? 0) : added
+  if (pinsLater) await endUpload(client, uploadId)
   return { roots, files: paths.length, bytes, unreadable: 0, changed: 0 }
 }
 

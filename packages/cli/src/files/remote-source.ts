@@ -2,11 +2,11 @@
  * The sources of `pinset state import --from` and `import-blocks`. The command reads them, so the peer needs no token
  * and no way to reach them.
  */
-import { carHeader } from '@pinset/dag'
 import { bytesText, countText, numberText } from '@pinset/model'
 import { copyContent, type Destination, hideSecrets, openSource, type PinToCopy, type Source } from '@pinset/sources'
 import { randomUUID } from 'node:crypto'
 
+import { endUpload } from '../add/block-sender.ts'
 import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
@@ -50,8 +50,7 @@ export async function copyPins(
     context.note('the content is not complete; to continue, run the same command again')
     throw error
   })
-  // An empty file ends the upload.
-  if (bytes > 0) await client.addCar([carHeader([])], { uploadId })
+  if (bytes > 0) await endUpload(client, uploadId)
   progress.remove()
   if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)
   for (const line of someOf([...failures].map(([cid, reason]) => `${cid}: ${reason}`))) context.note(line)

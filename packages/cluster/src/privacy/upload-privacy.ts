@@ -33,6 +33,13 @@ export class UploadPrivacy {
 
   /** Never rejects. */
   async endWithRoots(roots: readonly CID[], { rootsLinkToAll }: { readonly rootsLinkToAll: boolean }): Promise<void> {
+    const { noPin, uploadId } = this.#options
+    // The client pins these roots later, and then ends the upload.
+    if (noPin === true && uploadId !== undefined && rootsLinkToAll) {
+      this.#request?.joinUpload(uploadId)
+      return
+    }
+
     if (rootsLinkToAll && (await this.#announcer.arePinned(roots))) {
       this.#release()
       return
