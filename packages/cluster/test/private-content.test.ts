@@ -259,8 +259,9 @@ describe('PrivateContent.announcer', () => {
     const { consensus } = await start()
     await consensus.logChange(UPLOADERS_EXTENSION, { peerId: HOLDER.peerId, id: 'other', isWithdrawn: false })
 
-    for (const id of 'abcde')
+    for (const id of 'abcde') {
       await consensus.logChange(UPLOADERS_EXTENSION, { peerId: SELF.peerId, id, isWithdrawn: false })
+    }
 
     expect(listUploaders(consensus).map(({ id }) => id)).toEqual(['other', 'c', 'd', 'e'])
   })

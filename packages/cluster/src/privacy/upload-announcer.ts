@@ -124,7 +124,10 @@ export class UploadAnnouncer implements Startable {
         announcement.uploads.add(uploadId)
         release()
       },
-      untilMembersKnow: () => (announcement.spreading ??= this.#spread(revision)),
+      untilMembersKnow: () => {
+        announcement.spreading ??= this.#spread(revision)
+        return announcement.spreading
+      },
     }
   }
 
