@@ -156,11 +156,6 @@ export async function pinRoots(
   return pinned
 }
 
-/** Tells the peer that pins cover the blocks of all requests with this id. */
-export async function endUpload(client: PinsetClient, uploadId: string): Promise<void> {
-  await client.addCar([carHeader([])], { uploadId })
-}
-
 /** Some proxies end a response as if it was complete when they lose the peer. */
 function endedEarly(): CommandError {
   return new CommandError('the answer of the peer ended early; run the command again', { exitCode: EXIT.timedOut })

@@ -9,9 +9,10 @@ import { basename } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
+import { endUpload } from '../files/end-upload.ts'
 import { cannotRead } from '../files/read-files.ts'
 import { transferReporter } from '../views/progress.ts'
-import { endUpload, pinRoots } from './block-sender.ts'
+import { pinRoots } from './block-sender.ts'
 import type { Uploaded } from './uploader.ts'
 
 const READ_BYTES = 1 << 20

@@ -6,11 +6,11 @@ import { bytesText, countText, numberText } from '@pinset/model'
 import { copyContent, type Destination, hideSecrets, openSource, type PinToCopy, type Source } from '@pinset/sources'
 import { randomUUID } from 'node:crypto'
 
-import { endUpload } from '../add/block-sender.ts'
 import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
+import { endUpload } from './end-upload.ts'
 
 export interface RemoteSource extends Source {
   /**
