@@ -113,7 +113,10 @@ export const FACTOR = number(-1, 1_000_000)
 export const REVISION = number(0, Number.MAX_SAFE_INTEGER)
 
 /** A UUID of any version. */
-export const UUID: Parameter<string> = lazyParameter(() => z.uuid(expecting('a UUID')))
+export const UUID = parsedText({ examples: ['3f2b8c1e-5a7d-4e9b-8c6f-1d2e3a4b5c6d'] }, (text) => {
+  if (!z.regexes.uuid().test(text)) throw new RangeError(isNot(text, 'a UUID'))
+  return text
+})
 
 /** One of these words. */
 export function word<const Word extends string>(words: readonly Word[]): Parameter<Word> {
