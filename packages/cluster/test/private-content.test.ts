@@ -1,5 +1,6 @@
 import {
   BLOCK_LIST_LIMITS,
+  CommitOutcomeUnknownError,
   DEFAULT_PIN_OPTIONS,
   type PeerId,
   type PinStatus,
@@ -242,6 +243,13 @@ describe('PrivateContent.announcer', () => {
     await content.announcer?.flush()
 
     expect(hasAnnounced(consensus, SELF.peerId)).toBe(true)
+  })
+
+  it('says what to do when the quorum is lost during the announcement', async () => {
+    const { consensus, content } = await start()
+    vi.spyOn(consensus, 'logChange').mockRejectedValueOnce(new CommitOutcomeUnknownError('no response'))
+
+    await expect(content.announcer?.announce({})).rejects.toThrow(/pinset cluster status.*nothing has changed/u)
   })
 
   it('never withdraws the announcement of a process that has crashed', async () => {

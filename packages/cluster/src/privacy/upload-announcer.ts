@@ -174,7 +174,8 @@ export class UploadAnnouncer implements Startable {
       if (!(err instanceof CommitOutcomeUnknownError)) throw err
 
       // Only the announcement may have taken effect.
-      const message = 'the upload could not begin without a quorum; nothing has changed, so you can repeat it'
+      const message =
+        'the upload could not begin without a quorum; `pinset cluster status` shows which peers to start; nothing has changed, so you can repeat it'
       throw new NoLeaderError(message, { cause: err })
     }
   }
