@@ -43,6 +43,24 @@ async function run(line: string): Promise<string> {
   return `${code} ${stdout}${stderr}`
 }
 
+describe('an upload that the node has not stored', () => {
+  // A pin of such a CID would be public, and would publish the file as soon as it arrives.
+  it.each(['POST /add', 'pinset add'])('names no CID: %s', async (way) => {
+    const files = Object.fromEntries(Array.from({ length: 400 }, (_, at) => [`diary/${at}`, randomUUID()]))
+    const admitBlocks = vi.spyOn(peer.node.blockLists, 'admitBlocks').mockRejectedValue(new Error('the node is broken'))
+    onTestFinished(() => admitBlocks.mockRestore())
+
+    const output =
+      way === 'pinset add'
+        ? await run(`add ${await peer.writeFiles(files)}`)
+        : (await peer.ask('root', way, multipart(Object.entries(files).map(([path, content]) => ({ path, content })))))
+            .text
+
+    expect(admitBlocks).toHaveBeenCalled()
+    expect(output).not.toMatch(/\b(?:Qm|baf)\w{40}/u)
+  })
+})
+
 describe('a folder that has just become private', () => {
   it('keeps a pin of its file hidden, also while the node still takes it for public', async () => {
     const { '': folder, page = '' } = await peer.add('root', 'visibility=public', { page: 'taken back' })

@@ -1,10 +1,11 @@
 import { NoLeaderError } from '@pinset/interface'
+import { PendingEntries } from '@pinset/unixfs'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { request as httpRequest } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
 import { cidText, json, lines, multipart, send } from '../../../test/peers/index.ts'
 import { fail, override, recordAllCalls, recordCalls } from '../../../test/peers/overrides.ts'
@@ -215,6 +216,12 @@ describe('endpoints/content.ts', () => {
     await using fixture = await startApi({ heartbeatMs: 1 })
     const { url } = fixture
     await shared.addUser('alice', 'pin')
+    // Otherwise only a long upload has entries before its end.
+    using _ = vi.spyOn(PendingEntries.prototype, 'takeStored').mockImplementation(async function (
+      this: PendingEntries,
+    ) {
+      return this.takeAll()
+    })
     const firstIsAdded = Promise.withResolvers<void>()
     override(
       cluster,

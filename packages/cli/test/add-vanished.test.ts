@@ -38,9 +38,8 @@ async function addWhile(moment: 'listed' | 'examined', change: () => void): Prom
     next?.()
     next = undefined
   }
-  // The note is about the pipe. After a slow note, the command prints the file before it opens `z`.
-  const slowNote = (): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
-  return await pinset(['add', tree], moment === 'listed' ? { onNote: once } : { onNote: slowNote, onOutput: once })
+  // The note is about the pipe. The command examines the rest of the folder in the same turn, and opens `z` later.
+  return await pinset(['add', tree], { onNote: moment === 'listed' ? once : () => queueMicrotask(once) })
 }
 
 const KINDS = {

@@ -3,6 +3,7 @@ export type { Built, PutBlock } from './blocks.ts'
 export { type Builder, createBuilder } from './builder.ts'
 export { createShard, type DirectoryEntry, hashName } from './directory.ts'
 export { encodeNode, type UnixfsNode as NewNode } from './encode.ts'
+export { PendingEntries } from './pending-entries.ts'
 export { resolveOptions, type Settings } from './settings.ts'
 export { buildTree, type BuiltEntry } from './tree.ts'
 export {

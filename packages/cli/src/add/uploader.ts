@@ -2,7 +2,7 @@
 import { type AddedRoot, ApiError, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
 import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
 import { attempt } from '@pinset/model'
-import { createBuilder, resolveOptions } from '@pinset/unixfs'
+import { createBuilder, PendingEntries, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'
@@ -63,7 +63,7 @@ interface Upload {
   /** The number of files that earlier attempts have collected for printing. */
   seen: number
   /** Entries that are not printed yet. Directories come last, as in `ipfs add`. */
-  readonly files: AddedEntry[]
+  readonly files: PendingEntries
   readonly directories: Map<string, AddedEntry>
   /** Send all blocks without asking, so that one request protects all of them from garbage collection. */
   sendsAll: boolean
@@ -116,7 +116,7 @@ export class Uploader {
       optionsOf,
       storedBytes,
       seen: 0,
-      files: [],
+      files: new PendingEntries(),
       directories: new Map(),
       sendsAll: false,
     }
@@ -183,7 +183,7 @@ export class Uploader {
     const pause = (): Promise<void> | undefined =>
       this.#pause(signal, async () => {
         cache.saveIfDue()
-        await print?.(files.splice(0))
+        await print?.(await files.takeStored((cids) => has(cids, true, signal)))
       })
     const builder = createBuilder(unixfs, (block) => sender.put(block) ?? pause())
     const hasDags = (cids: readonly CID[]): Promise<readonly boolean[]> => has(cids, false, signal)
@@ -196,7 +196,7 @@ export class Uploader {
       if (built === undefined) return { ...counts, roots: [] }
       // With the id, the last request promises that the root links to the blocks of all parts.
       const added = await sender.finish(built.cid, { ...optionsOf(counts), ...(!walk.hasUnusedBlocks && { uploadId }) })
-      await print?.([...files, ...directories.values()])
+      await print?.([...files.takeAll(), ...directories.values()])
       const only = isWrapped ? undefined : paths[0]
       const contentBytes = only?.stats.isFile() === true ? counts.bytes : 0
       const root = { ...added, path: toText(only?.path ?? ''), contentBytes, dagBytes: built.dagBytes }
@@ -246,7 +246,7 @@ export class Uploader {
         upload.seen = Math.max(upload.seen, counts.files)
         if (state === 'stored' && !printsAll) return
         if (stats.isDirectory()) upload.directories.set(path, entry())
-        else if (!isRepeated) upload.files.push(entry())
+        else if (!isRepeated) upload.files.add(entry())
       },
     }
   }

@@ -1,6 +1,7 @@
 /** Stores an upload, protects it until it has its pins, and keeps it private if it gets none. */
 import type { AddedEntry, AddSource, ImportOptions, Lease } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
+import { PendingEntries } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
 import type { ClusterComponents } from '../components.ts'
@@ -42,13 +43,19 @@ export async function* importEntries(
     })
   }
 
+  const pending = new PendingEntries()
+  const hasBlocks = (cids: readonly CID[]): Promise<readonly boolean[]> =>
+    ipfs.has(cids, { blocks: true, signal: options.signal })
+
   try {
     if (options.noPin === true) await privacy?.announceToAll()
 
     const gather = (root: CID): AsyncIterable<Uint8Array> => gatherBlocks(components, root, options)
     for await (const entry of ipfs.add(entriesFromSource(entries), { ...options, meter, onLease, gather })) {
       rootsLinkToAll = entry.droppedBlocks === undefined && entry.uncheckedBlocks === undefined
-      yield entry
+      pending.add(entry)
+      // The roots get their lease when the node has all blocks.
+      yield* hasRoots || privacy === undefined ? pending.takeAll() : await pending.takeStored(hasBlocks)
     }
     if (!hasRoots) privacy?.endWithoutRoots()
   } finally {

@@ -9,7 +9,7 @@ import { pinset as pb } from '../../generated/messages.js'
 import { REMOVED_MS } from './private-copies.ts'
 
 const MAX_UPLOADERS = 512
-/** A peer can still withdraw at most two announcements. So it never loses the newest one that has to stay. */
+/** A peer may still withdraw its two newest announcements. The third covers all its older uploads without a pin. */
 const MAX_PER_PEER = 3
 
 const announcement = z.object({ peerId: field.text({ max: 128 }), id: field.text({ max: 64 }) })
