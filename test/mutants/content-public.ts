@@ -88,7 +88,7 @@ export const publicMutants: readonly Mutant[] = [
   {
     id: 'content-public-foreign-beats-private-pin',
     file: 'packages/ipfs-node/src/access.ts',
-    find: "if (db.get(BELOW_PRIVATE_PIN, bytes) !== undefined) return 'in-private-pin'",
+    find: "if (hasParent === 1 && db.get(BELOW_PRIVATE_PIN, bytes) !== undefined) return 'in-private-pin'",
     replace: '',
     harm: 'A pin without a visibility publishes a file of a private pin.',
     test: { file, name: 'in a removed public pin' },

@@ -31,6 +31,9 @@ type Kind = Exclude<IpfsRoot['state'], 'private' | 'not-public'>
  */
 type RootsState = 'outdated' | 'catching-up' | 'current'
 
+/** What the index knows about one multihash. Null: it has no block. */
+type Facts = Readonly<Record<'hasRoot' | 'hasParent' | 'hasContent', 0 | 1 | null>>
+
 /** The node remembers this many CIDs that are not pinned. */
 const MAX_REMEMBERED = 10_000
 const MAX_UNDECIDED = 128
@@ -38,8 +41,11 @@ const MAX_UNDECIDED = 128
 const MAX_PUBLIC_PINS = 4
 const NOT_DENIED = 'NOT (SELECT isDenied(multihash, codec) FROM blocks AS block WHERE block.id = above.id)'
 /** A pin alone can cause a row, also an undecided pin. So a row counts only if it has had bytes, or has a link. */
-const KNOWS_CONTENT = `SELECT 1 FROM blocks WHERE multihash = ? AND (
-  length > 0 OR EXISTS (SELECT 1 FROM links WHERE child = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
+const FACTS = `SELECT EXISTS (SELECT 1 FROM roots WHERE multihash = ?) AS hasRoot,
+    max(EXISTS (SELECT 1 FROM links WHERE child = blocks.id)) AS hasParent,
+    max(length > 0 OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id)) AS hasContent
+  FROM blocks WHERE multihash = ?`
+const WAS_PRIVATE_PIN = `SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`
 /** A private pin has no row in `roots` until it is removed. */
 const BELOW_PRIVATE_PIN = `WITH RECURSIVE above (id) AS (
     SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
@@ -134,24 +140,27 @@ export class Access {
     if (!this.#init.isPrivate) return true
     if (pin === undefined) return this.#isIn(cid, 'public') || this.#isIn(cid, 'foreign')
     // The index may not have the newest links of a running fetch yet.
-    const sql = `SELECT 1 FROM roots WHERE cid = ? AND kind = 'public' AND isRecursive`
-    return (this.#isCurrent && this.#store.db.get(sql, pin.bytes) !== undefined) || this.#isIn(cid, 'public')
+    const sql = `SELECT 1 FROM roots WHERE multihash = ? AND cid = ? AND kind = 'public' AND isRecursive`
+    const isPublicPin = this.#isCurrent && this.#store.db.get(sql, pin.multihash.bytes, pin.bytes) !== undefined
+    return isPublicPin || this.#isIn(cid, 'public')
   }
 
   /** See `Provenance`. */
   provenance(cid: CID): Provenance {
     const { db } = this.#store
     const { bytes } = cid.multihash
-    // Most CIDs of an import are new to the node. One query shows this.
-    const any = 'SELECT 1 FROM blocks WHERE multihash = ? UNION ALL SELECT 1 FROM roots WHERE multihash = ?'
-    if (db.get(any, bytes, bytes) === undefined || !this.#init.isPrivate || this.#isIn(cid, 'public')) return 'unknown'
-    if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`, bytes) !== undefined) return 'private'
+    const { hasRoot, hasParent, hasContent } = db.get(FACTS, bytes, bytes) as Facts
+    // Most CIDs of new pins have no root and no parent, and need no further query.
+    const isIn = (kind: Kind): boolean => (hasRoot === 1 || hasParent === 1) && this.#isIn(cid, kind)
+
+    if (!this.#init.isPrivate || isIn('public')) return 'unknown'
+    if (hasRoot === 1 && db.get(WAS_PRIVATE_PIN, bytes) !== undefined) return 'private'
     // The node may have made an empty block itself.
-    if (db.get(KNOWS_CONTENT, bytes) === undefined || findEmptyBlock(cid) !== undefined) return 'unknown'
+    if ((hasContent !== 1 && hasParent !== 1) || findEmptyBlock(cid) !== undefined) return 'unknown'
     if (!this.#isCurrent) return 'undecided'
 
-    if (db.get(BELOW_PRIVATE_PIN, bytes) !== undefined) return 'in-private-pin'
-    return this.#isIn(cid, 'foreign') ? 'foreign' : 'private'
+    if (hasParent === 1 && db.get(BELOW_PRIVATE_PIN, bytes) !== undefined) return 'in-private-pin'
+    return isIn('foreign') ? 'foreign' : 'private'
   }
 
   /** Call this for each uploaded block. Somebody may have searched for it before, but it has not come from outside. */
@@ -242,11 +251,11 @@ export class Access {
   #change({ cid, state, mode }: IpfsRoot): void {
     const { db } = this.#store
     if (state === 'not-public') {
-      db.run(`DELETE FROM roots WHERE cid = ? AND kind = 'public'`, cid.bytes)
+      db.run(`DELETE FROM roots WHERE multihash = ? AND cid = ? AND kind = 'public'`, cid.multihash.bytes, cid.bytes)
       return
     }
 
-    db.run(`DELETE FROM roots WHERE cid = ? OR (multihash = ? AND kind <> 'public')`, cid.bytes, cid.multihash.bytes)
+    db.run(`DELETE FROM roots WHERE multihash = ? AND (cid = ? OR kind <> 'public')`, cid.multihash.bytes, cid.bytes)
     if (state === 'private') return
     db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, state, Number(mode === 'recursive'))
   }

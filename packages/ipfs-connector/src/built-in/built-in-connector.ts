@@ -136,11 +136,12 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   }
 
   async *ownPins(options?: AbortOptions): AsyncGenerator<readonly CID[]> {
-    for (let after: CID | undefined; ;) {
+    for (let after = 0; ;) {
       const page = await this.#call('ownPins', { owner: this.#owner, after }, options)
-      after = page.at(-1)
-      if (after === undefined) return
-      yield page
+      if (page.cids.length === 0) return
+
+      after = page.position
+      yield page.cids
     }
   }
 

@@ -71,8 +71,8 @@ export interface NodeCalls {
   pinStored(request: Owned<Pins>): readonly (CompleteCopy | undefined)[]
   fetch(request: Owned<Pins> & { readonly sources: readonly string[]; readonly stallMs: number }): readonly Fetched[]
   unpin(request: Owned<Cids & Revision>): void
-  /** One page. An empty page is the last one. */
-  ownPins(request: Owned<{ readonly after: CID | undefined }>): readonly CID[]
+  /** One page. `after` is 0, or the position from the page before. An empty page is the last one. */
+  ownPins(request: Owned<{ readonly after: number }>): Cids & { readonly position: number }
   stat(request: Cids): readonly (number | undefined)[]
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
   sizes(request: Pins & { readonly maxBytes?: number | undefined }): readonly (number | undefined)[]

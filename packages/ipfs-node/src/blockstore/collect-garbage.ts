@@ -84,14 +84,14 @@ interface Step {
 }
 
 interface Reference {
-  readonly key: number | string
+  readonly key: number
   readonly value: number
   readonly isIndexed: 0 | 1
 }
 
 const REFERENCES = [
-  { table: 'links', index: 'linksByChild', key: 'parent', value: 'child', first: 0 },
-  { table: 'pins', index: 'pinsByBlock', key: 'cid', value: 'block', first: '' },
+  { table: 'links', index: 'linksByChild', key: 'parent', value: 'child' },
+  { table: 'pins', index: 'pinsByBlock', key: 'serial', value: 'block' },
 ]
 const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)
   AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
@@ -303,12 +303,12 @@ function mayEndLease({ db }: BlockStore, { expiredMs = Infinity, neededBytes = 0
  * table and in an index, so this compares both.
  */
 async function checkReferences({ db }: BlockStore, signal: AbortSignal): Promise<void> {
-  for (const { table, index, key, value, first } of REFERENCES) {
+  for (const { table, index, key, value } of REFERENCES) {
     const sql = `
       SELECT ${key} AS key, ${value} AS value, EXISTS (
         SELECT 1 FROM ${table} INDEXED BY ${index} WHERE ${value} = a.${value} AND ${key} = a.${key}
       ) AS isIndexed FROM ${table} a WHERE (${key}, ${value}) > (?, ?) ORDER BY ${key}, ${value} LIMIT ${SEARCH_ROWS}`
-    for (let after: Reference | undefined = { key: first, value: 0, isIndexed: 1 }; after !== undefined;) {
+    for (let after: Reference | undefined = { key: 0, value: 0, isIndexed: 1 }; after !== undefined;) {
       await setImmediate(undefined, { signal })
       const page: Reference[] = db.all(sql, after.key, after.value)
       if (page.some(({ isIndexed }) => isIndexed === 0)) db.discard(new Error(`${table} and ${index} differ`))

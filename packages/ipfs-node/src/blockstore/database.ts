@@ -15,7 +15,7 @@ import { setImmediate } from 'node:timers/promises'
 import { NodeError } from '../errors.ts'
 
 /** An index with another number is rebuilt. */
-const FORMAT = 3
+const FORMAT = 4
 const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE;
   PRAGMA auto_vacuum = INCREMENTAL;
@@ -25,7 +25,12 @@ const SETTINGS = `
   PRAGMA cache_size = -8192;
   PRAGMA temp_store = MEMORY;
 `
-/** A codec is REAL, because reading an INTEGER above 2^53 throws. */
+/**
+ * A codec is REAL, because reading an INTEGER above 2^53 throws.
+ *
+ * Each index of hashes costs one written page for each new row. So a pin is found through its block, and not by its
+ * CID.
+ */
 const SCHEMA = `
   BEGIN EXCLUSIVE;
   CREATE TABLE IF NOT EXISTS packs (
@@ -56,15 +61,16 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS links (parent INTEGER, child INTEGER, PRIMARY KEY (parent, child)) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS linksByChild ON links (child);
   CREATE TABLE IF NOT EXISTS pins (
-    cid TEXT PRIMARY KEY,
+    serial INTEGER PRIMARY KEY,
+    cid BLOB NOT NULL,
     block INTEGER NOT NULL,
     isRecursive INTEGER NOT NULL,
     owner TEXT NOT NULL
-  ) WITHOUT ROWID;
-  CREATE INDEX IF NOT EXISTS pinsByBlock ON pins (block);
+  );
+  CREATE UNIQUE INDEX IF NOT EXISTS pinsByBlock ON pins (block, cid);
   CREATE TABLE IF NOT EXISTS roots (
     id INTEGER PRIMARY KEY,
-    cid BLOB NOT NULL UNIQUE,
+    cid BLOB NOT NULL,
     multihash BLOB NOT NULL,
     codec REAL NOT NULL,
     kind TEXT NOT NULL,

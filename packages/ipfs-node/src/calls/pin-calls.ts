@@ -103,8 +103,7 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
       call.report()
       const sizes: (number | undefined)[] = []
       for (const pin of wanted.map((each) => toPin(each, ''))) {
-        const isMeasured = maxBytes === undefined || (pins.copy(pin)?.bytes ?? Infinity) <= maxBytes
-        sizes.push(isMeasured ? await dagSize(store, pin, call.signal) : undefined)
+        sizes.push(await dagSize(store, pin, { maxBytes, signal: call.signal }))
       }
       return sizes
     },

@@ -14,12 +14,24 @@ type Child = Pick<BlockRow, 'id' | 'pack' | 'length' | 'pending' | 'dagBytes'>
 const CHILDREN = 'SELECT id, pack, length, pending, dagBytes FROM links JOIN blocks ON id = child WHERE parent = ?'
 /** Other calls can run after this many rows. */
 const ROWS_PER_TURN = 5_000
+const COMPLETE_ROOT = 'SELECT length, dagBytes FROM blocks WHERE multihash = ? AND codec = ? AND pending = 0'
 
-/** The bytes of the distinct blocks of a pin. Undefined if blocks are missing. */
-export async function dagSize(store: Store, pin: Omit<Pin, 'owner'>, signal: AbortSignal): Promise<number | undefined> {
-  const { index } = store
-  if (!pin.isRecursive) return index.size(pin.cid.multihash.bytes)
-  if (index.pending(pin.cid) !== 0) return undefined
+/** The bytes of the distinct blocks of a pin. Undefined if blocks are missing, or if it may exceed `maxBytes`. */
+export async function dagSize(
+  store: Store,
+  pin: Omit<Pin, 'owner'>,
+  { maxBytes = Infinity, signal }: { readonly maxBytes?: number | undefined; readonly signal: AbortSignal },
+): Promise<number | undefined> {
+  const { db, index } = store
+  const { multihash, code } = pin.cid
+  if (!pin.isRecursive) {
+    const length = index.size(multihash.bytes)
+    return length !== undefined && length <= maxBytes ? length : undefined
+  }
+
+  const root = db.get<Pick<BlockRow, 'length' | 'dagBytes'>>(COMPLETE_ROOT, multihash.bytes, code)
+  if (root === undefined || root.dagBytes > maxBytes) return undefined
+  if (root.dagBytes === root.length) return root.length
 
   const bytes = await storedBytes(store, pin, signal)
   // Garbage collection may have deleted blocks in the meantime.

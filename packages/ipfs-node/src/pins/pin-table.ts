@@ -1,5 +1,6 @@
 /** The pins of this node. They are in the database of the block store, so garbage collection sees each pin at once. */
-import { cidText, parseCid } from '@pinset/model'
+import type { CallResult } from '@pinset/ipfs-connector'
+import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
@@ -12,12 +13,15 @@ export interface Pin {
 }
 
 interface Row {
-  readonly cid: string
+  readonly serial: number
+  readonly cid: Uint8Array
   readonly isRecursive: number
   readonly owner: string
 }
 
 const PAGE_ROWS = 1024
+/** Takes the values of `keysOf`. Both versions of a CID have the same block. */
+const HAS_CID = 'block = (SELECT id FROM blocks WHERE multihash = ? AND codec = ?) AND cid = ?'
 
 export class PinTable {
   readonly #store: Pick<BlockStore, 'db' | 'index'>
@@ -46,16 +50,17 @@ export class PinTable {
   }
 
   get(cid: CID): Pin | undefined {
-    const row = this.#store.db.get<Row>('SELECT * FROM pins WHERE cid = ?', cidText(cid))
+    const row = this.#store.db.get<Row>(`SELECT isRecursive, owner FROM pins WHERE ${HAS_CID}`, ...keysOf(cid))
     return row && { cid, isRecursive: row.isRecursive === 1, owner: row.owner }
   }
 
   put({ cid, isRecursive, owner }: Pin): void {
     const { db, index } = this.#store
-    const sql = 'INSERT OR REPLACE INTO pins VALUES (?, ?, ?, ?)'
+    const sql = `INSERT INTO pins (cid, block, isRecursive, owner) VALUES (?, ?, ?, ?)
+      ON CONFLICT DO UPDATE SET isRecursive = excluded.isRecursive, owner = excluded.owner`
     db.transaction(() => {
       const { id } = index.reserve(cid)
-      db.run(sql, cidText(cid), id, Number(isRecursive), owner)
+      db.run(sql, cid.bytes, id, Number(isRecursive), owner)
       // The pin may have been recursive until now.
       if (!isRecursive) index.renewLease(id, { hadPin: true })
     })
@@ -67,16 +72,16 @@ export class PinTable {
    * @returns false, and changes nothing, for any other pin.
    */
   putIfNewAndComplete({ cid, isRecursive, owner }: Pin): boolean {
-    const sql = `INSERT OR IGNORE INTO pins SELECT ?, id, 1, ? FROM blocks
+    const sql = `INSERT OR IGNORE INTO pins (cid, block, isRecursive, owner) SELECT ?, id, 1, ? FROM blocks
       WHERE multihash = ? AND codec = ? AND pending = 0`
-    return isRecursive && this.#store.db.run(sql, cidText(cid), owner, cid.multihash.bytes, cid.code).changes > 0
+    return isRecursive && this.#store.db.run(sql, cid.bytes, owner, cid.multihash.bytes, cid.code).changes > 0
   }
 
   /** Begins the lease of the content, also if it had no pin. */
   delete(cid: CID): void {
     const { db, index } = this.#store
     db.transaction(() => {
-      const row = db.get<{ block: number }>('DELETE FROM pins WHERE cid = ? RETURNING block', cidText(cid))
+      const row = db.get<{ block: number }>(`DELETE FROM pins WHERE ${HAS_CID} RETURNING block`, ...keysOf(cid))
       const id = row?.block ?? index.find(cid)?.id
       if (id !== undefined) index.renewLease(id, { hadPin: true })
     })
@@ -84,23 +89,28 @@ export class PinTable {
 
   /** The CIDs of all pins. Reads one page at a time, so a pin that changes meanwhile may be missing. */
   *list(): Generator<CID> {
-    let page = this.page(null, undefined, PAGE_ROWS)
-    while (page.length > 0) {
-      yield* page
-      page = this.page(null, page.at(-1), PAGE_ROWS)
+    let page = this.page(null, 0, PAGE_ROWS)
+    while (page.cids.length > 0) {
+      yield* page.cids
+      page = this.page(null, page.position, PAGE_ROWS)
     }
   }
 
-  /** The CIDs of the next pins of this owner. Null: of all owners. */
-  page(owner: string | null, after: CID | undefined, limit: number): CID[] {
-    const sql = 'SELECT cid FROM pins WHERE cid > ? AND owner = coalesce(?, owner) ORDER BY cid LIMIT ?'
-    return this.#store.db.all<Row>(sql, after?.toString() ?? '', owner, limit).map(({ cid }) => parseCid(cid))
+  /** The pins of this owner after a position, the oldest first. Null: of all owners. */
+  page(owner: string | null, after: number, limit: number): CallResult<'ownPins'> {
+    const sql = 'SELECT serial, cid FROM pins WHERE serial > ? AND owner = coalesce(?, owner) ORDER BY serial LIMIT ?'
+    const rows = this.#store.db.all<Row>(sql, after, owner, limit)
+    return { cids: rows.map(({ cid }) => cidFromBytes(cid)), position: rows.at(-1)?.serial ?? after }
   }
 
   /** The CIDs of pins with missing or damaged blocks. */
   damaged(limit: number): string[] {
     const sql = `SELECT cid FROM blocks INDEXED BY incompleteBlocks CROSS JOIN pins ON block = id
       WHERE pending > 0 AND (isRecursive OR pack IS NULL OR isDamaged) LIMIT ?`
-    return this.#store.db.all<Row>(sql, limit).map(({ cid }) => cid)
+    return this.#store.db.all<Row>(sql, limit).map(({ cid }) => cidFromBytes(cid).toString())
   }
+}
+
+function keysOf({ multihash, code, bytes }: CID): readonly [Uint8Array, number, Uint8Array] {
+  return [multihash.bytes, code, bytes]
 }
