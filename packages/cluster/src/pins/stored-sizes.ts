@@ -50,7 +50,7 @@ interface Question extends PromiseWithResolvers<number | undefined> {
   readonly request: PinRequest
 }
 
-/** For larger content, the second write costs little beside the transfer. */
+/** For larger content, the second write costs little compared with the transfer. */
 const MAX_BYTES = 1 << 20
 /** A hanging node must not hold up the writes. But on a busy peer, a shorter wait would only add the second write. */
 const WAIT_MS = 1_000
@@ -153,7 +153,7 @@ export class StoredSizes {
 
   async #drain(): Promise<void> {
     this.#isAsking = true
-    // The other pins of this turn come first.
+    // Let the other requests of this turn of the event loop join the first call.
     await Promise.resolve()
 
     while (this.#questions.length > 0) {
@@ -192,7 +192,7 @@ export async function measureForMember(
   return sizes.map((bytes) => bytes ?? null)
 }
 
-/** A Kubo would read all blocks. */
+/** Only a node with an index is asked for sizes. A Kubo would read all blocks to measure a pin. */
 function hasWorkingIndex({ ipfs, watch }: Pick<StoredSizesComponents, 'ipfs' | 'watch'>): boolean {
   return ipfs.hasIndex && watch.error === null
 }

@@ -2,12 +2,12 @@
  * Tells the IPFS node which pins are public, and which unpinned CIDs it may look for outside of the cluster.
  *
  * The node stores its public pins with a position. After each start, it gets the later changes, or the whole pinset if
- * the log cannot tell them. This waits until the peer has caught up: a pin may have become private meanwhile.
+ * the log lacks them. This waits until the peer has caught up: a pin may have become private meanwhile.
  *
  * Invariant: the node gets a position only with or after all changes up to this position.
  *
- * New pins gather into batches. A public pin that the node learns late is only private for longer, and a private pin
- * only makes the node forget that it has read this CID from outside.
+ * New pins gather into batches. This delay is safe for a public pin, whose content only stays private for longer. A
+ * private pin only makes the node forget that it has read this CID from outside; `untilPrivate` waits for that.
  */
 import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus/internal'
 import type {
@@ -295,7 +295,7 @@ export class PublicRoots implements Startable {
     return await this.#sendGathered(signal)
   }
 
-  /** Sends the changes that the node has missed. If the log cannot tell them, it prepares the whole pinset. */
+  /** Sends the changes that the node has missed. If the log lacks them, it prepares the whole pinset. */
   async #begin(instance: string, signal: AbortSignal): Promise<void> {
     const { access, consensus } = this.#components
     this.#instance = instance

@@ -63,7 +63,7 @@ const RENEWAL_MS = 24 * 3_600_000
 const REST_MS = 1_000
 /** How long a stop waits for the last withdrawal. */
 const STOP_MS = 1_000
-/** The parts of further uploads keep the announcement in place. */
+/** The limit for `Announcement.uploads`. Beyond it, a part is never released, so its announcement stays. */
 const MAX_UPLOADS = 10_000
 
 export class UploadAnnouncer implements Startable {

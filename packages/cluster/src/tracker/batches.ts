@@ -47,7 +47,7 @@ async function pinStored(
     batch.filter((_, at) => areLimited[at] === false),
   )
 
-  // A quota never costs a copy.
+  // A complete copy stays pinned, also if its owner has a quota.
   const allowed = batch.filter(
     (job, at) => !sources.has(job) && (areLimited[at] === false || job.row.mode === 'recursive'),
   )
@@ -108,8 +108,8 @@ function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): bool
 /**
  * The step for the queue `batch`. A pin that fails gets an attempt of its own, which reports the reason.
  *
- * A batch is limited by its bytes, and this limit follows the speed of the line. A call that takes too long is cut, so
- * new pins never wait long. Its remaining pins stay in batches as long as each call completes some.
+ * A batch is limited by its bytes, and this limit follows the speed of the network. A call is aborted after a fixed
+ * time, so new pins never wait long. Its remaining pins stay in this queue if the call has completed at least one pin.
  */
 export function createFetchStep(context: JobContext): Step {
   let maxBytes = BATCH_BYTES.first
@@ -137,7 +137,7 @@ export function createFetchStep(context: JobContext): Step {
   }
 }
 
-/** `wasCut`: the call has not ended by itself. Then `copies` has the pins that had arrived by then. */
+/** `wasCut`: the call has timed out or failed. Then `copies` has the pins that had already arrived. */
 async function fetchBatch(
   { ipfs, jobs }: JobContext,
   batch: readonly Job[],

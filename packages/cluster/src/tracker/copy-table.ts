@@ -134,7 +134,7 @@ export class CopyTable {
   failure: Error | null = null
   /**
    * Work that begins before the next request, by its key. So it shares one write, and no request can miss it. It holds
-   * no pins or CIDs, because they are dear for the garbage collector.
+   * no pins or CIDs, because they are expensive for the garbage collector of JavaScript.
    */
   readonly gathered = new Map<string, KeyedWork>()
   readonly #init: CopyTableInit

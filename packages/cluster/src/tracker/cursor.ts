@@ -34,7 +34,7 @@ interface CursorContext extends JobContext {
 interface Missed {
   readonly after: number
   readonly upTo: number
-  /** The state is another one, as after a snapshot or a rollback. So even a pin with an old revision may be new. */
+  /** The state was replaced, as by a snapshot or a rollback. So even a pin with an old revision may be new. */
   readonly isReplaced: boolean
 }
 
@@ -212,7 +212,7 @@ export class Cursor {
   /**
    * Drops the new pins, and searches for the changes that the table lacks.
    *
-   * @param upTo - Infinity if the pinset has to tell the end.
+   * @param upTo - the last missed revision. Infinity: the revision of the pinset when the search begins.
    */
   #miss(upTo: number, { isReplaced = false } = {}): void {
     const earlier = this.#missed
@@ -272,7 +272,7 @@ export class Cursor {
 
     const works = cids.flatMap((cid, at): NewWork | [] => {
       const record = records[at]
-      // A new size is no change.
+      // If only the size of a pin was recorded, there is no work.
       if (record !== undefined && record.modifiedIndex <= after) return []
       return { cid, queue: jobs.firstQueue(record), pinBytes: record?.pin.bytes, search: 'unknown' }
     })

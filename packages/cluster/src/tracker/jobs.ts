@@ -1,7 +1,8 @@
 /**
  * What all steps of the tracker share. A job is a taken row together with its pin.
  *
- * A row says only which step comes next. Each step reads the pinset again, so it never acts on an old pin.
+ * A row says only which step comes next. A step reads the pinset again for the rows of the table, so it never acts
+ * on an old pin. The rows of `NewPins` need no read, because they move to the table when their pin changes.
  */
 import {
   type CompleteCopy,
@@ -45,7 +46,7 @@ const LARGE_BYTES = 100e6
 /** In one hour, the log names at most so many pins of each kind. */
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
-/** By default, a resting pin is searched for at least every six hours. */
+/** The longest pause between searches for a resting pin, as a multiple of `maxRetryDelayMs`: six hours by default. */
 const RESTING_FACTOR = 72
 /** After a source has failed, the pause is this multiple of the time that the pin has waited. */
 const MEMBER_PAUSE_FACTOR = 4
@@ -163,7 +164,7 @@ export class Jobs {
     return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#context.table.nowMs + Math.ceil(delayMs) }
   }
 
-  /** When to ask about a pin again whose source has failed, as `RowFields.askMs`. */
+  /** The next `RowFields.askMs` of a pin that has origins, or whose source has failed. */
   nextAskMs({ changedMs }: Row, { origins }: Pin): number {
     const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
     const ageMs = Date.now() - changedMs

@@ -83,7 +83,7 @@ export class NewPins {
     return this.#all.get(key)?.row
   }
 
-  /** In no certain order. */
+  /** In no particular order. */
   get rows(): readonly Row[] {
     return Array.from(this.#all.values(), ({ row }) => row)
   }
@@ -93,7 +93,7 @@ export class NewPins {
     return this.#waiting.batch.size
   }
 
-  /** All changes up to this revision have left the memory. */
+  /** Each new pin up to this revision is complete, or has moved to the table. */
   get settledRevision(): number {
     const [oldest] = this.#all.values()
     return oldest === undefined ? Infinity : oldest.record.modifiedIndex - 1
@@ -146,7 +146,8 @@ export class NewPins {
   }
 
   /**
-   * A CID may still have a row from an earlier pin, whose removal runs now. Only this row keeps the calls in order.
+   * Moves a pin to the table if its CID has a row there. The removal of an earlier pin may be running, and only that
+   * row keeps the calls to the node in order.
    *
    * @returns the other pins.
    */

@@ -35,7 +35,7 @@ const MAX_PAUSE_MS = 3_600_000
 const REPAIR_MS = 5_000
 /** Each pin counts as at least this many bytes, so that a million tiny pins are throttled too. */
 const PIN_BYTES = 64 << 10
-/** For a larger copy, a call of its own costs little beside the reading. */
+/** For a larger copy, a call of its own costs little compared with reading its blocks. */
 const MAX_BATCHED_BYTES = 1 << 20
 
 /**
@@ -161,7 +161,7 @@ async function scrubOne(
   }
 }
 
-/** Waits as long as the limit of the speed demands for this many pins, and returns the options of their check. */
+/** Waits until the rate limit allows this many pins, and returns the options for their check. */
 async function prepareCheck(
   pins: number,
   { intervalMs, bytesPerSecond }: ScrubSettings,

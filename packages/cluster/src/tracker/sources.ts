@@ -2,8 +2,9 @@
  * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets into a
  * queue of its own. So pins that nobody has delay no other pin.
  *
- * Such pins rest: the members are asked about them again only when one returns or stores more blocks. This peer
- * counts as a member too, if its node has an index.
+ * Such pins rest: no timer asks about a single one, unless it has origins. A _sweep_ asks the members about all resting
+ * pins. It runs when a member returns or its stored bytes change, and otherwise every six hours. This peer counts as a
+ * member too, if its node has an index.
  */
 import type { PeerId, Pin } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
@@ -40,11 +41,11 @@ interface Source {
 
 const NOBODY_HAS_IT = 'no peer of the cluster has the content, and no other IPFS node can be asked'
 const UNKNOWN_BYTES = Number.MAX_SAFE_INTEGER
-/** The least time between two ends of all pauses, as a part of the longest pause. */
+/** A member that returns shortens all retry pauses, at most once in this part of `maxRetryDelayMs`. */
 const SKIP_PAUSE_SHARE = 0.1
 /** A busy member gets blocks all the time. So the pause after a sweep is this multiple of its duration. */
 const SWEEP_PAUSE_FACTOR = 50
-/** A member may have gained as many bytes as it has deleted. */
+/** A sweep also runs without a visible change, because a member may have gained as many bytes as it has deleted. */
 const SWEEP_ANYWAY_MS = 6 * 3_600_000
 /** A larger cluster gets longer pauses between its probes. */
 const MEMBERS_PER_PROBE_PAUSE = 4
@@ -208,7 +209,7 @@ export class Sources {
     )
   }
 
-  /** Adds a source for those of the other CIDs whose first blocks the node of this peer has. */
+  /** Uses the node of this peer for each CID that has no source yet, if this node has its first block. */
   async #addOwnNode(
     cids: readonly CID[],
     sources: readonly (Source | undefined)[],

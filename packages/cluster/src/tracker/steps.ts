@@ -29,7 +29,7 @@ export interface Steps extends Startable {
 
 /** Pins that nobody has may use this part of the time. */
 const ASK_AGAIN_SHARE = 0.1
-/** One batch uses the line while another one waits for its first response, or for the disk. */
+/** One batch uses the network while another one waits for its first response, or for the disk. */
 const PARALLEL_BATCHES = 2
 const SCRUB_RETRY_MS = 5_000
 

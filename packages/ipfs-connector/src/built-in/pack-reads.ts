@@ -27,7 +27,7 @@ let lateGroups = 0
 let lastWait: Promise<unknown> = Promise.resolve()
 
 /**
- * Writes a block stream, as fast as the caller takes it. Does not check hashes.
+ * Yields a block stream, only as fast as the caller takes it. Does not check hashes.
  *
  * @param askNode - gets a block stream from the node.
  */
