@@ -86,8 +86,8 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-missed-removal-erases-memory',
     file: `${node}/access.ts`,
-    find: "WHERE cid = ? AND kind = 'public'`, cid.bytes",
-    replace: 'WHERE cid = ?`, cid.bytes',
+    find: "AND cid = ? AND kind = 'public'`,",
+    replace: 'AND cid = ?`,',
     harm: 'After a restart, a pin without a visibility publishes a removed private pin.',
     test: restart,
   },

@@ -12,6 +12,33 @@ const inline = ({ cid, bytes }: Block): Block => ({ cid: CID.createV1(cid.code, 
 const COPY = { bytes: expect.any(Number) as unknown, checkedMs: expect.any(Number) as unknown }
 const [one, two] = [rawBlock('one'), rawBlock('two')]
 
+describe('PinTable', () => {
+  it('has separate pins for both versions of a CID', async () => {
+    const { table } = (await openTestNode()).pins
+    const first = { ...toPin(one), cid: CID.parse('QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn') }
+    const second = { ...first, cid: first.cid.toV1() }
+    table.put(first)
+    expect(table.get(second.cid)).toBeUndefined()
+
+    table.put(second)
+    table.delete(first.cid)
+    expect([table.get(first.cid), table.get(second.cid)]).toEqual([undefined, second])
+  })
+
+  it('lists each pin once, although listed pins change or go between the pages', async () => {
+    const { table } = (await openTestNode()).pins
+    const three = rawBlock('three')
+    for (const block of [one, two, three]) table.put(toPin(block))
+
+    const first = table.page(null, 0, 2)
+    table.put({ ...toPin(one), isRecursive: false })
+    table.delete(two.cid)
+    const listed = [...first.cids, ...table.page(null, first.position, 2).cids]
+
+    expect(listed.map(String)).toEqual([one, two, three].map(({ cid }) => cid.toString()))
+  })
+})
+
 describe('Pins.addPresent', () => {
   it('pins an identity CID without a fetch, if its links are stored and it is not too long', async () => {
     const node = await openTestNode()
