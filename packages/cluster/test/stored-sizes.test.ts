@@ -12,8 +12,10 @@ import { FakeIpfs } from './fakes/fake-ipfs.ts'
 const requestFor = ({ cid }: { readonly cid: CID }): PinRequest => ({ ...DEFAULT_PIN_OPTIONS, cid })
 const SELF = 'alice' as PeerId
 
-function createSizes(ipfs: StoredSizesComponents['ipfs']): StoredSizes {
-  const parts = { ipfs, watch: { error: null }, privateContent: { isOnNoMember: () => false } }
+function createSizes(ipfs: StoredSizesComponents['ipfs'], maxBytes: number | null = null): StoredSizes {
+  const view = { usage: async () => ({ bytes: 0, maxBytes }), [Symbol.asyncDispose]: async () => {} }
+  const consensus = { state: async () => view }
+  const parts = { consensus, ipfs, watch: { error: null }, privateContent: { isOnNoMember: () => false } }
   // A single pin asks no other member.
   return new StoredSizes(parts as unknown as StoredSizesComponents, SELF)
 }
@@ -44,9 +46,14 @@ describe('StoredSizes', () => {
     })
   })
 
-  it('leaves the requests of owners with a possible quota as they are', () => {
-    const request = { ...requestFor(leaf()), owner: 'alice' }
-    expect(createSizes(new FakeIpfs()).complete(request)).toBe(request)
+  it.each([
+    [null, 600],
+    [1e6, 600],
+    [1000, undefined],
+  ])('gives the pin of an owner a size only with plenty of room: a quota of %s bytes', async (maxBytes, bytes) => {
+    const sizes = createSizes({ hasIndex: true, sizes: async () => [600] }, maxBytes)
+
+    expect((await sizes.complete({ ...requestFor(leaf()), owner: 'alice' })).bytes).toBe(bytes)
   })
 
   it('does not hold up further writes after the node has failed', async () => {

@@ -76,7 +76,7 @@ export class StoredSizes {
   complete<Request extends PinRequest>(given: Request): Request | Promise<Request> {
     const request = withInlineSize(given)
     const canAsk = hasWorkingIndex(this.#components) && performance.now() >= this.#pausedUntilMs
-    if (!canAsk || hasOwner(request) || !this.#isWorthAsking(request)) return request
+    if (!canAsk || !this.#isWorthAsking(request)) return request
 
     const question = { request, ...Promise.withResolvers<number | undefined>() }
     this.#questions.push(question)
@@ -159,7 +159,14 @@ export class StoredSizes {
     while (this.#questions.length > 0) {
       const questions = this.#questions.splice(0, PIN_MANY_LIMITS.maxPins)
       const sizes = await this.#measure(questions.map(({ request }) => request))
-      for (const [at, { resolve }] of questions.entries()) resolve(sizes[at])
+      const found = questions.flatMap(({ request }, at): Found | [] => {
+        const bytes = sizes[at]
+        return bytes === undefined ? [] : { request, bytes, holders: [this.#self] }
+      })
+
+      const fitting = await this.#selectWithinQuotas(found, {}).catch(() => [])
+      const admitted = new Map(fitting.map(({ request, bytes }) => [request, bytes]))
+      for (const { request, resolve } of questions) resolve(admitted.get(request))
     }
     this.#isAsking = false
   }
