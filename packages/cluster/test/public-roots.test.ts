@@ -193,6 +193,17 @@ describe('PublicRoots', () => {
     await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
   })
 
+  it('sends a full batch of new pins without a pause', async () => {
+    await using node = await start()
+    await node.following.flush()
+    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
+    await node.consensus.put(pinOf('trailer'))
+    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
+
+    await node.consensus.putAll(Array.from({ length: 2048 }, (_, n) => pinOf(`film ${n}`)))
+    await vi.waitFor(() => expect(node.roots.size).toBe(2049), WAIT)
+  })
+
   it('lets new private pins gather, until somebody needs them', async () => {
     await using node = await start()
     await node.following.flush()

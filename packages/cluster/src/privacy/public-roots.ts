@@ -327,7 +327,7 @@ export class PublicRoots implements Startable {
   async #sendGathered(signal: AbortSignal): Promise<number> {
     const { pace, watch } = this.#components
     const isIdle = this.#gathered.size === 0 && this.#pages === 'none'
-    const waitMs = isIdle ? 0 : this.#nextBatchMs - performance.now()
+    const waitMs = isIdle || this.#gathered.size >= BATCH_ROOTS ? 0 : this.#nextBatchMs - performance.now()
     if (waitMs > 0) return waitMs
 
     // In a stream, new pins arrive during each batch. Only later callers of `flush` wait for them.
