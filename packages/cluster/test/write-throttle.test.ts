@@ -69,6 +69,16 @@ describe('WriteThrottle', () => {
     expect(throttle.admit(pinsPerCheck - 1)).toBeUndefined()
   })
 
+  it('admits half as many pins after a pause that was too short', async () => {
+    const { throttle, rpc } = await createThrottle([0, BEHIND, BEHIND], 200)
+    const { ended } = await findPause(throttle)
+    await ended
+    const calls = rpc.calls.length
+
+    void throttle.admit(pinsPerCheck / 2)
+    await vi.waitFor(() => expect(rpc.calls.length).toBeGreaterThan(calls), WAIT)
+  })
+
   it('ends the wait of a client that has left', async () => {
     const backlogs = [0, BEHIND, BEHIND]
     const { throttle } = await createThrottle(backlogs)

@@ -19,6 +19,8 @@ export interface WriteThrottleComponents {
 export const THROTTLE_DEFAULTS = {
   /** The voters are asked after this many new pins. So a few pins never wait, and cause no request. */
   pinsPerCheck: 1024,
+  /** Each pause that reaches its limit halves that number, down to this one. */
+  minPinsPerCheck: 64,
   /** A voter is behind if it has more pins to fetch than this. */
   maxBacklog: 2048,
   maxPauseMs: 2_000,
@@ -28,6 +30,7 @@ export const THROTTLE_DEFAULTS = {
 export class WriteThrottle {
   readonly #components: WriteThrottleComponents
   readonly #settings: typeof THROTTLE_DEFAULTS
+  #pinsPerCheck: number
   #uncheckedPins = 0
   #isChecking = false
   #pause: PromiseWithResolvers<void> | undefined
@@ -35,6 +38,7 @@ export class WriteThrottle {
   constructor(components: WriteThrottleComponents, settings = THROTTLE_DEFAULTS) {
     this.#components = components
     this.#settings = settings
+    this.#pinsPerCheck = settings.pinsPerCheck
   }
 
   /**
@@ -44,14 +48,14 @@ export class WriteThrottle {
    */
   admit(pins: number, { signal }: AbortOptions = {}): Promise<void> | undefined {
     this.#uncheckedPins += pins
-    if (this.#uncheckedPins >= this.#settings.pinsPerCheck && !this.#isChecking) void this.#check()
+    if (this.#uncheckedPins >= this.#pinsPerCheck && !this.#isChecking) void this.#check()
 
     return this.#pause && raceSignal(this.#pause.promise, signal)
   }
 
   /** No write waits for the first responses, because the members usually keep up. */
   async #check(): Promise<void> {
-    const { maxPauseMs, pollMs } = this.#settings
+    const { maxPauseMs, minPinsPerCheck, pinsPerCheck, pollMs } = this.#settings
     const signal = AbortSignal.timeout(maxPauseMs)
     this.#isChecking = true
 
@@ -64,6 +68,7 @@ export class WriteThrottle {
       // The pause has reached its limit, or this peer has stopped.
     }
 
+    this.#pinsPerCheck = signal.aborted ? Math.max(this.#pinsPerCheck / 2, minPinsPerCheck) : pinsPerCheck
     this.#pause?.resolve()
     this.#pause = undefined
     this.#uncheckedPins = 0
