@@ -124,6 +124,25 @@ describe('a pin that succeeds', () => {
   })
 })
 
+describe('new pins that exceed one batch', () => {
+  it('use both workers, one for the newest pins and one for the oldest', async () => {
+    const pins = sizedPins(100, 1 << 20)
+    addBob(1 << 20)
+    ipfs.immediate = false
+    await startQuietly({ firstSliceMs: 3_600_000 })
+    const fetch = vi.spyOn(ipfs, 'fetch')
+
+    await putTogether(pins)
+    await eventually(() => expect(fetch).toHaveBeenCalledTimes(2))
+
+    const fetched = fetch.mock.calls.map(([batch]) => new Set(batch.map(({ cid }) => cid.toString())))
+    expect(fetched).toEqual(
+      [pins.slice(-8), pins.slice(0, 8)].map((batch) => new Set(batch.map(({ cid }) => cid.toString()))),
+    )
+    expect((await tracker.counts(100)).byStatus).toEqual({ pinning: 16, pin_queued: 84 })
+  })
+})
+
 describe('a new pin whose batch still runs', () => {
   const pin = pinOf('slow', { bytes: 1 })
 

@@ -3,7 +3,7 @@ import type { CompleteCopy } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { Row, RowChange } from './copy-row.ts'
-import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
+import { BATCH_ROWS, type Job, type JobContext, selectFitting, type Step } from './jobs.ts'
 import type { NewPins } from './new-pins.ts'
 
 /** A larger pin gets an attempt of its own, which shows its progress and can give way to other pins. */
@@ -111,12 +111,16 @@ function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): bool
  * A batch is limited by its bytes, and this limit follows the speed of the network. A call is aborted after a fixed
  * time, so new pins never wait long. Its remaining pins stay in this queue if the call has completed at least one pin.
  */
-export function createFetchStep(context: JobContext): Step {
+export function createFetcher(context: JobContext): { readonly step: Step; readonly maxBytes: () => number } {
   let maxBytes = BATCH_BYTES.first
 
-  return async (due, signal) => {
+  const step: Step = async (due, signal) => {
     const { jobs, settings } = context
-    const batch = selectFitting(due, maxBytes)
+    const batch = selectFitting(
+      due.toSorted((a, b) => a.row.dueMs - b.row.dueMs),
+      maxBytes,
+    )
+    const isFull = batch.reduce((sum, { row }) => sum + row.sourceBytes, 0) > maxBytes / 2
 
     const limitMs = 2 * settings.firstSliceMs
     const startMs = performance.now()
@@ -124,7 +128,7 @@ export function createFetchStep(context: JobContext): Step {
 
     const hasTimeLeft = performance.now() - startMs < limitMs / 3
     if (wasCut) maxBytes = Math.max(maxBytes / 2, BATCH_BYTES.min)
-    else if (hasTimeLeft && batch.length < due.length) maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
+    else if (hasTimeLeft && isFull) maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
 
     const mayContinue = wasCut && copies.some((copy) => copy !== undefined)
     const changes = new Map<Job, RowChange>()
@@ -135,6 +139,8 @@ export function createFetchStep(context: JobContext): Step {
     }
     return due.map((job) => (changes.has(job) ? (changes.get(job) ?? null) : {}))
   }
+
+  return { step, maxBytes: () => maxBytes }
 }
 
 /** `wasCut`: the call has timed out or failed. Then `copies` has the pins that had already arrived. */
@@ -155,17 +161,6 @@ async function fetchBatch(
     outer.throwIfAborted()
     return { copies: await ipfs.pinStored(pins, { signal: outer }).catch(() => []), wasCut: true }
   }
-}
-
-/** The most urgent jobs that fit into `maxBytes`, and at least one. */
-function selectFitting(due: readonly Job[], maxBytes: number): readonly Job[] {
-  const sorted = due.toSorted((a, b) => a.row.dueMs - b.row.dueMs)
-  let bytes = 0
-  for (const [at, { row }] of sorted.entries()) {
-    bytes += row.sourceBytes
-    if (bytes > maxBytes && at > 0) return sorted.slice(0, at)
-  }
-  return sorted
 }
 
 /**

@@ -221,6 +221,19 @@ export function beganIn({ queue }: Pick<Row, 'queue'>): FirstQueue {
   return queue === 'hand-over' || queue === 'unpin' ? queue : 'new'
 }
 
+/** The first items whose `sourceBytes` fit into `maxBytes`, and at least one. */
+export function selectFitting<Item extends Pick<Job, 'row'>>(
+  items: readonly Item[],
+  maxBytes: number,
+): readonly Item[] {
+  let bytes = 0
+  for (const [at, { row }] of items.entries()) {
+    bytes += row.sourceBytes
+    if (bytes > maxBytes && at > 0) return items.slice(0, at)
+  }
+  return items
+}
+
 /** What the node knows about these pins. Empty if it does not respond in time. */
 export async function askForCopies(
   { ipfs, watch }: JobContext,

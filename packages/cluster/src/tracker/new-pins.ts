@@ -8,7 +8,7 @@ import type { PeerId, PinRecord } from '@pinset/interface'
 
 import type { Queue, Row, RowChange } from './copy-row.ts'
 import type { KeyedWork } from './copy-table.ts'
-import { BATCH_ROWS, type Step, type JobContext } from './jobs.ts'
+import { BATCH_ROWS, selectFitting, type Step, type JobContext } from './jobs.ts'
 
 /** The queues whose steps take many pins at once. */
 const BATCH_QUEUES = ['new', 'ask', 'batch'] as const
@@ -40,6 +40,8 @@ export class NewPins {
   readonly #waiting: Record<BatchQueue, Set<NewPin>> = { new: new Set(), ask: new Set(), batch: new Set() }
   /** When the last batch of the queue `new` began, as in `performance.now()`. */
   #lastBatchMs = -Infinity
+  /** The queues whose last batch took the newest pins, and left older pins waiting. */
+  readonly #overtaken = new Set<BatchQueue>()
 
   /** @param onChange - called after each step. */
   constructor(context: JobContext, onChange: () => void) {
@@ -107,9 +109,13 @@ export class NewPins {
     return Math.max(0, this.#lastBatchMs + this.#context.pace.gatherMs() - performance.now())
   }
 
-  /** Like `Jobs.runDue`. If the step throws, its pins begin again in the table. */
-  async runDue(queue: BatchQueue, stopping: AbortSignal, step: Step): Promise<void> {
-    const running = this.#take(queue)
+  /**
+   * Like `Jobs.runDue`. If the step throws, its pins begin again in the table.
+   *
+   * @param maxBytes - see `selectFitting`.
+   */
+  async runDue(queue: BatchQueue, stopping: AbortSignal, step: Step, maxBytes = Infinity): Promise<void> {
+    const running = this.#take(queue, maxBytes)
     if (running.pins.length === 0) return
     const signal = AbortSignal.any([stopping, running.abort.signal])
 
@@ -129,11 +135,25 @@ export class NewPins {
     }
   }
 
-  /** Takes uploads first, and then the newest pins. So nobody waits for the end of a long list. */
-  #take(queue: BatchQueue): RunningStep {
-    const waiting = this.#waiting[queue]
+  /**
+   * Uploads come first. Otherwise the batches take the newest and the oldest pins in turns. So a new pin does not wait
+   * for the end of a long list, and an old pin does not wait for the end of a stream.
+   */
+  #select(queue: BatchQueue, maxBytes: number): readonly NewPin[] {
+    const waiting = [...this.#waiting[queue]]
+    const takesOldest = this.#overtaken.delete(queue)
     const rank = ({ work }: NewPin): number => Number(work.isUrgent === true)
-    const pins = [...waiting].sort((a, b) => rank(a) - rank(b)).slice(-BATCH_ROWS)
+    const sorted = (takesOldest ? waiting : waiting.toReversed()).toSorted((a, b) => rank(b) - rank(a))
+
+    const selected = new Set(selectFitting(sorted.slice(0, BATCH_ROWS), maxBytes))
+    if (!takesOldest && selected.size < waiting.length) this.#overtaken.add(queue)
+    // The pins keep their order for the next queue.
+    return waiting.filter((pin) => selected.has(pin))
+  }
+
+  #take(queue: BatchQueue, maxBytes: number): RunningStep {
+    const waiting = this.#waiting[queue]
+    const pins = this.#select(queue, maxBytes)
     const running = { pins, abort: new AbortController() }
 
     for (const pin of pins) {

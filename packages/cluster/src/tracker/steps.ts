@@ -3,7 +3,7 @@ import type { Startable } from '@pinset/interface'
 import { Worker, type WorkerInit } from '@pinset/resources'
 
 import type { Attempts } from './attempts.ts'
-import { createFetchStep, pinAndUnpin } from './batches.ts'
+import { createFetcher, pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'
 import type { RowContext } from './cursor.ts'
 import { handOver } from './hand-over.ts'
@@ -55,12 +55,12 @@ export function createSteps(parts: TrackerParts): Steps {
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
   const waitMsOf = (queue: BatchQueue): number => Math.min(newPins.waitMs(queue), table.waitMs(queue))
   /** Such a worker for a queue that has rows in memory and in the table. */
-  const inBatches = (task: string, queue: BatchQueue, step: Step): Worker =>
+  const inBatches = (task: string, queue: BatchQueue, step: Step, maxBytes?: () => number): Worker =>
     whenDue(
       task,
       () => waitMsOf(queue),
       async (signal) => {
-        await newPins.runDue(queue, signal, step)
+        await newPins.runDue(queue, signal, step, maxBytes?.())
         await jobs.runDue(queue, signal, step)
       },
     )
@@ -71,11 +71,13 @@ export function createSteps(parts: TrackerParts): Steps {
     (signal) => pinAndUnpin(parts, newPins, signal),
     { subscribe: () => [consensus.events.on('pin:apply', () => pinner.wake())] },
   )
-  const fetchStep = createFetchStep(parts)
+  const fetcher = createFetcher(parts)
   const queued = [
     pinner,
     inBatches('ask the members for content', 'ask', sources.askFirst),
-    ...Array.from({ length: PARALLEL_BATCHES }, () => inBatches('fetch pins from members', 'batch', fetchStep)),
+    ...Array.from({ length: PARALLEL_BATCHES }, () =>
+      inBatches('fetch pins from members', 'batch', fetcher.step, fetcher.maxBytes),
+    ),
     whenDue(
       'ask for content again',
       () => table.waitMs('ask-again'),
