@@ -85,7 +85,12 @@ describe('PinTracker: reconciliation', () => {
     const caughtUp = Promise.withResolvers<void>()
     let isKnown = false
     if (isUnreadable) {
-      consensus.unapplied = async () => ({ lastIndex: 0, pins: () => (isKnown ? [] : null), mayChange: () => true })
+      consensus.unapplied = async () => ({
+        lastIndex: 0,
+        pins: () => (isKnown ? [] : null),
+        unpins: () => [],
+        mayChange: () => true,
+      })
     } else {
       consensus.caughtUp = caughtUp.promise
     }
@@ -122,7 +127,12 @@ describe('PinTracker: reconciliation', () => {
     const lastIndex = hasPins ? consensus.revision : 0
     consensus = await startConsensus()
     consensus.caughtUp = new Promise(() => {})
-    consensus.unapplied = async () => ({ lastIndex, pins: () => (hasPins ? [pin] : []), mayChange: () => true })
+    consensus.unapplied = async () => ({
+      lastIndex,
+      pins: () => (hasPins ? [pin] : []),
+      unpins: () => [],
+      mayChange: () => true,
+    })
     tracker = createTracker()
     await tracker.start()
     await expect.poll(() => tracker.isBehind, WAIT).toBe(false)

@@ -3,6 +3,7 @@ import type { Pin } from '@pinset/interface'
 import { rmSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
 
+import { findUnapplied } from '../../consensus/src/unapplied.ts'
 import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
 import type { PinTrackerInit } from '../src/tracker/context.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
@@ -207,6 +208,40 @@ describe('an absent pin that is removed and pinned again while the changes gathe
     await consensus.logUnpin(pin.cid)
     await eventually(() => expect(finish.mock.calls.flat(3)).toContain(null))
     await consensus.put(pin)
+
+    expect(await tracker.complete([pin.cid])).toEqual([])
+  })
+})
+
+describe('an absent pin whose removal is applied again after a crash', () => {
+  it('does not count as complete, also when it is pinned again', async () => {
+    const pin = pinOf('absent')
+    vi.spyOn(ipfs, 'fetch').mockRejectedValue(new Error('nobody has it'))
+    await startQuietly({ maxRetryDelayMs: 1 })
+    await consensus.put(pin)
+    await becomes(pin, 'pin_error')
+    await stopTracker()
+
+    // The removal has reached the log and the table, but not the stored pinset.
+    const table = new CopyTable({ directory, onChange() {}, onInterrupt() {}, onFailure() {} })
+    await table.open()
+    for await (const rows of table.pages()) await table.finish(rows.map((row) => [row, null]))
+    await table.close()
+    const unapplied = await findUnapplied([], async (visit) => {
+      visit({ request: { kind: 'unpin', removal: { cid: pin.cid } } } as Parameters<typeof visit>[0])
+      const lastIndex = consensus.position().revision + 1
+      return { lastIndex, isComplete: true, isDecided: () => false, isDataLost: () => false }
+    })
+    vi.spyOn(consensus, 'unapplied').mockResolvedValue(unapplied)
+    vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
+
+    vi.spyOn(consensus, 'ready').mockRejectedValue(new Error('this peer still catches up'))
+    await startTracker()
+    expect(await tracker.complete([pin.cid])).toEqual([])
+
+    await consensus.logUnpin(pin.cid)
+    await consensus.put(pin)
+    await becomes(pin, 'pin_error')
 
     expect(await tracker.complete([pin.cid])).toEqual([])
   })

@@ -17,12 +17,14 @@ export async function findUnapplied(
   const isKnown = (): boolean => {
     if (!commands.isDecided()) return commands.isComplete
     affected.pins.clear()
+    affected.unpins.length = 0
     affected.subjects.clear()
     return true
   }
   return {
     lastIndex: commands.lastIndex,
     pins: () => (isKnown() && !commands.isDataLost() ? [...affected.pins.values()] : null),
+    unpins: () => (commands.isDecided() ? [] : [...affected.unpins]),
     mayChange: (subject) => !isKnown() || (affected.subjects.size > 0 && affected.subjects.has(keyOf(subject))),
   }
 }
@@ -30,6 +32,7 @@ export async function findUnapplied(
 /** Everything that some commands change. */
 class Affected {
   readonly pins = new Map<string, { readonly cid: CID; readonly mode: PinMode | undefined }>()
+  readonly unpins: CID[] = []
   readonly subjects = new Set<string>()
   readonly #extensions: readonly Extension[]
 
@@ -49,7 +52,11 @@ class Affected {
         return
       case 'unpin':
       case 'unpin-many':
-        return listCids(request).forEach((cid) => this.#change({ kind: 'pin', cid }))
+        for (const cid of listCids(request)) {
+          this.unpins.push(cid)
+          this.#change({ kind: 'pin', cid })
+        }
+        return
       case 'update-many':
         return listCids(request).forEach((cid) => this.#keep(cid, undefined))
       case 'extension': {

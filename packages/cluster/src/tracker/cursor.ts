@@ -70,6 +70,12 @@ export class Cursor {
     const { consensus, table } = this.#context
     const unapplied = await consensus.unapplied()
     this.#unapplied = new Set(unapplied.pins()?.map(({ cid }) => rowKey(cid)))
+
+    // The table may have these changes from before a crash, while the pinset lacks them. So a missing row proves nothing.
+    for (const key of [...this.#unapplied, ...unapplied.unpins().map(rowKey)]) {
+      this.#add({ cid: key, queue: 'new', search: 'unknown' })
+    }
+
     this.#unsubscribe.push(
       consensus.events.on('pin:apply', (event) => this.#receive(event)),
       consensus.events.on('snapshot:install', ({ revision }) => this.#miss(revision, { isReplaced: true })),

@@ -26,6 +26,8 @@ export interface UnappliedEntries {
    * damaged, or an entry cannot be read.
    */
   pins(): readonly { readonly cid: CID; readonly mode: PinMode | undefined }[] | null
+  /** The CIDs that the readable entries unpin. */
+  unpins(): readonly CID[]
   /** True for every subject if an entry cannot be read. */
   mayChange(subject: EntrySubject): boolean
 }
