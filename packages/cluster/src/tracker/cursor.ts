@@ -71,7 +71,7 @@ export class Cursor {
     const unapplied = await consensus.unapplied()
     this.#unapplied = new Set(unapplied.pins()?.map(({ cid }) => rowKey(cid)))
 
-    // The table may have these changes from before a crash, while the pinset lacks them. So a missing row proves nothing.
+    // After a crash, the table may have these changes although the pinset lacks them. So a missing row proves nothing.
     for (const key of [...this.#unapplied, ...unapplied.unpins().map(rowKey)]) {
       this.#add({ cid: key, queue: 'new', search: 'unknown' })
     }
@@ -86,7 +86,8 @@ export class Cursor {
     this.#revision = Math.min(table.revision, revision)
     // If the table is ahead of the log, somebody may have put an older state back.
     const isAhead = table.revision > Math.max(revision, unapplied.lastIndex)
-    this.#miss(Infinity, { isReplaced: isAhead || history !== table.notes.history })
+    const isLogDamaged = unapplied.pins() === null
+    this.#miss(Infinity, { isReplaced: isAhead || isLogDamaged || history !== table.notes.history })
     await this.#worker.start()
   }
 
