@@ -54,7 +54,7 @@ interface Question extends PromiseWithResolvers<number | undefined> {
 const MAX_BYTES = 1 << 20
 /** A hanging node must not hold up the writes. But on a busy peer, a shorter wait would only add the second write. */
 const WAIT_MS = 1_000
-/** Several writes of a list run at the same time, so the free quota must hold this many of them. */
+/** Several writes run at the same time, so the free quota must hold this many of them. */
 const QUOTA_MARGIN = 8
 const PAUSE_AFTER_FAILURE_MS = 5_000
 
@@ -159,16 +159,21 @@ export class StoredSizes {
     while (this.#questions.length > 0) {
       const questions = this.#questions.splice(0, PIN_MANY_LIMITS.maxPins)
       const sizes = await this.#measure(questions.map(({ request }) => request))
-      const found = questions.flatMap(({ request }, at): Found | [] => {
-        const bytes = sizes[at]
-        return bytes === undefined ? [] : { request, bytes, holders: [this.#self] }
-      })
-
-      const fitting = await this.#selectWithinQuotas(found, {}).catch(() => [])
-      const admitted = new Map(fitting.map(({ request, bytes }) => [request, bytes]))
-      for (const { request, resolve } of questions) resolve(admitted.get(request))
+      void this.#respond(questions, sizes)
     }
     this.#isAsking = false
+  }
+
+  /** Never rejects. A slow read of the quotas holds up no later question. */
+  async #respond(questions: readonly Question[], sizes: readonly (number | undefined)[]): Promise<void> {
+    const found = questions.flatMap(({ request }, at): Found | [] => {
+      const bytes = sizes[at]
+      return bytes === undefined ? [] : { request, bytes, holders: [this.#self] }
+    })
+
+    const fitting = await this.#selectWithinQuotas(found, {}).catch(() => [])
+    const admitted = new Map(fitting.map(({ request, bytes }) => [request, bytes]))
+    for (const { request, resolve } of questions) resolve(admitted.get(request))
   }
 
   async #measure(pins: readonly PinRequest[]): Promise<readonly (number | undefined)[]> {
