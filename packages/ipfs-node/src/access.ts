@@ -31,7 +31,7 @@ type Kind = Exclude<IpfsRoot['state'], 'private' | 'not-public'>
  */
 type RootsState = 'outdated' | 'catching-up' | 'current'
 
-/** What the index knows about one multihash. Null: it has no block. */
+/** What the index knows about one multihash. Null counts as 0. */
 type Facts = Readonly<Record<'hasRoot' | 'hasParent' | 'hasContent', 0 | 1 | null>>
 
 /** The node remembers this many CIDs that are not pinned. */
@@ -40,7 +40,7 @@ const MAX_UNDECIDED = 128
 /** The peer needs only one pin that is still public. */
 const MAX_PUBLIC_PINS = 4
 const NOT_DENIED = 'NOT (SELECT isDenied(multihash, codec) FROM blocks AS block WHERE block.id = above.id)'
-/** A pin alone can cause a row, also an undecided pin. So a row counts only if it has had bytes, or has a link. */
+/** A pin alone can cause a row in `blocks`, also an undecided pin. So `hasContent` needs bytes or links. */
 const FACTS = `SELECT EXISTS (SELECT 1 FROM roots WHERE multihash = ?) AS hasRoot,
     max(EXISTS (SELECT 1 FROM links WHERE child = blocks.id)) AS hasParent,
     max(length > 0 OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id)) AS hasContent

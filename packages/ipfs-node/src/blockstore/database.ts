@@ -28,8 +28,8 @@ const SETTINGS = `
 /**
  * A codec is REAL, because reading an INTEGER above 2^53 throws.
  *
- * Each index of hashes costs one written page for each new row. So a pin is found through its block, and not by its
- * CID.
+ * In an index of hashes, each new row changes another page. So the index of the pins is ordered by the ids of their
+ * blocks, and new pins share their pages.
  */
 const SCHEMA = `
   BEGIN EXCLUSIVE;
