@@ -3,14 +3,16 @@ import type { CID } from 'multiformats/cid'
 
 /** The shortest time between two checks. A short upload needs no check. */
 const CHECK_PAUSE_MS = 500
+/** A Kubo needs one request for each CID. So the pause is at least this multiple of the last check's duration. */
+const PAUSE_FACTOR = 10
 
 /**
- * Holds back the entries of an upload until the IPFS node has their blocks. Before that, the cluster would take their
- * CIDs for foreign content, and a pin of such a CID would be public.
+ * Holds back the entries of an upload until the IPFS node has their root blocks. Before that, the cluster would take
+ * their CIDs for foreign content, and a pin of such a CID would be public.
  */
 export class PendingEntries {
   readonly #entries: AddedEntry[] = []
-  #checkedMs = performance.now()
+  #nextCheckMs = performance.now() + CHECK_PAUSE_MS
 
   add(entry: AddedEntry): void {
     this.#entries.push(entry)
@@ -20,22 +22,24 @@ export class PendingEntries {
    * Removes and returns the entries before the first one that the node lacks. Checks at most twice a second, and
    * returns no entries in between.
    *
-   * @param hasBlocks - for each CID: whether the node stores this block. Its errors pass through.
+   * @param hasBlocks - for each CID: whether the node stores this block. After an error, the entries stay.
    */
   async takeStored(hasBlocks: (cids: readonly CID[]) => Promise<readonly boolean[]>): Promise<readonly AddedEntry[]> {
-    if (performance.now() - this.#checkedMs < CHECK_PAUSE_MS) return []
+    const startMs = performance.now()
+    if (startMs < this.#nextCheckMs) return []
 
     let stored = 0
     while (stored < this.#entries.length) {
       const cids = this.#entries.slice(stored, stored + MAX_CIDS_ASKED).map(({ cid }) => cid)
-      const found = await hasBlocks(cids)
+      const found = await hasBlocks(cids).catch(() => [])
       const firstMissing = cids.findIndex((_, at) => found[at] !== true)
 
       stored += firstMissing === -1 ? cids.length : firstMissing
       if (firstMissing !== -1) break
     }
 
-    this.#checkedMs = performance.now()
+    const endMs = performance.now()
+    this.#nextCheckMs = endMs + Math.max(CHECK_PAUSE_MS, PAUSE_FACTOR * (endMs - startMs))
     return this.#entries.splice(0, stored)
   }
 
