@@ -4,7 +4,6 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { UploadAnnouncer } from '../../packages/cluster/src/privacy/upload-announcer.ts'
-import { Publisher } from '../../packages/sharing/src/ipns/publisher.ts'
 import { LeaderJobs } from '../../packages/sharing/src/leader-jobs.ts'
 import { flushAnnouncers } from '../peers/announcers.ts'
 import {
@@ -611,39 +610,25 @@ describe('a published name', () => {
     await until(() => listProblems('club').length === 0)
   })
 
-  it('keeps no problem after it was private between two rounds of the signer', async () => {
-    using wake = vi.spyOn(LeaderJobs.prototype, 'wake')
+  // Such a problem could take the place of the exact alert, and stay after the name is public again.
+  it('gets no second problem from the job that sends its IPNS record', async () => {
     using report = vi.spyOn(LeaderJobs.prototype, 'report')
-    const signals: unknown[] = []
-    const [hasPaused, mayGoOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    onTestFinished(() => mayGoOn.resolve())
     await publishSite('choir')
     const { ipnsName } = (await peer.admin.addPublication({ name: 'choir' })).publication
-    const sign = Reflect.get(Publisher.prototype, 'sign')
-    using _ = vi.spyOn(Publisher.prototype, 'sign').mockImplementation(async function (
-      this: Publisher,
-      name,
-      options,
-      above,
-    ) {
-      if (name === ipnsName) signals.push(options.signal)
-      // Only the signer calls this often.
-      if (signals.filter((signal) => signal === options.signal).length === 5) {
-        hasPaused.resolve()
-        await mayGoOn.promise
-      }
-      return await sign.call(this, name, options, above)
-    })
-    await hasPaused.promise
+    const listReports = (): string[] =>
+      report.mock.calls.flatMap(([{ name, problem }]) => (name === ipnsName ? problem : []))
+    await until(() => listReports().length > 0)
+    const jobs = report.mock.contexts[report.mock.calls.findIndex(([{ name }]) => name === ipnsName)] as LeaderJobs
 
     await run('pin set choir --private')
-    const jobs = wake.mock.contexts.findLast((_jobs, at) => wake.mock.calls[at]?.[0] === ipnsName) as LeaderJobs
-    jobs.wake(ipnsName)
-    await until(() => report.mock.calls.some(([{ name, problem }]) => name === ipnsName && problem !== ''))
-    await run('pin set choir --public')
-    mayGoOn.resolve()
+    report.mockClear()
+    await until(() => {
+      jobs.wake(ipnsName)
+      return listReports().length >= 2
+    })
 
-    await expect.poll(() => listProblems('choir'), { timeout: 20_000 }).toEqual([])
+    expect(new Set(listReports())).toEqual(new Set(['']))
+    await until(() => listProblems('choir').includes('ipns'))
   })
 
   it('serves no unrelated pin that takes the name after its last version', async () => {

@@ -54,8 +54,6 @@ export class Publisher implements Startable {
   readonly #components: PublisherComponents
   readonly #jobs: LeaderJobs
   readonly #signer: Worker
-  /** Their jobs have found no public version. That may have lasted too briefly for the signer to notice. */
-  readonly #hidden = new WeakSet<StoredPublication>()
   #epoch = 0
 
   constructor(components: PublisherComponents, self: PeerId) {
@@ -77,8 +75,7 @@ export class Publisher implements Startable {
         // The job meets the same error, and reports it.
         const signed = await this.sign(name, { signal }).catch(() => signal.throwIfAborted())
         due.set(name, [signed?.sequence, components.list.problem].join())
-        const isBack = signed !== undefined && this.#hidden.delete(signed)
-        if (isBack || due.get(name) !== before.get(name)) this.#jobs.wake(name)
+        if (due.get(name) !== before.get(name)) this.#jobs.wake(name)
       }
       if (due.size === 0) await untilUsed(consensus, () => consensus.all(PUBLICATIONS).size > 0, signal)
       return ROUND_MS
@@ -210,9 +207,9 @@ export class Publisher implements Startable {
     const { ipnsName: name } = publication
     const signed = await this.sign(name, { signal })
     if (signed === undefined) {
+      // `NameProblems` reports a name without a public version, but does not watch the list.
+      if (!publication.isList) return false
       if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
-
-      this.#hidden.add(consensus.all(PUBLICATIONS).get(name) ?? publication)
       throw new RefusedError(
         `its newest version is private or gone; if the site has ended, run ${nameCommand('unpublish', publication)}`,
       )
