@@ -253,6 +253,8 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       ipfs.local.add(here.cid.toString())
       await startTracker({ reconcileIntervalMs: 5 })
+      // The comparison after a start asks about all pins.
+      await tracker.reconciled(new AbortController().signal)
       for (const pin of [here, missing]) await consensus.put(pin)
       await becomes(here, 'pinned')
       asking.mockClear()
