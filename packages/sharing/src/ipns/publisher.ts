@@ -211,7 +211,8 @@ export class Publisher implements Startable {
       if (!publication.isList) return false
       if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
       throw new RefusedError(
-        `its newest version is private or gone; if the site has ended, run ${nameCommand('unpublish', publication)}`,
+        this.#components.list.problem ||
+          'the public list is private or gone; to end it, run `pinset unpublish --pinset`',
       )
     }
 
