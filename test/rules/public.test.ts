@@ -610,7 +610,7 @@ describe('a published name', () => {
     await until(() => listProblems('club').length === 0)
   })
 
-  // Such a problem could take the place of the exact alert, and stay after the name is public again.
+  // A problem from the job could replace the alert of `NameProblems`, and stay after the name is public again.
   it('gets no second problem from the job that sends its IPNS record', async () => {
     using report = vi.spyOn(LeaderJobs.prototype, 'report')
     await publishSite('choir')

@@ -22,7 +22,7 @@ export class PendingEntries {
    * Removes and returns the entries before the first one that the node lacks. Checks at most twice a second, and
    * returns no entries in between.
    *
-   * @param hasBlocks - for each CID: whether the node stores this block. After an error, the entries stay.
+   * @param hasBlocks - for each CID: whether the node stores this block. An error counts as false.
    */
   async takeStored(hasBlocks: (cids: readonly CID[]) => Promise<readonly boolean[]>): Promise<readonly AddedEntry[]> {
     const startMs = performance.now()

@@ -27,4 +27,15 @@ describe('PendingEntries', () => {
     expect(await pending.takeStored(hasBlocks)).toEqual(entries.slice(0, missing))
     expect(pending.takeAll()).toEqual(entries.slice(missing))
   })
+
+  it('releases no entry if the node fails', async () => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const pending = new PendingEntries()
+    pending.add(createEntry('a'))
+    vi.advanceTimersByTime(500)
+
+    expect(await pending.takeStored(() => Promise.reject(new Error('the node is down')))).toEqual([])
+    expect(pending.takeAll()).toHaveLength(1)
+  })
 })

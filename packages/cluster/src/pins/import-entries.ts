@@ -54,7 +54,7 @@ export async function* importEntries(
     for await (const entry of ipfs.add(entriesFromSource(entries), { ...options, meter, onLease, gather })) {
       rootsLinkToAll = entry.droppedBlocks === undefined && entry.uncheckedBlocks === undefined
       pending.add(entry)
-      // The roots get their lease when the node has all blocks. Without privacy, no entry has to wait.
+      // The roots get their lease when the node has all blocks. Only an announced upload holds its entries back.
       yield* hasRoots || privacy === undefined ? pending.takeAll() : await pending.takeStored(hasBlocks)
     }
     if (!hasRoots) privacy?.endWithoutRoots()

@@ -34,7 +34,7 @@ interface CursorContext extends JobContext {
 interface Missed {
   readonly after: number
   readonly upTo: number
-  /** The state was replaced, as by a snapshot or a rollback. So even a pin with an old revision may be new. */
+  /** Even a pin with an old revision may be new, as after a snapshot, a rollback, or damage to the log. */
   readonly isReplaced: boolean
 }
 
@@ -86,8 +86,8 @@ export class Cursor {
     this.#revision = Math.min(table.revision, revision)
     // If the table is ahead of the log, somebody may have put an older state back.
     const isAhead = table.revision > Math.max(revision, unapplied.lastIndex)
-    const isLogDamaged = unapplied.pins() === null
-    this.#miss(Infinity, { isReplaced: isAhead || isLogDamaged || history !== table.notes.history })
+    const areChangesUnknown = unapplied.pins() === null
+    this.#miss(Infinity, { isReplaced: isAhead || areChangesUnknown || history !== table.notes.history })
     await this.#worker.start()
   }
 

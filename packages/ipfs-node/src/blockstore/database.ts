@@ -28,8 +28,8 @@ const SETTINGS = `
 /**
  * A codec is REAL, because reading an INTEGER above 2^53 throws.
  *
- * In an index of hashes, each new row changes another page. So the index of the pins is ordered by the ids of their
- * blocks, and new pins share their pages.
+ * An index by CID would write a random page for each pin. `pinsByBlock` is ordered by block id, so new pins share
+ * pages.
  */
 const SCHEMA = `
   BEGIN EXCLUSIVE;
