@@ -1,7 +1,8 @@
-import type { Pin } from '@pinset/interface'
+import { OVER_QUOTA, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
+import { SIZES } from '../src/rpc/methods.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
 import { HAS_ROOTS } from '../src/tracker/sources.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
@@ -218,6 +219,122 @@ describe('PinTracker: what somebody has comes first', () => {
 
     await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
     expect([fetch.mock.calls.length, rpc.calls.length]).toEqual([2, 2])
+  })
+
+  it('fetches the pins of an owner with a quota together, as far as their measured sizes fit', async () => {
+    respond('small')
+    rpc.respond(BOB.peerId, SIZES, (pins) => pins.map(() => 2_000))
+    await consensus.logQuota('alice', { maxBytes: 40_000 })
+    await startTracker(STUCK)
+    const pins = Array.from({ length: 25 }, (_, n) => ({ ...pinOf(`photo ${n}`), owner: 'alice' }))
+    for (const { cid } of pins) {
+      ipfs.available.add(cid.toString())
+      ipfs.bytes.set(cid.toString(), 2_000)
+    }
+
+    using fetch = vi.spyOn(ipfs, 'fetch')
+    {
+      using _ = stallQueues()
+      await consensus.putAll(pins)
+    }
+
+    await eventually(async () => {
+      const responses = await Promise.all(pins.map(responseFor))
+      expect(responses.filter(({ status }) => status === 'pinned')).toHaveLength(20)
+      expect(responses.filter(({ error }) => error === OVER_QUOTA)).toHaveLength(5)
+    })
+    expect(fetch.mock.calls.map(([fetched]) => fetched.length)).toEqual([20])
+  })
+
+  describe('a batch on a slow line', () => {
+    const CHECK_MS = 2 * STUCK.firstSliceMs
+
+    beforeEach(async () => {
+      rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
+        ipfsId: 'bob',
+        usedBytes: 0,
+        found: cids.map((_, at) => ({ at, bytes: BYTES.photo / 2 })),
+      }))
+      await startTracker(STUCK)
+      vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+      {
+        using _ = stallQueues()
+        await pinSome(16, 'photo')
+      }
+
+      await eventually(() => expect(ipfs.fetching.size).toBe(16))
+      return () => vi.useRealTimers()
+    })
+
+    /** Reports the total so far, and returns whether the call still runs after the next check. */
+    function continuesAfter(mebibytes: number): boolean {
+      const [call] = ipfs.fetching.values()
+      call?.options.onProgress?.({ blocks: 1, bytes: mebibytes * 2 ** 20 })
+      vi.advanceTimersByTime(CHECK_MS)
+      return call?.options.signal?.aborted === false
+    }
+
+    it('continues while its data arrives, and ends when it stops', () => {
+      expect([3, 6, 6].map(continuesAfter)).toEqual([true, true, false])
+    })
+
+    it('ends when far more arrives than its pins have declared', () => {
+      expect(continuesAfter(20)).toBe(false)
+    })
+
+    it('is split to fit the line, although no pin is complete yet', async () => {
+      using fetch = vi.spyOn(ipfs, 'fetch')
+      expect(continuesAfter(1.5)).toBe(false)
+      await eventually(() => expect(fetch.mock.calls.map(([pins]) => pins.length)).toEqual([3, 3]))
+    })
+  })
+
+  describe('many absent pins with one origin', () => {
+    const origins = ['/ip4/10.0.0.1/tcp/4001']
+    const pins = Array.from({ length: 1_000 }, (_, n) => pinOf(`dead ${n}`, { origins }))
+    let table: CopyTable
+
+    beforeEach(async () => {
+      using open = vi.spyOn(CopyTable.prototype, 'open')
+      rpc.respond(BOB.peerId, HAS_ROOTS, () => ({ ipfsId: 'bob', usedBytes: 0, found: [] }))
+      await startTracker({ ...STUCK, maxRetryDelayMs: 100 })
+      await eventually(() => expect(tracker.isBehind).toBe(false))
+      table = open.mock.contexts[0] as CopyTable
+
+      {
+        using _ = stallQueues()
+        await consensus.putAll(pins)
+        vi.setSystemTime(Date.now() + 86_400_000)
+      }
+
+      await eventually(() => expect(table.lastCounts.reduce((sum, { rows }) => sum + rows, 0)).toBe(pins.length))
+      return () => vi.useRealTimers()
+    })
+
+    it('rest, except for a few at a time', async () => {
+      using _ = stallQueues()
+      table.skip(40_000)
+      const due = await table.dueAsks(pins.length)
+      expect(due.length).toBeGreaterThan(20)
+      expect(due.length).toBeLessThan(200)
+    })
+
+    it('are asked about long before their turns when the origin returns', async () => {
+      for (const { cid } of pins) ipfs.available.add(cid.toString())
+      using ask = vi.spyOn(ipfs, 'askOrigins')
+      table.skip(10_000)
+
+      await eventually(() => expect(ask.mock.calls.flatMap(([asked]) => asked).length).toBeGreaterThan(900))
+    })
+
+    it('arrive long before their turns when a member gets them, without a question to the origin', async () => {
+      using ask = vi.spyOn(ipfs, 'askOrigins').mockImplementation(async (asked) => asked.map(() => false))
+      for (const { cid } of pins) ipfs.available.add(cid.toString())
+      respond('small')
+
+      await eventually(() => expect(ipfs.pinned.size).toBeGreaterThan(900))
+      expect(ask.mock.calls.flatMap(([asked]) => asked).length).toBeLessThan(200)
+    })
   })
 
   it('completes the other small pins of a batch if one does not arrive, and reports this one', async () => {

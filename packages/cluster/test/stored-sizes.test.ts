@@ -56,6 +56,20 @@ describe('StoredSizes', () => {
     expect((await sizes.complete({ ...requestFor(leaf()), owner: 'alice' })).bytes).toBe(bytes)
   })
 
+  it('begins only a few reads of the quotas while the pinset hangs', async () => {
+    const state = vi.fn<() => Promise<never>>(() => new Promise(() => {}))
+    const ipfs = { hasIndex: true, sizes: async () => [600] }
+    const parts = { consensus: { state }, ipfs, watch: { error: null }, privateContent: { isOnNoMember: () => false } }
+    const sizes = new StoredSizes(parts as unknown as StoredSizesComponents, SELF)
+
+    for (let sent = 0; sent < 20; sent += 1) {
+      void sizes.complete({ ...requestFor(leaf()), owner: 'alice' })
+      await new Promise(setImmediate)
+    }
+    expect(state).toHaveBeenCalledTimes(8)
+    expect(await sizes.complete(requestFor(leaf()))).toMatchObject({ bytes: 600 })
+  })
+
   it('does not hold up further writes after the node has failed', async () => {
     const ipfs = new FakeIpfs()
     ipfs.broken = new Error('the disk hangs')

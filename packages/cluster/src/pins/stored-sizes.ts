@@ -19,7 +19,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { QuickPoll } from '../privacy/quick-poll.ts'
-import { SIZES } from '../rpc/methods.ts'
+import { SIZES, SMALL_PIN_BYTES } from '../rpc/methods.ts'
 
 export interface StoredSizesComponents {
   readonly consensus: Pick<Consensus, 'state' | 'status'>
@@ -50,8 +50,6 @@ interface Question extends PromiseWithResolvers<number | undefined> {
   readonly request: PinRequest
 }
 
-/** For larger content, the second write costs little compared with the transfer. */
-const MAX_BYTES = 1 << 20
 /** A hanging node must not hold up the writes. But on a busy peer, a shorter wait would only add the second write. */
 const WAIT_MS = 1_000
 /** Several writes run at the same time, so the free quota must hold this many of them. */
@@ -64,6 +62,7 @@ export class StoredSizes {
   readonly #poll = new QuickPoll()
   readonly #questions: Question[] = []
   #isAsking = false
+  #quotaReads = 0
   /** As in `performance.now()`. */
   #pausedUntilMs = 0
 
@@ -102,7 +101,7 @@ export class StoredSizes {
       const [bytes, ...others] = new Set(responses.flatMap(([, sizes]) => sizes[at] ?? []))
       const holders = responses.flatMap(([peerId, sizes]) => (sizes[at] === bytes ? peerId : []))
       // Nobody measures a pin with a size again, so a doubtful size does not count.
-      return bytes === undefined || others.length > 0 || bytes > MAX_BYTES ? [] : { request, bytes, holders }
+      return bytes === undefined || others.length > 0 || bytes > SMALL_PIN_BYTES ? [] : { request, bytes, holders }
     })
     const fitting = await this.#selectWithinQuotas(found, options)
 
@@ -171,7 +170,12 @@ export class StoredSizes {
       return bytes === undefined ? [] : { request, bytes, holders: [this.#self] }
     })
 
-    const fitting = await this.#selectWithinQuotas(found, {}).catch(() => [])
+    const mayReadQuotas = this.#quotaReads < QUOTA_MARGIN
+    const candidates = found.filter(({ request }) => mayReadQuotas || !hasOwner(request))
+    this.#quotaReads += 1
+    const fitting = await this.#selectWithinQuotas(candidates, {}).catch(() => [])
+    this.#quotaReads -= 1
+
     const admitted = new Map(fitting.map(({ request, bytes }) => [request, bytes]))
     for (const { request, resolve } of questions) resolve(admitted.get(request))
   }
@@ -181,7 +185,7 @@ export class StoredSizes {
 
     let sizes: readonly (number | undefined)[] | undefined
     const ask = async (): Promise<void> => {
-      sizes = await this.#components.ipfs.sizes(pins, { maxBytes: MAX_BYTES }).catch(() => undefined)
+      sizes = await this.#components.ipfs.sizes(pins, { maxBytes: SMALL_PIN_BYTES }).catch(() => undefined)
     }
     // The timer of `AbortSignal.timeout` would wake this peer once more for each pin.
     await waitBriefly(ask(), WAIT_MS)
@@ -200,7 +204,7 @@ export async function measureForMember(
   if (!hasWorkingIndex(components)) return pins.map(() => null)
 
   const wanted = pins.map(({ cid, isDirect }) => ({ cid, mode: isDirect ? 'direct' : 'recursive' }) as const)
-  const sizes = await components.ipfs.sizes(wanted, { maxBytes: MAX_BYTES, signal })
+  const sizes = await components.ipfs.sizes(wanted, { maxBytes: SMALL_PIN_BYTES, signal })
   return sizes.map((bytes) => bytes ?? null)
 }
 

@@ -255,6 +255,12 @@ export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()
 /** The same for whole DAGs. A Kubo has to walk them. */
 export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), { timeoutMs: 600_000 })
 
+/**
+ * Pins up to this size are measured and fetched many at a time. A larger pin gets an attempt of its own, which shows
+ * its progress, and costs little compared with the transfer.
+ */
+export const SMALL_PIN_BYTES = 4 << 20
+
 const sizedPin = z.object({ cid, isDirect: z.boolean() })
 
 /** The size of each pin. Null unless its content is small, and complete on the member. See `StoredSizes`. */

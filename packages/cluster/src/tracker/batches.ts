@@ -1,15 +1,26 @@
 /** The steps that pin, fetch and unpin many CIDs with one call to the IPFS node. */
-import type { CompleteCopy } from '@pinset/interface'
+import type { CompleteCopy, PinProgress } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Row, RowChange } from './copy-row.ts'
 import { BATCH_ROWS, type Job, type JobContext, selectFitting, type Step } from './jobs.ts'
 import type { NewPins } from './new-pins.ts'
 
-/** A larger pin gets an attempt of its own, which shows its progress and can give way to other pins. */
-export const MAX_BATCHED_BYTES = 4 << 20
+const BATCH_BYTES = { min: 256 << 10, first: 8 << 20, max: 64 << 20 }
+/** Between two checks, at least this part of a batch has to arrive. */
+const MIN_PROGRESS_SHARE = 1 / 4
+/** A batch may bring this multiple of its estimated bytes. */
+const MAX_OVERRUN_FACTOR = 2
+const CUT = new Error('the batch is too slow or too large')
 
-const BATCH_BYTES = { min: 1 << 20, first: 8 << 20, max: 64 << 20 }
+interface FetchedBatch {
+  /** For each pin: its copy, if it is complete. */
+  readonly copies: readonly (CompleteCopy | undefined)[]
+  /** The call has failed, or was ended early. */
+  readonly wasCut: boolean
+  readonly arrivedBytes: number
+}
 
 /**
  * Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed
@@ -94,7 +105,7 @@ function findHolders(
   for (const job of named) {
     const source = job.holder && nodes.get(job.holder)
     const sourceBytes = job.pin.bytes ?? Infinity
-    if (source !== undefined && sourceBytes <= MAX_BATCHED_BYTES) sources.set(job, { source, sourceBytes })
+    if (source !== undefined && sourceBytes <= SMALL_PIN_BYTES) sources.set(job, { source, sourceBytes })
   }
   return sources
 }
@@ -108,8 +119,8 @@ function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): bool
 /**
  * The step for the queue `batch`. A pin that fails gets an attempt of its own, which reports the reason.
  *
- * A batch is limited by its bytes, and this limit follows the speed of the network. A call is aborted after a fixed
- * time, so new pins never wait long. Its remaining pins stay in this queue if the call has completed at least one pin.
+ * A batch is limited by its bytes. This limit follows the speed of the network, so new pins never wait long. The pins
+ * of a batch that was cut stay in this queue if some were completed, or if data came and a smaller batch can follow.
  */
 export function createFetcher(context: JobContext): { readonly step: Step; readonly maxBytes: () => number } {
   let maxBytes = BATCH_BYTES.first
@@ -120,17 +131,22 @@ export function createFetcher(context: JobContext): { readonly step: Step; reado
       due.toSorted((a, b) => a.row.dueMs - b.row.dueMs),
       maxBytes,
     )
-    const isFull = batch.reduce((sum, { row }) => sum + row.sourceBytes, 0) > maxBytes / 2
+    const bytes = sumBytes(batch)
 
-    const limitMs = 2 * settings.firstSliceMs
+    const checkMs = 2 * settings.firstSliceMs
     const startMs = performance.now()
-    const { copies, wasCut } = await fetchBatch(context, batch, limitMs, signal)
+    const { copies, wasCut, arrivedBytes } = await fetchBatch(context, batch, checkMs, signal)
 
-    const hasTimeLeft = performance.now() - startMs < limitMs / 3
-    if (wasCut) maxBytes = Math.max(maxBytes / 2, BATCH_BYTES.min)
-    else if (hasTimeLeft && isFull) maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
+    const checks = (performance.now() - startMs) / checkMs
+    if (wasCut || checks > 1) {
+      const bytesPerCheck = arrivedBytes / Math.max(1, checks)
+      maxBytes = Math.max(Math.min(maxBytes, bytesPerCheck), BATCH_BYTES.min)
+    } else if (checks < 1 / 3 && bytes > maxBytes / 2) {
+      maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
+    }
 
-    const mayContinue = wasCut && copies.some((copy) => copy !== undefined)
+    const canSplit = arrivedBytes > 0 && batch.length > 1 && bytes > maxBytes
+    const mayContinue = wasCut && (canSplit || copies.some((copy) => copy !== undefined))
     const changes = new Map<Job, RowChange>()
     for (const [at, job] of batch.entries()) {
       const copy = copies[at]
@@ -143,24 +159,45 @@ export function createFetcher(context: JobContext): { readonly step: Step; reado
   return { step, maxBytes: () => maxBytes }
 }
 
-/** `wasCut`: the call has timed out or failed. Then `copies` has the pins that had already arrived. */
+/** Checks the progress every `checkMs`, and cuts the call if too little or too much has arrived. */
 async function fetchBatch(
   { ipfs, jobs }: JobContext,
   batch: readonly Job[],
-  limitMs: number,
+  checkMs: number,
   outer: AbortSignal,
-): Promise<{ readonly copies: readonly (CompleteCopy | undefined)[]; readonly wasCut: boolean }> {
+): Promise<FetchedBatch> {
   const pins = batch.map((job) => jobs.toMake(job))
   const sources = [...new Set(batch.map(({ row }) => row.source))]
-  const signal = AbortSignal.any([outer, AbortSignal.timeout(limitMs)])
+  const expectedBytes = sumBytes(batch)
 
-  try {
-    const results = await ipfs.fetch(pins, { sources, signal })
-    return { copies: results.map((result) => (result instanceof Error ? undefined : result)), wasCut: false }
-  } catch {
-    outer.throwIfAborted()
-    return { copies: await ipfs.pinStored(pins, { signal: outer }).catch(() => []), wasCut: true }
+  let reportedBytes = 0
+  const onProgress = ({ bytes }: PinProgress): void => {
+    reportedBytes = bytes
   }
+
+  const cut = new AbortController()
+  let checkedBytes = 0
+  const timer = setInterval(() => {
+    const isTooSlow = reportedBytes - checkedBytes <= MIN_PROGRESS_SHARE * expectedBytes
+    if (isTooSlow || reportedBytes > MAX_OVERRUN_FACTOR * expectedBytes) cut.abort(CUT)
+    checkedBytes = reportedBytes
+  }, checkMs)
+
+  const signal = AbortSignal.any([outer, cut.signal])
+  const results = await ipfs.fetch(pins, { sources, onProgress, signal }).catch(() => undefined)
+  clearInterval(timer)
+  outer.throwIfAborted()
+
+  const copies =
+    results?.map((result) => (result instanceof Error ? undefined : result)) ??
+    (await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
+  // A Kubo reports no progress for a quick pin.
+  const completeBytes = sumBytes(batch.filter((_, at) => copies[at] !== undefined))
+  return { copies, wasCut: results === undefined, arrivedBytes: Math.max(reportedBytes, completeBytes) }
+}
+
+function sumBytes(batch: readonly Job[]): number {
+  return batch.reduce((sum, { row }) => sum + row.sourceBytes, 0)
 }
 
 /**

@@ -21,7 +21,6 @@ import {
   IS_SEARCHED,
   type Queue,
   QUEUES,
-  RESTING_MS,
   type Row,
   type RowChange,
   type RowFields,
@@ -239,13 +238,17 @@ export class CopyTable {
     }
   }
 
-  /** The searched rows that no timer asks about. Each page is read when the caller asks for it. */
-  async *resting(): AsyncGenerator<readonly Row[]> {
-    const from = `${SEARCHED} AND askMs = ${RESTING_MS} AND id > ? ORDER BY id LIMIT ${PAGE_ROWS}`
-    for (let after: number | undefined = 0; after !== undefined;) {
-      const rows: StoredRow[] = await this.#select(from, after)
+  /** The searched rows that no timer asks about within `pauseMs`. Each page is read when the caller asks for it. */
+  async *resting(pauseMs: number): AsyncGenerator<readonly Row[]> {
+    // With one condition for both columns, SQLite would read the rows with an equal `askMs` again for each page.
+    const from = `FROM (SELECT * ${SEARCHED} AND askMs = ?1 AND id > ?2 UNION ALL SELECT * ${SEARCHED} AND askMs > ?1
+      ORDER BY askMs, id LIMIT ${PAGE_ROWS})`
+    let after: Pick<Row, 'askMs' | 'id'> | undefined = { askMs: this.nowMs + pauseMs, id: Number.MAX_SAFE_INTEGER }
+
+    while (after !== undefined) {
+      const rows: StoredRow[] = await this.#select(from, after.askMs, after.id)
       if (rows.length > 0) yield rows.map(this.#withCid)
-      after = rows[PAGE_ROWS - 1]?.id
+      after = rows[PAGE_ROWS - 1]
     }
   }
 

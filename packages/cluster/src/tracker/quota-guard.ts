@@ -79,6 +79,15 @@ export class QuotaGuard {
   }
 
   /**
+   * Counts a limited pin whose size this peer or a member has measured.
+   *
+   * @returns true if an owner has room for it. Then the pin does not need `fetch`.
+   */
+  async admit(cid: CID, bytes: number): Promise<boolean> {
+    return await this.#decide(cid, { bytes, state: 'measured' })
+  }
+
+  /**
    * The pins whose stored blocks may stay: those without a limit, and those whose stored blocks fit.
    *
    * @param earlier - counts for the quotas too, and gets the newly admitted parts.
@@ -99,7 +108,7 @@ export class QuotaGuard {
     const partSizes = incomplete.length === 0 ? [] : await ipfs.storedBytes(incomplete, { signal })
 
     for (const [pin, bytes] of sizes) {
-      if (bytes !== undefined && (await this.#decide(pin.cid, { bytes, state: 'measured' }))) admitted.push(pin)
+      if (bytes !== undefined && (await this.admit(pin.cid, bytes))) admitted.push(pin)
     }
     const recordOf = new Map(records.map((record) => [record.pin, record]))
     const parts = incomplete.map((pin, at) => ({ pin, owners: payersOf(recordOf.get(pin)), bytes: partSizes[at] ?? 0 }))

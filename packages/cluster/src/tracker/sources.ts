@@ -2,19 +2,21 @@
  * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets into a
  * queue of its own. So pins that nobody has delay no other pin.
  *
- * Such pins rest: no timer asks about a single one, unless it has origins. A _sweep_ asks the members about all resting
- * pins. It runs when a member returns or its stored bytes change, and otherwise every six hours. This peer counts as a
- * member too, if its node has an index.
+ * Such pins rest. A _sweep_ asks the members about all resting pins. It runs when a member returns or its stored bytes
+ * change, and otherwise every six hours. This peer counts as a member too, if its node has an index.
+ *
+ * An origin gives no such sign, so a timer asks it about a few of its pins at a time. If it has one of them, the next
+ * sweep asks it about the others.
  */
-import type { PeerId, Pin } from '@pinset/interface'
+import { type PeerId, type Pin, PIN_MANY_LIMITS } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
+import { SIZES, SMALL_PIN_BYTES, splitList } from '../rpc/methods.ts'
 import type { Attempts } from './attempts.ts'
-import { MAX_BATCHED_BYTES } from './batches.ts'
 import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
-import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
+import { BATCH_ROWS, type Step, type Job, type JobContext, ORIGIN_PAUSE_MS } from './jobs.ts'
 import { nothingCame } from './pin-info.ts'
 
 /**
@@ -34,6 +36,7 @@ export const HAS_ROOTS = declareCall(
 type SourcesContext = JobContext & { readonly attempts: Attempts }
 
 interface Source {
+  readonly member?: PeerId
   /** Empty if it is not the IPFS node of another member. */
   readonly node: string
   readonly bytes: number
@@ -57,6 +60,8 @@ export class Sources {
   #nextSkipMs = 0
   /** The `usedBytes` of each member before it was last asked about all resting pins. */
   readonly #swept = new Map<PeerId, number>()
+  /** The origins that have had a waiting pin since the last sweep began. */
+  #returnedOrigins = new Set<string>()
   /** As in `performance.now()`. */
   #lastSweep = { endMs: 0, pauseMs: 0 }
 
@@ -92,7 +97,7 @@ export class Sources {
     const { sources, isCertain } = await this.#askMembers(this.#others(), cids, signal)
 
     const found = await this.#addOwnNode(cids, sources, signal)
-    const changes = await this.#changes(batch, found, isCertain)
+    const changes = await this.#changes(batch, found, isCertain, signal)
 
     const { jobs, settings, table } = this.#context
     const absent = new Set(batch.filter(({ pin }, at) => found[at] === undefined && !this.#mayFindOutside(pin)))
@@ -108,11 +113,13 @@ export class Sources {
 
   /** Asks about one batch of the pins whose `askMs` has come. */
   async askAgain(signal: AbortSignal): Promise<void> {
-    await this.#askAbout(await this.#context.table.dueAsks(BATCH_ROWS), this.#others(), signal)
+    const batch = await this.#findPins(await this.#context.table.dueAsks(BATCH_ROWS), signal)
+    const atOrigins = await this.#askAbout(batch, this.#others(), () => true, signal)
+    for (const origin of atOrigins.flatMap(({ origins }) => origins)) this.#returnedOrigins.add(origin)
   }
 
   /**
-   * Asks about all resting pins, if a member has returned or has more blocks.
+   * Asks about all resting pins, if a member or an origin has returned, or a member has more blocks.
    *
    * @returns the pause before the next call.
    */
@@ -160,16 +167,24 @@ export class Sources {
 
     const { endMs, pauseMs } = this.#lastSweep
     const hasChanged = members.some((peerId) => this.#swept.get(peerId) !== usedBytes.get(peerId))
-    return members.length > 0 && performance.now() - endMs >= (hasChanged ? pauseMs : SWEEP_ANYWAY_MS)
+    const hasReason = hasChanged || this.#returnedOrigins.size > 0
+    return performance.now() - endMs >= (hasReason ? pauseMs : SWEEP_ANYWAY_MS)
   }
 
   async #sweep(usedBytes: ReadonlyMap<PeerId, number>, signal: AbortSignal): Promise<void> {
     const { settings, table } = this.#context
     const startMs = performance.now()
     for (const [peerId, bytes] of usedBytes) this.#swept.set(peerId, bytes)
+    const returned = this.#returnedOrigins
+    this.#returnedOrigins = new Set()
 
     try {
-      for await (const rows of table.resting()) await this.#askAbout(rows, [...usedBytes.keys()], signal)
+      for await (const rows of table.resting(ORIGIN_PAUSE_MS)) {
+        const batch = await this.#findPins(rows, signal)
+        // The other pins keep their pause, because their source has just failed.
+        const resting = batch.filter(({ row, pin }) => row.askMs === RESTING_MS || pin.origins.length > 0)
+        await this.#askAbout(resting, [...usedBytes.keys()], (origin) => returned.has(origin), signal)
+      }
     } catch (err) {
       this.#swept.clear()
       throw err
@@ -179,16 +194,31 @@ export class Sources {
     this.#lastSweep = { endMs, pauseMs: Math.min(SWEEP_PAUSE_FACTOR * (endMs - startMs), settings.maxRetryDelayMs) }
   }
 
-  /** Asks these members and the origins about rows that wait for a search. Writes only the rows that change. */
-  async #askAbout(rows: readonly Row[], members: readonly PeerId[], signal: AbortSignal): Promise<void> {
-    const { attempts, consensus, ipfs, jobs, table } = this.#context
+  /** Reads the pin of each row. A row without a pin moves to the queue `unpin`. */
+  async #findPins(rows: readonly Row[], signal: AbortSignal): Promise<readonly Job[]> {
+    const { consensus, table } = this.#context
+    const cids = rows.map(({ cid }) => cid)
+    const { records } = await consensus.find(cids, { signal })
+
+    const removed = rows.filter((_, at) => records[at] === undefined)
+    await table.change(removed.map((row) => [row, { queue: 'unpin' }]))
+    return rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
+  }
+
+  /**
+   * Asks members and origins about pins that wait for a search. Writes only the rows that change.
+   *
+   * @returns the pins that an origin has.
+   */
+  async #askAbout(
+    batch: readonly Job[],
+    members: readonly PeerId[],
+    asksOrigin: (origin: string) => boolean,
+    signal: AbortSignal,
+  ): Promise<readonly Pin[]> {
+    const { attempts, ipfs, jobs, table } = this.#context
     const others = members.filter((peerId) => peerId !== jobs.peerId)
-    const { records } = await consensus.find(
-      rows.map(({ cid }) => cid),
-      { signal },
-    )
-    const batch = rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
-    const withOrigins = batch.flatMap(({ pin }) => (pin.origins.length > 0 ? pin : []))
+    const withOrigins = batch.flatMap(({ pin }) => (pin.origins.some(asksOrigin) ? pin : []))
     const cids = batch.map(({ pin }) => pin.cid)
     const [{ sources, isCertain }, areAtOrigins] = await Promise.all([
       this.#askMembers(others, cids, signal),
@@ -198,15 +228,14 @@ export class Sources {
     const outside = batch.map(({ pin }, at) => sources[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
     const found = members.includes(jobs.peerId) ? await this.#addOwnNode(cids, outside, signal) : outside
 
-    const changes = await this.#changes(batch, found, isCertain)
-    const removed = rows.filter((_, at) => records[at] === undefined)
-    await table.change([
-      ...batch.map(({ row }, at) => [row, changes[at] ?? {}] as const).filter(([row, change]) => differs(row, change)),
-      ...removed.map((row) => [row, { queue: 'unpin' }] as const),
-    ])
+    const changes = await this.#changes(batch, found, isCertain, signal)
+    await table.change(
+      batch.map(({ row }, at) => [row, changes[at] ?? {}] as const).filter(([row, change]) => differs(row, change)),
+    )
     attempts.interrupt(
       batch.flatMap(({ row: { key } }, at) => (found[at] === undefined ? [] : { key, queue: 'found' })),
     )
+    return [...atOrigins]
   }
 
   /** Uses the node of this peer for each CID that has no source yet, if this node has its first block. */
@@ -226,23 +255,66 @@ export class Sources {
     batch: readonly Job[],
     sources: readonly (Source | undefined)[],
     isCertain: boolean,
+    signal: AbortSignal,
   ): Promise<readonly Partial<RowFields>[]> {
-    const small = batch.filter(
-      ({ row }, at) => (sources[at]?.bytes ?? Infinity) <= MAX_BATCHED_BYTES && row.turns === 0,
-    )
-    const areLimited = await this.#context.quotas.areLimited(small.map(({ record }) => record))
-    const batched = new Set(small.filter((_, at) => areLimited[at] === false))
+    const batched = await this.#selectBatched(batch, sources, signal)
     return batch.map((job, at) => {
-      const { row, pin } = job
+      const { row } = job
       const source = sources[at]
       if (source === undefined) {
-        const askMs = pin.origins.length > 0 ? this.#context.jobs.nextAskMs(row, pin) : RESTING_MS
-        return { askMs, ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
+        return { askMs: this.#nextAskMs(job), ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
       }
       const dueMs = Math.min(row.dueMs, this.#context.table.nowMs)
       const queue = batched.has(job) ? 'batch' : 'found'
       return { queue, dueMs, source: source.node, sourceBytes: source.bytes, search: 'unknown' }
     })
+  }
+
+  #nextAskMs({ row, pin }: Job): number {
+    const { jobs, table } = this.#context
+    if (pin.origins.length === 0) return RESTING_MS
+
+    const awaitsTurn = row.queue !== 'ask' && row.askMs > table.nowMs
+    return awaitsTurn ? row.askMs : jobs.nextAskMs(row, pin)
+  }
+
+  /** The small pins that a member has. Under a quota, this member has to measure a pin first. */
+  async #selectBatched(
+    batch: readonly Job[],
+    sources: readonly (Source | undefined)[],
+    signal: AbortSignal,
+  ): Promise<ReadonlySet<Job>> {
+    const { quotas } = this.#context
+    const small = batch.flatMap((job, at) => {
+      const { member, bytes } = sources[at] ?? ELSEWHERE
+      return member !== undefined && bytes <= SMALL_PIN_BYTES && job.row.turns === 0 ? { job, member } : []
+    })
+    const areLimited = await quotas.areLimited(small.map(({ job }) => job.record))
+    const batched = small.flatMap(({ job }, at) => (areLimited[at] === false ? job : []))
+
+    const limited = small.filter((_, at) => areLimited[at] === true)
+    for (const [member, group] of Map.groupBy(limited, (each) => each.member)) {
+      const ofMember = group.map(({ job }) => job)
+      batched.push(...(await this.#admitMeasured(member, ofMember, signal)))
+    }
+    return new Set(batched)
+  }
+
+  /** The pins that are complete on this member, and fit into their quotas. */
+  async #admitMeasured(member: PeerId, batch: readonly Job[], signal: AbortSignal): Promise<readonly Job[]> {
+    const { quotas, rpc } = this.#context
+    const admitted: Job[] = []
+
+    for (const part of splitList(batch, PIN_MANY_LIMITS.maxPins)) {
+      const pins = part.map(({ pin }) => ({ cid: pin.cid, isDirect: pin.mode === 'direct' }))
+      const sizes = await rpc.call(member, SIZES, pins, { signal }).catch(() => [])
+
+      for (const [at, job] of part.entries()) {
+        const bytes = sizes[at] ?? null
+        if (bytes !== null && (await quotas.admit(job.pin.cid, bytes))) admitted.push(job)
+      }
+    }
+    return admitted
   }
 
   /** Returns as soon as each CID has a source. `isCertain`: all members have responded. */
@@ -257,7 +329,7 @@ export class Sources {
       const { ipfsId: node, found } = await this.#context.rpc.call(peerId, HAS_ROOTS, cids, { signal })
       this.#heard(peerId)
       for (const { at, bytes } of found) {
-        if (at < cids.length) sources[at] ??= { node, bytes }
+        if (at < cids.length) sources[at] ??= { member: peerId, node, bytes }
       }
       if (!sources.includes(undefined)) allFound.resolve(null)
     }
