@@ -243,7 +243,24 @@ describe('PinTracker: what somebody has comes first', () => {
       expect(responses.filter(({ status }) => status === 'pinned')).toHaveLength(20)
       expect(responses.filter(({ error }) => error === OVER_QUOTA)).toHaveLength(5)
     })
-    expect(fetch.mock.calls.map(([fetched]) => fetched.length)).toEqual([20])
+    expect(fetch.mock.calls[0]?.[0]).toHaveLength(20)
+  })
+
+  it('fetches no batch whose quota has shrunk while it waited', async () => {
+    respond('small')
+    await consensus.logQuota('alice', { maxBytes: 40_000 })
+    const pin = { ...pinOf('photo'), owner: 'alice' }
+    ipfs.available.add(pin.cid.toString())
+    ipfs.bytes.set(pin.cid.toString(), 2_000)
+    rpc.respond(BOB.peerId, SIZES, async () => {
+      await consensus.logQuota('alice', { maxBytes: 1_500 })
+      return [2_000]
+    })
+
+    await startTracker(STUCK)
+    await consensus.put(pin)
+    await eventually(async () => expect(await responseFor(pin)).toMatchObject({ error: OVER_QUOTA }))
+    expect(ipfs.pinned.size).toBe(0)
   })
 
   describe('a batch on a slow line', () => {
@@ -291,15 +308,12 @@ describe('PinTracker: what somebody has comes first', () => {
 
   describe('many absent pins with one origin', () => {
     const origins = ['/ip4/10.0.0.1/tcp/4001']
-    const pins = Array.from({ length: 1_000 }, (_, n) => pinOf(`dead ${n}`, { origins }))
-    let table: CopyTable
+    const pins = Array.from({ length: 150 }, (_, n) => pinOf(`dead ${n}`, { origins }))
 
     beforeEach(async () => {
-      using open = vi.spyOn(CopyTable.prototype, 'open')
       rpc.respond(BOB.peerId, HAS_ROOTS, () => ({ ipfsId: 'bob', usedBytes: 0, found: [] }))
       await startTracker({ ...STUCK, maxRetryDelayMs: 100 })
       await eventually(() => expect(tracker.isBehind).toBe(false))
-      table = open.mock.contexts[0] as CopyTable
 
       {
         using _ = stallQueues()
@@ -307,33 +321,43 @@ describe('PinTracker: what somebody has comes first', () => {
         vi.setSystemTime(Date.now() + 86_400_000)
       }
 
-      await eventually(() => expect(table.lastCounts.reduce((sum, { rows }) => sum + rows, 0)).toBe(pins.length))
+      await eventually(() => expect(new Set(rpc.requests.flat().map(String)).size).toBe(pins.length))
       return () => vi.useRealTimers()
     })
 
-    it('rest, except for a few at a time', async () => {
-      using _ = stallQueues()
-      table.skip(40_000)
-      const due = await table.dueAsks(pins.length)
-      expect(due.length).toBeGreaterThan(20)
-      expect(due.length).toBeLessThan(200)
-    })
-
-    it('are asked about long before their turns when the origin returns', async () => {
-      for (const { cid } of pins) ipfs.available.add(cid.toString())
+    it('cost only small questions, which reach the older pins too', async () => {
       using ask = vi.spyOn(ipfs, 'askOrigins')
-      table.skip(10_000)
+      const listAsked = (): string[][] => ask.mock.calls.map(([asked]) => asked.map(({ cid }) => cid.toString()))
 
-      await eventually(() => expect(ask.mock.calls.flatMap(([asked]) => asked).length).toBeGreaterThan(900))
+      await eventually(() => expect(new Set(listAsked().flat()).size).toBe(pins.length))
+      expect(Math.max(...listAsked().map(({ length }) => length))).toBe(20)
     })
 
-    it('arrive long before their turns when a member gets them, without a question to the origin', async () => {
-      using ask = vi.spyOn(ipfs, 'askOrigins').mockImplementation(async (asked) => asked.map(() => false))
+    it('arrive after a few questions when the origin returns', async () => {
+      using ask = vi.spyOn(ipfs, 'askOrigins')
+      for (const { cid } of pins) ipfs.available.add(cid.toString())
+
+      await eventually(() => expect(ipfs.pinned.size).toBe(pins.length))
+      expect(ask.mock.calls.length).toBeLessThan(5)
+    })
+
+    it('arrive when a member gets them', async () => {
+      using _ = vi.spyOn(ipfs, 'askOrigins').mockImplementation(async (asked) => asked.map(() => false))
       for (const { cid } of pins) ipfs.available.add(cid.toString())
       respond('small')
 
-      await eventually(() => expect(ipfs.pinned.size).toBeGreaterThan(900))
-      expect(ask.mock.calls.flatMap(([asked]) => asked).length).toBeLessThan(200)
+      await eventually(() => expect(ipfs.pinned.size).toBe(pins.length))
+    })
+
+    it('do not delay a pin with another origin', async () => {
+      const other = pinOf('other', { origins: ['/ip4/10.0.0.2/tcp/4001'] })
+      using ask = vi.spyOn(ipfs, 'askOrigins')
+      await waits(other)
+      vi.setSystemTime(Date.now() + 86_400_000)
+      await eventually(() => expect(ask.mock.lastCall?.[0]).toHaveLength(21))
+
+      ipfs.available.add(other.cid.toString())
+      await becomes(other, 'pinned')
     })
   })
 

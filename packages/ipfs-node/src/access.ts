@@ -31,7 +31,7 @@ type Kind = Exclude<IpfsRoot['state'], 'private' | 'not-public'>
  */
 type RootsState = 'outdated' | 'catching-up' | 'current'
 
-/** What the index knows about one multihash. Null, if it has no row in `blocks`, counts as 0. */
+/** What the index knows about one multihash. Null: it has no row in `blocks`; treat this as 0. */
 type Facts = Readonly<Record<'hasRoot' | 'hasParent' | 'hasContent', 0 | 1 | null>>
 
 /** The node remembers this many CIDs that are not pinned. */

@@ -127,10 +127,11 @@ export function createFetcher(context: JobContext): { readonly step: Step; reado
 
   const step: Step = async (due, signal) => {
     const { jobs, settings } = context
-    const batch = selectFitting(
+    const selected = selectFitting(
       due.toSorted((a, b) => a.row.dueMs - b.row.dueMs),
       maxBytes,
     )
+    const batch = await selectWithinQuotas(context, selected)
     const bytes = sumBytes(batch)
 
     const checkMs = 2 * settings.firstSliceMs
@@ -138,25 +139,32 @@ export function createFetcher(context: JobContext): { readonly step: Step; reado
     const { copies, wasCut, arrivedBytes } = await fetchBatch(context, batch, checkMs, signal)
 
     const checks = (performance.now() - startMs) / checkMs
-    if (wasCut || checks > 1) {
-      const bytesPerCheck = arrivedBytes / Math.max(1, checks)
-      maxBytes = Math.max(Math.min(maxBytes, bytesPerCheck), BATCH_BYTES.min)
-    } else if (checks < 1 / 3 && bytes > maxBytes / 2) {
-      maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
-    }
+    const bytesPerCheck = Math.max(arrivedBytes / Math.max(1, checks), BATCH_BYTES.min)
+    if (bytesPerCheck < bytes / 2) maxBytes = Math.min(maxBytes, bytesPerCheck)
+    else if (checks < 1 / 3 && bytes > maxBytes / 2) maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
 
     const canSplit = arrivedBytes > 0 && batch.length > 1 && bytes > maxBytes
     const mayContinue = wasCut && (canSplit || copies.some((copy) => copy !== undefined))
-    const changes = new Map<Job, RowChange>()
+    const changes = new Map<Job, RowChange>(selected.map((job) => [job, { queue: 'found', turns: 1 }]))
     for (const [at, job] of batch.entries()) {
       const copy = copies[at]
       if (copy !== undefined) changes.set(job, jobs.complete(job, copy))
-      else if (!mayContinue) changes.set(job, { queue: 'found', turns: 1 })
+      else if (mayContinue) changes.delete(job)
     }
     return due.map((job) => (changes.has(job) ? (changes.get(job) ?? null) : {}))
   }
 
   return { step, maxBytes: () => maxBytes }
+}
+
+/** For a pin with a quota and no size, `sourceBytes` is the size that a member has measured. See `Sources`. */
+async function selectWithinQuotas({ quotas }: JobContext, batch: readonly Job[]): Promise<readonly Job[]> {
+  const areLimited = await quotas.areLimited(batch.map(({ record }) => record))
+  // A direct pin loses its size when it becomes recursive. Then its row may still have the bytes of one block.
+  const measured = batch.filter(({ row }, at) => areLimited[at] === true && row.pinBytes === 0)
+
+  const admitted = await quotas.admitMeasured(new Map(measured.map(({ record, row }) => [record, row.sourceBytes])))
+  return batch.filter(({ record }, at) => areLimited[at] === false || admitted.has(record))
 }
 
 /** Checks the progress every `checkMs`, and cuts the call if too little or too much has arrived. */
@@ -166,6 +174,8 @@ async function fetchBatch(
   checkMs: number,
   outer: AbortSignal,
 ): Promise<FetchedBatch> {
+  if (batch.length === 0) return { copies: [], wasCut: false, arrivedBytes: 0 }
+
   const pins = batch.map((job) => jobs.toMake(job))
   const sources = [...new Set(batch.map(({ row }) => row.source))]
   const expectedBytes = sumBytes(batch)

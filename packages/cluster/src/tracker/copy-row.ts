@@ -38,7 +38,7 @@ export type Search = 'new' | 'not-found' | 'unknown'
 /** What has happened to a copy that was complete. See `Copy`. */
 export type Damage = 'none' | 'damaged' | 'missing'
 
-/** The `askMs` of a row that no timer asks about. See `Sources.watchMembers`. */
+/** The `askMs` of a row without a timer of its own. See `sources.ts`. */
 export const RESTING_MS = 2 ** 52
 
 /** The columns that a step of the work may change. */
@@ -52,6 +52,8 @@ export interface RowFields extends CompleteCopy {
   readonly dueMs: number
   /** During a search: when to ask the members and origins again, on the same clock, or `RESTING_MS`. */
   readonly askMs: number
+  /** During a search: a hash of the origins of the pin. 0: it has none. */
+  readonly originsId: number
   /** When the status last changed, in Unix milliseconds. */
   readonly sinceMs: number
   /** The number of failed attempts. */
@@ -68,7 +70,7 @@ export interface RowFields extends CompleteCopy {
   readonly neededBytes: number
   /** The IPFS node of a member that has the first block. Empty: none is known. */
   readonly source: string
-  /** The size that this member has estimated. Nothing proves it. */
+  /** The size that this member has estimated, or measured if the pin has a quota and no size. */
   readonly sourceBytes: number
   readonly search: Search
   /** It stays until the copy is complete again. */
@@ -106,6 +108,7 @@ export const EMPTY_ROW: Omit<Row, 'cid' | 'key'> = {
   queue: 'new',
   dueMs: 0,
   askMs: 0,
+  originsId: 0,
   sinceMs: 0,
   attempts: 0,
   turns: 0,
@@ -128,6 +131,7 @@ export function finishedRow(cid: CID, key: string, mode: PinMode): Row {
 
 const IS_FETCHING = `takenFrom IN ('batch', ${FETCH_QUEUES.map((queue) => `'${queue}'`).join()})`
 export const IS_SEARCHED = `queue IN ('first-search', 'silent')`
+export const AWAITS_ORIGINS = `${IS_SEARCHED} AND askMs = ${RESTING_MS} AND originsId <> 0`
 
 /**
  * Rows are stored in the order of their creation, so a batch changes few pages. `takenFrom` names the queue of the step
@@ -143,6 +147,7 @@ export const SCHEMA = `
     takenFrom TEXT,
     dueMs INTEGER NOT NULL,
     askMs INTEGER NOT NULL DEFAULT 0,
+    originsId INTEGER NOT NULL DEFAULT 0,
     sinceMs INTEGER NOT NULL,
     attempts INTEGER NOT NULL DEFAULT 0,
     turns INTEGER NOT NULL DEFAULT 0,
@@ -168,6 +173,7 @@ export const SCHEMA = `
   CREATE INDEX IF NOT EXISTS waiting ON copies (queue, dueMs) WHERE queue NOT NULL AND takenFrom IS NULL;
   CREATE INDEX IF NOT EXISTS taken ON copies (id) WHERE takenFrom NOT NULL;
   CREATE INDEX IF NOT EXISTS searched ON copies (askMs) WHERE ${IS_SEARCHED};
+  CREATE INDEX IF NOT EXISTS byOrigins ON copies (originsId) WHERE ${AWAITS_ORIGINS};
   CREATE INDEX IF NOT EXISTS unfinished ON copies (status, cid) WHERE status <> 'pinned';
   CREATE TABLE IF NOT EXISTS counts (
     status TEXT, damage TEXT, rows INTEGER NOT NULL, pinBytes REAL NOT NULL, PRIMARY KEY (status, damage)

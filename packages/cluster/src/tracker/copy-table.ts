@@ -15,12 +15,14 @@ import { join } from 'node:path'
 
 import { splitList } from '../rpc/methods.ts'
 import {
+  AWAITS_ORIGINS,
   type Damage,
   EMPTY_ROW,
   type FirstQueue,
   IS_SEARCHED,
   type Queue,
   QUEUES,
+  RESTING_MS,
   type Row,
   type RowChange,
   type RowFields,
@@ -95,6 +97,7 @@ const ROW = `json_object('key', lower(hex(cid)), ${COLUMNS.map((name) => `'${nam
 const OF_KEYS = 'FROM copies WHERE cid IN (SELECT unhex(value) FROM json_each(?1))'
 const DUE = 'FROM copies WHERE queue = ?1 AND takenFrom IS NULL AND dueMs <= ?2 ORDER BY dueMs LIMIT ?3'
 const SEARCHED = `FROM copies INDEXED BY searched WHERE ${IS_SEARCHED}`
+const BY_ORIGINS = `FROM copies INDEXED BY byOrigins WHERE ${AWAITS_ORIGINS}`
 /**
  * The parameters: keys, sizes and modes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text
  * keeps the value of the row. Sorted rows take half the time, here and in the later steps.
@@ -238,18 +241,26 @@ export class CopyTable {
     }
   }
 
-  /** The searched rows that no timer asks about within `pauseMs`. Each page is read when the caller asks for it. */
-  async *resting(pauseMs: number): AsyncGenerator<readonly Row[]> {
-    // With one condition for both columns, SQLite would read the rows with an equal `askMs` again for each page.
-    const from = `FROM (SELECT * ${SEARCHED} AND askMs = ?1 AND id > ?2 UNION ALL SELECT * ${SEARCHED} AND askMs > ?1
-      ORDER BY askMs, id LIMIT ${PAGE_ROWS})`
-    let after: Pick<Row, 'askMs' | 'id'> | undefined = { askMs: this.nowMs + pauseMs, id: Number.MAX_SAFE_INTEGER }
-
-    while (after !== undefined) {
-      const rows: StoredRow[] = await this.#select(from, after.askMs, after.id)
+  /** The searched rows that no timer asks about. Each page is read when the caller asks for it. */
+  async *resting(): AsyncGenerator<readonly Row[]> {
+    const from = `${SEARCHED} AND askMs = ${RESTING_MS} AND id > ? ORDER BY id LIMIT ${PAGE_ROWS}`
+    for (let after: number | undefined = 0; after !== undefined;) {
+      const rows: StoredRow[] = await this.#select(from, after)
       if (rows.length > 0) yield rows.map(this.#withCid)
-      after = rows[PAGE_ROWS - 1]
+      after = rows[PAGE_ROWS - 1]?.id
     }
+  }
+
+  /** The lowest `originsId` of a resting row that is higher than `after`. */
+  async nextOrigins(after: number): Promise<number | undefined> {
+    const [row] = await this.#select(`${BY_ORIGINS} AND originsId > ? ORDER BY originsId LIMIT 1`, after)
+    return row?.originsId
+  }
+
+  /** The resting rows with these origins and an id below `beforeId`, the newest first. */
+  async withOrigins(originsId: number, limit: number, beforeId = Number.MAX_SAFE_INTEGER): Promise<readonly Row[]> {
+    const from = `${BY_ORIGINS} AND originsId = ? AND id < ? ORDER BY id DESC LIMIT ?`
+    return (await this.#select(from, originsId, beforeId, limit)).map(this.#withCid)
   }
 
   /** The number of due rows in a queue, up to `limit`. */

@@ -14,7 +14,6 @@ import {
   type PinRecord,
   type PinToMake,
 } from '@pinset/interface'
-import { LRUCache } from 'lru-cache'
 
 import type { TrackerContext } from './context.ts'
 import { type FirstQueue, type Queue, RESTING_MS, type Row, type RowChange, type RowFields } from './copy-row.ts'
@@ -51,10 +50,8 @@ const HOUR_MS = 3_600_000
 const RESTING_FACTOR = 72
 /** After a source has failed, the pause is this multiple of the time that the pin has waited. */
 const MEMBER_PAUSE_FACTOR = 4
-/** An origin gives no sign when it is back, so it is asked regularly. */
-export const ORIGIN_PAUSE_MS = 10_000
-/** In such a pause, this many pins with the same origins get their turn. */
-const TURNS_PER_PAUSE = 20
+/** The longest pause after an origin has failed to send a pin. */
+const MAX_ORIGIN_PAUSE_MS = 30_000
 /** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
 const NODE_WAIT_MS = 3_000
 
@@ -67,8 +64,6 @@ export class Jobs {
   #peerId: PeerId | undefined
   /** How many pins have failed in this hour, and how many a Kubo has kept. */
   #named = { hour: 0, failed: 0, kept: 0 }
-  /** For each list of origins: the time of the last turn that was given out, on the clock of the table. */
-  readonly #lastTurnMs = new LRUCache<string, number>({ max: 1024, ttl: 6 * ORIGIN_PAUSE_MS })
 
   constructor(context: TrackerContext) {
     this.#context = context
@@ -169,26 +164,15 @@ export class Jobs {
     return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#context.table.nowMs + Math.ceil(delayMs) }
   }
 
-  /**
-   * The next `RowFields.askMs` of a pin that has origins, or whose source has failed. Pins with the same origins take
-   * turns, so a long list costs as little as a short one. But a new pin does not wait for a distant turn.
-   */
+  /** The next `RowFields.askMs` of a new pin with origins, or of a pin whose source has failed. */
   nextAskMs({ changedMs }: Row, { origins }: Pin): number {
     const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
-    const { nowMs } = this.#context.table
     const ageMs = Date.now() - changedMs
-    const backOffMs = MEMBER_PAUSE_FACTOR * Math.max(ageMs, MEMBER_PAUSE_FACTOR * retryDelayMs)
-    if (origins.length === 0) return nowMs + Math.min(backOffMs, maxRetryDelayMs)
-
-    const key = origins.join(' ')
-    const turnMs = Math.max(nowMs, this.#lastTurnMs.get(key) ?? 0) + ORIGIN_PAUSE_MS / TURNS_PER_PAUSE
-    // Rounding lets the turns of one pause share a request.
-    const untilTurnMs = turnMs - (turnMs % ORIGIN_PAUSE_MS) - nowMs
-    if (untilTurnMs > backOffMs) return nowMs + backOffMs
-    this.#lastTurnMs.set(key, turnMs)
-
-    const pauseMs = Math.min(Math.max(ageMs / 4, retryDelayMs), ORIGIN_PAUSE_MS, maxRetryDelayMs)
-    return nowMs + Math.ceil(Math.max(pauseMs, untilTurnMs))
+    const pauseMs =
+      origins.length > 0
+        ? Math.min(ageMs / 4, MAX_ORIGIN_PAUSE_MS)
+        : MEMBER_PAUSE_FACTOR * Math.max(ageMs, MEMBER_PAUSE_FACTOR * retryDelayMs)
+    return this.#context.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
   }
 
   /** Like `retry`, but the status shows the error. */

@@ -2,7 +2,7 @@
  * Keeps pins of unknown size within the byte quotas of their owners. The state machine can refuse only a pin of known
  * size.
  *
- * The guard counts what this peer has fetched for such pins, until the pinset has their sizes. It never trusts the size
+ * The guard counts what this peer fetches for such pins, until the pinset has their sizes. It never trusts the size
  * that content declares. It never stops a pin that has a size, or that was complete here: a quota must not cost a
  * copy.
  */
@@ -79,12 +79,32 @@ export class QuotaGuard {
   }
 
   /**
-   * Counts a limited pin whose size this peer or a member has measured.
+   * Reserves the bytes of limited pins just before their fetch. A pin that does not fit reserves nothing.
    *
-   * @returns true if an owner has room for it. Then the pin does not need `fetch`.
+   * @param sizes - as a member has measured them.
+   * @returns the pins that fit. They do not need `fetch`.
    */
-  async admit(cid: CID, bytes: number): Promise<boolean> {
-    return await this.#decide(cid, { bytes, state: 'measured' })
+  async admitMeasured(sizes: ReadonlyMap<PinRecord, number>): Promise<ReadonlySet<PinRecord>> {
+    const admitted = new Set<PinRecord>()
+    if (sizes.size === 0) return admitted
+
+    await this.#inTurn(async () => {
+      await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
+      await this.#prune(view)
+      const free = await freeBytesOf(view, [...sizes.keys()].flatMap(payersOf))
+
+      for (const [record, bytes] of sizes) {
+        const charge: Charge = { cid: record.pin.cid, owners: payersOf(record), bytes, state: 'kept' }
+        const key = cidKey(charge.cid)
+        const earlier = this.#charges.get(key)
+        this.#charges.set(key, charge)
+
+        if (this.#fits(charge.cid, charge.owners, free)) admitted.add(record)
+        else if (earlier === undefined) this.#charges.delete(key)
+        else this.#charges.set(key, earlier)
+      }
+    })
+    return admitted
   }
 
   /**
@@ -108,7 +128,7 @@ export class QuotaGuard {
     const partSizes = incomplete.length === 0 ? [] : await ipfs.storedBytes(incomplete, { signal })
 
     for (const [pin, bytes] of sizes) {
-      if (bytes !== undefined && (await this.admit(pin.cid, bytes))) admitted.push(pin)
+      if (bytes !== undefined && (await this.#decide(pin.cid, { bytes, state: 'measured' }))) admitted.push(pin)
     }
     const recordOf = new Map(records.map((record) => [record.pin, record]))
     const parts = incomplete.map((pin, at) => ({ pin, owners: payersOf(recordOf.get(pin)), bytes: partSizes[at] ?? 0 }))

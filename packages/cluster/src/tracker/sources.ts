@@ -5,18 +5,19 @@
  * Such pins rest. A _sweep_ asks the members about all resting pins. It runs when a member returns or its stored bytes
  * change, and otherwise every six hours. This peer counts as a member too, if its node has an index.
  *
- * An origin gives no such sign, so a timer asks it about a few of its pins at a time. If it has one of them, the next
- * sweep asks it about the others.
+ * An origin gives no such sign. So each origin is asked regularly, but only about a few of its pins.
  */
 import { type PeerId, type Pin, PIN_MANY_LIMITS } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
+import { hash } from 'node:crypto'
 import * as z from 'zod'
 
 import { SIZES, SMALL_PIN_BYTES, splitList } from '../rpc/methods.ts'
 import type { Attempts } from './attempts.ts'
 import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
-import { BATCH_ROWS, type Step, type Job, type JobContext, ORIGIN_PAUSE_MS } from './jobs.ts'
+import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
 import { nothingCame } from './pin-info.ts'
 
 /**
@@ -42,6 +43,12 @@ interface Source {
   readonly bytes: number
 }
 
+/** Whom to ask about waiting pins. */
+interface Asked {
+  readonly members: readonly PeerId[]
+  readonly asksOrigins: boolean
+}
+
 const NOBODY_HAS_IT = 'no peer of the cluster has the content, and no other IPFS node can be asked'
 const UNKNOWN_BYTES = Number.MAX_SAFE_INTEGER
 /** A member that returns shortens all retry pauses, at most once in this part of `maxRetryDelayMs`. */
@@ -52,6 +59,13 @@ const SWEEP_PAUSE_FACTOR = 50
 const SWEEP_ANYWAY_MS = 6 * 3_600_000
 /** A larger cluster gets longer pauses between its probes. */
 const MEMBERS_PER_PROBE_PAUSE = 4
+/** The pause between two rounds of questions to origins, as a multiple of `retryDelayMs`. */
+const ORIGIN_PAUSE_FACTOR = 10
+/** Up to this age, a pin with origins has a timer of its own. As a multiple of `retryDelayMs`. */
+const NEW_PIN_FACTOR = 40
+const ORIGINS_PER_ROUND = 64
+/** A round asks an origin about this many of its newest pins, and about as many of the others. */
+const SAMPLE_ROWS = 10
 
 export class Sources {
   readonly #context: SourcesContext
@@ -60,10 +74,14 @@ export class Sources {
   #nextSkipMs = 0
   /** The `usedBytes` of each member before it was last asked about all resting pins. */
   readonly #swept = new Map<PeerId, number>()
-  /** The origins that have had a waiting pin since the last sweep began. */
-  #returnedOrigins = new Set<string>()
   /** As in `performance.now()`. */
   #lastSweep = { endMs: 0, pauseMs: 0 }
+  /** The next round of `watchOrigins` begins after this `originsId`. */
+  #lastOriginsId = 0
+  /** By `originsId`: the next sample begins below this row id. */
+  readonly #sampledIds = new LRUCache<number, number>({ max: 4096 })
+  /** Each `originsId` whose origins had content in the last round. */
+  #returned: ReadonlySet<number> = new Set()
 
   constructor(context: SourcesContext) {
     this.#context = context
@@ -113,13 +131,29 @@ export class Sources {
 
   /** Asks about one batch of the pins whose `askMs` has come. */
   async askAgain(signal: AbortSignal): Promise<void> {
-    const batch = await this.#findPins(await this.#context.table.dueAsks(BATCH_ROWS), signal)
-    const atOrigins = await this.#askAbout(batch, this.#others(), () => true, signal)
-    for (const origin of atOrigins.flatMap(({ origins }) => origins)) this.#returnedOrigins.add(origin)
+    const rows = await this.#context.table.dueAsks(BATCH_ROWS)
+    await this.#askAbout(rows, { members: this.#others(), asksOrigins: true }, signal)
   }
 
   /**
-   * Asks about all resting pins, if a member or an origin has returned, or a member has more blocks.
+   * Asks the next origins about samples of their resting pins. While an origin has some of them, it gets larger samples
+   * without a pause.
+   *
+   * @returns the pause before the next call.
+   */
+  async watchOrigins(signal: AbortSignal): Promise<number> {
+    const { settings, table, watch } = this.#context
+    const pauseMs = ORIGIN_PAUSE_FACTOR * settings.retryDelayMs
+    if (watch.store === null || table.waitMs('ask-again') === Infinity) return pauseMs
+
+    const rows = this.#returned.size > 0 ? await this.#sampleReturned() : await this.#sampleNextOrigins()
+    const found = await this.#askAbout(rows, { members: [], asksOrigins: true }, signal)
+    this.#returned = new Set(found.map(({ originsId }) => originsId))
+    return found.length > 0 ? 0 : pauseMs
+  }
+
+  /**
+   * Asks about all resting pins, if a member has returned or has more blocks.
    *
    * @returns the pause before the next call.
    */
@@ -137,6 +171,35 @@ export class Sources {
       if (this.#isSweepDue(usedBytes)) await this.#sweep(usedBytes, signal)
     }
     return 2 * settings.retryDelayMs * Math.max(1, members.length / MEMBERS_PER_PROBE_PAUSE)
+  }
+
+  async #sampleReturned(): Promise<readonly Row[]> {
+    const limit = Math.ceil(BATCH_ROWS / this.#returned.size)
+    const samples = await Promise.all([...this.#returned].map((originsId) => this.#sample(originsId, limit)))
+    return samples.flat()
+  }
+
+  async #sampleNextOrigins(): Promise<readonly Row[]> {
+    const rows: Row[] = []
+    for (let origins = 0; origins < ORIGINS_PER_ROUND; origins += 1) {
+      const originsId = await this.#context.table.nextOrigins(this.#lastOriginsId)
+      this.#lastOriginsId = originsId ?? 0
+      if (originsId === undefined) break
+
+      rows.push(...(await this.#sample(originsId, SAMPLE_ROWS)))
+    }
+    return rows
+  }
+
+  /** The newest resting rows with these origins, and up to `limit` older rows. The older rows rotate. */
+  async #sample(originsId: number, limit: number): Promise<readonly Row[]> {
+    const { table } = this.#context
+    const newest = await table.withOrigins(originsId, SAMPLE_ROWS)
+    const beforeId = Math.min(newest.at(-1)?.id ?? 0, this.#sampledIds.get(originsId) ?? Infinity)
+    const older = await table.withOrigins(originsId, limit, beforeId)
+
+    this.#sampledIds.set(originsId, older[limit - 1]?.id)
+    return [...newest, ...older]
   }
 
   /** False if a search would only ask the members again. */
@@ -167,24 +230,17 @@ export class Sources {
 
     const { endMs, pauseMs } = this.#lastSweep
     const hasChanged = members.some((peerId) => this.#swept.get(peerId) !== usedBytes.get(peerId))
-    const hasReason = hasChanged || this.#returnedOrigins.size > 0
-    return performance.now() - endMs >= (hasReason ? pauseMs : SWEEP_ANYWAY_MS)
+    return members.length > 0 && performance.now() - endMs >= (hasChanged ? pauseMs : SWEEP_ANYWAY_MS)
   }
 
   async #sweep(usedBytes: ReadonlyMap<PeerId, number>, signal: AbortSignal): Promise<void> {
     const { settings, table } = this.#context
     const startMs = performance.now()
     for (const [peerId, bytes] of usedBytes) this.#swept.set(peerId, bytes)
-    const returned = this.#returnedOrigins
-    this.#returnedOrigins = new Set()
 
     try {
-      for await (const rows of table.resting(ORIGIN_PAUSE_MS)) {
-        const batch = await this.#findPins(rows, signal)
-        // The other pins keep their pause, because their source has just failed.
-        const resting = batch.filter(({ row, pin }) => row.askMs === RESTING_MS || pin.origins.length > 0)
-        await this.#askAbout(resting, [...usedBytes.keys()], (origin) => returned.has(origin), signal)
-      }
+      const asked = { members: [...usedBytes.keys()], asksOrigins: false }
+      for await (const rows of table.resting()) await this.#askAbout(rows, asked, signal)
     } catch (err) {
       this.#swept.clear()
       throw err
@@ -194,31 +250,22 @@ export class Sources {
     this.#lastSweep = { endMs, pauseMs: Math.min(SWEEP_PAUSE_FACTOR * (endMs - startMs), settings.maxRetryDelayMs) }
   }
 
-  /** Reads the pin of each row. A row without a pin moves to the queue `unpin`. */
-  async #findPins(rows: readonly Row[], signal: AbortSignal): Promise<readonly Job[]> {
-    const { consensus, table } = this.#context
-    const cids = rows.map(({ cid }) => cid)
-    const { records } = await consensus.find(cids, { signal })
-
-    const removed = rows.filter((_, at) => records[at] === undefined)
-    await table.change(removed.map((row) => [row, { queue: 'unpin' }]))
-    return rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
-  }
-
   /**
-   * Asks members and origins about pins that wait for a search. Writes only the rows that change.
+   * Asks about rows that wait for a search. Writes only the rows that change.
    *
-   * @returns the pins that an origin has.
+   * @returns the rows that have a source now.
    */
-  async #askAbout(
-    batch: readonly Job[],
-    members: readonly PeerId[],
-    asksOrigin: (origin: string) => boolean,
-    signal: AbortSignal,
-  ): Promise<readonly Pin[]> {
-    const { attempts, ipfs, jobs, table } = this.#context
+  async #askAbout(rows: readonly Row[], { members, asksOrigins }: Asked, signal: AbortSignal): Promise<readonly Row[]> {
+    if (rows.length === 0) return []
+
+    const { attempts, consensus, ipfs, jobs, table } = this.#context
     const others = members.filter((peerId) => peerId !== jobs.peerId)
-    const withOrigins = batch.flatMap(({ pin }) => (pin.origins.some(asksOrigin) ? pin : []))
+    const { records } = await consensus.find(
+      rows.map(({ cid }) => cid),
+      { signal },
+    )
+    const batch = rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
+    const withOrigins = batch.flatMap(({ pin }) => (asksOrigins && pin.origins.length > 0 ? pin : []))
     const cids = batch.map(({ pin }) => pin.cid)
     const [{ sources, isCertain }, areAtOrigins] = await Promise.all([
       this.#askMembers(others, cids, signal),
@@ -229,13 +276,15 @@ export class Sources {
     const found = members.includes(jobs.peerId) ? await this.#addOwnNode(cids, outside, signal) : outside
 
     const changes = await this.#changes(batch, found, isCertain, signal)
-    await table.change(
-      batch.map(({ row }, at) => [row, changes[at] ?? {}] as const).filter(([row, change]) => differs(row, change)),
-    )
-    attempts.interrupt(
-      batch.flatMap(({ row: { key } }, at) => (found[at] === undefined ? [] : { key, queue: 'found' })),
-    )
-    return [...atOrigins]
+    const removed = rows.filter((_, at) => records[at] === undefined)
+    await table.change([
+      ...batch.map(({ row }, at) => [row, changes[at] ?? {}] as const).filter(([row, change]) => differs(row, change)),
+      ...removed.map((row) => [row, { queue: 'unpin' }] as const),
+    ])
+
+    const withSource = batch.flatMap(({ row }, at) => (found[at] === undefined ? [] : row))
+    attempts.interrupt(withSource.map(({ key }) => ({ key, queue: 'found' })))
+    return withSource
   }
 
   /** Uses the node of this peer for each CID that has no source yet, if this node has its first block. */
@@ -257,64 +306,52 @@ export class Sources {
     isCertain: boolean,
     signal: AbortSignal,
   ): Promise<readonly Partial<RowFields>[]> {
+    const { jobs, settings, table } = this.#context
     const batched = await this.#selectBatched(batch, sources, signal)
+
     return batch.map((job, at) => {
-      const { row } = job
+      const { row, pin } = job
       const source = sources[at]
       if (source === undefined) {
-        return { askMs: this.#nextAskMs(job), ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
+        const isNew = Math.abs(Date.now() - row.changedMs) < NEW_PIN_FACTOR * settings.retryDelayMs
+        const askMs = pin.origins.length > 0 && isNew ? jobs.nextAskMs(row, pin) : RESTING_MS
+        return { askMs, originsId: hashOrigins(pin), ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
       }
-      const dueMs = Math.min(row.dueMs, this.#context.table.nowMs)
+
+      const dueMs = Math.min(row.dueMs, table.nowMs)
       const queue = batched.has(job) ? 'batch' : 'found'
-      return { queue, dueMs, source: source.node, sourceBytes: source.bytes, search: 'unknown' }
+      return { queue, dueMs, source: source.node, sourceBytes: batched.get(job) ?? source.bytes, search: 'unknown' }
     })
   }
 
-  #nextAskMs({ row, pin }: Job): number {
-    const { jobs, table } = this.#context
-    if (pin.origins.length === 0) return RESTING_MS
-
-    const awaitsTurn = row.queue !== 'ask' && row.askMs > table.nowMs
-    return awaitsTurn ? row.askMs : jobs.nextAskMs(row, pin)
-  }
-
-  /** The small pins that a member has. Under a quota, this member has to measure a pin first. */
+  /** The small pins that a member has, with their bytes. A quota needs more than the size that content declares. */
   async #selectBatched(
     batch: readonly Job[],
     sources: readonly (Source | undefined)[],
     signal: AbortSignal,
-  ): Promise<ReadonlySet<Job>> {
-    const { quotas } = this.#context
+  ): Promise<ReadonlyMap<Job, number>> {
+    const { quotas, rpc } = this.#context
     const small = batch.flatMap((job, at) => {
       const { member, bytes } = sources[at] ?? ELSEWHERE
-      return member !== undefined && bytes <= SMALL_PIN_BYTES && job.row.turns === 0 ? { job, member } : []
+      return member !== undefined && bytes <= SMALL_PIN_BYTES && job.row.turns === 0 ? { job, member, bytes } : []
     })
     const areLimited = await quotas.areLimited(small.map(({ job }) => job.record))
-    const batched = small.flatMap(({ job }, at) => (areLimited[at] === false ? job : []))
+    const batched = new Map(small.filter((_, at) => areLimited[at] === false).map(({ job, bytes }) => [job, bytes]))
 
-    const limited = small.filter((_, at) => areLimited[at] === true)
+    // A direct pin is left out, because it could become recursive after it was measured.
+    const limited = small.filter(({ job }, at) => areLimited[at] === true && job.pin.mode === 'recursive')
     for (const [member, group] of Map.groupBy(limited, (each) => each.member)) {
-      const ofMember = group.map(({ job }) => job)
-      batched.push(...(await this.#admitMeasured(member, ofMember, signal)))
-    }
-    return new Set(batched)
-  }
+      for (const part of splitList(group, PIN_MANY_LIMITS.maxPins)) {
+        const pins = part.map(({ job }) => ({ cid: job.pin.cid, isDirect: false }))
+        const sizes = await rpc.call(member, SIZES, pins, { signal }).catch(() => [])
 
-  /** The pins that are complete on this member, and fit into their quotas. */
-  async #admitMeasured(member: PeerId, batch: readonly Job[], signal: AbortSignal): Promise<readonly Job[]> {
-    const { quotas, rpc } = this.#context
-    const admitted: Job[] = []
-
-    for (const part of splitList(batch, PIN_MANY_LIMITS.maxPins)) {
-      const pins = part.map(({ pin }) => ({ cid: pin.cid, isDirect: pin.mode === 'direct' }))
-      const sizes = await rpc.call(member, SIZES, pins, { signal }).catch(() => [])
-
-      for (const [at, job] of part.entries()) {
-        const bytes = sizes[at] ?? null
-        if (bytes !== null && (await quotas.admit(job.pin.cid, bytes))) admitted.push(job)
+        for (const [at, { job }] of part.entries()) {
+          const bytes = sizes[at] ?? null
+          if (bytes !== null) batched.set(job, bytes)
+        }
       }
     }
-    return admitted
+    return batched
   }
 
   /** Returns as soon as each CID has a source. `isCertain`: all members have responded. */
@@ -354,6 +391,11 @@ export class Sources {
     const { consensus, jobs } = this.#context
     return consensus.peers().membership.members.flatMap(({ peerId }) => (peerId === jobs.peerId ? [] : peerId))
   }
+}
+
+/** See `RowFields.originsId`. */
+function hashOrigins({ origins }: Pin): number {
+  return origins.length === 0 ? 0 : 1 + hash('sha256', origins.join(' '), 'buffer').readUIntBE(0, 6)
 }
 
 function differs(row: Row, change: Partial<RowFields>): boolean {

@@ -105,6 +105,7 @@ export function createSteps(parts: TrackerParts): Steps {
   const all = [
     ...queued,
     new Worker({ task: 'watch the members for content', logger }, (signal) => sources.watchMembers(signal)),
+    new Worker({ task: 'watch the origins for content', logger }, (signal) => sources.watchOrigins(signal)),
     ...(scrub === null
       ? []
       : [new Worker({ task: 'scrub', logger, retryMs: SCRUB_RETRY_MS }, (signal) => scrubIfDue(parts, scrub, signal))]),

@@ -57,14 +57,19 @@ export class KuboSwarm {
   async askOrigins(...[pins, { signal } = {}]: Parameters<IpfsCopies['askOrigins']>): Promise<readonly boolean[]> {
     const briefly = AbortSignal.any([AbortSignal.timeout(ASK_MS), ...(signal ? [signal] : [])])
     this.dialOrigins([...new Set(pins.flatMap(({ origins }) => origins))])
-    const found = await pLimit(PARALLEL_QUESTIONS).map(pins, async (pin) => {
+
+    // An absent block keeps its slot until the time is over. So each call begins with other pins.
+    const first = Math.floor(Math.random() * pins.length)
+    const found = new Set<(typeof pins)[number]>()
+    await pLimit(PARALLEL_QUESTIONS).map([...pins.slice(first), ...pins.slice(0, first)], async (pin) => {
       const call = { query: { arg: pin.cid.toString() }, signal: briefly }
       const questions = findGateways(pin).map((gateway) => this.#gateways.find(gateway, pin.cid, briefly))
       if (pin.origins.length > questions.length) questions.push(this.#rpc.value('block/stat', call))
-      return (await Promise.any(questions).catch(() => null)) !== null
+      if ((await Promise.any(questions).catch(() => null)) !== null) found.add(pin)
     })
+
     signal?.throwIfAborted()
-    return found
+    return pins.map((pin) => found.has(pin))
   }
 
   /**
