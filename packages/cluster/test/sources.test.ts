@@ -263,6 +263,22 @@ describe('PinTracker: what somebody has comes first', () => {
     expect(ipfs.pinned.size).toBe(0)
   })
 
+  it('frees the quota of a batch that brings nothing', async () => {
+    const [lost, next] = [pinOf('lost'), pinOf('next')]
+    rpc.respond(BOB.peerId, HAS_ROOTS, () => ({ ipfsId: 'bob', usedBytes: 0, found: [{ at: 0, bytes: 1 }] }))
+    rpc.respond(BOB.peerId, SIZES, () => [2_000])
+    await consensus.logQuota('alice', { maxBytes: 2_000 })
+    await startTracker(STUCK)
+
+    ipfs.failing.add(lost.cid.toString())
+    await consensus.put({ ...lost, owner: 'alice' })
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+
+    ipfs.available.add(next.cid.toString())
+    await consensus.put({ ...next, owner: 'alice' })
+    await becomes(next, 'pinned')
+  })
+
   describe('a batch on a slow line', () => {
     const CHECK_MS = 2 * STUCK.firstSliceMs
 
@@ -273,6 +289,7 @@ describe('PinTracker: what somebody has comes first', () => {
         found: cids.map((_, at) => ({ at, bytes: BYTES.photo / 2 })),
       }))
       await startTracker(STUCK)
+      await eventually(() => expect(tracker.isBehind).toBe(false))
       vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
       {
         using _ = stallQueues()
@@ -349,15 +366,23 @@ describe('PinTracker: what somebody has comes first', () => {
       await eventually(() => expect(ipfs.pinned.size).toBe(pins.length))
     })
 
-    it('do not delay a pin with another origin', async () => {
+    it.each([
+      ['is off', 0],
+      ['confirms one pin at a time', 1],
+    ])('do not delay other origins if theirs %s', async (_, hits) => {
       const other = pinOf('other', { origins: ['/ip4/10.0.0.2/tcp/4001'] })
       using ask = vi.spyOn(ipfs, 'askOrigins')
       await waits(other)
       vi.setSystemTime(Date.now() + 86_400_000)
       await eventually(() => expect(ask.mock.lastCall?.[0]).toHaveLength(21))
 
-      ipfs.available.add(other.cid.toString())
-      await becomes(other, 'pinned')
+      ask.mockClear().mockImplementation(async (asked) => {
+        const confirmed = asked.filter(({ cid }) => !cid.equals(other.cid)).slice(0, hits)
+        return asked.map((pin) => confirmed.includes(pin))
+      })
+      await eventually(() => expect(ask.mock.calls.length).toBeGreaterThan(50))
+      const later = ask.mock.calls.slice(1, 50).flatMap(([asked]) => asked)
+      expect(later.some(({ cid }) => cid.equals(other.cid))).toBe(true)
     })
   })
 

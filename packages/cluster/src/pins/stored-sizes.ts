@@ -170,7 +170,7 @@ export class StoredSizes {
       return bytes === undefined ? [] : { request, bytes, holders: [this.#self] }
     })
 
-    // Concurrent reads see the same usage, and the margin covers only this many of them.
+    // Each read holds a view, and concurrent reads see the same usage. So they must not pile up.
     const mayReadQuotas = this.#quotaReads < QUOTA_MARGIN
     const candidates = found.filter(({ request }) => mayReadQuotas || !hasOwner(request))
     this.#quotaReads += 1

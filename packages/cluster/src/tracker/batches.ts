@@ -119,8 +119,9 @@ function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): bool
 /**
  * The step for the queue `batch`. A pin that fails gets an attempt of its own, which reports the reason.
  *
- * A batch is limited by its bytes. This limit follows the speed of the network, so new pins never wait long. The pins
- * of a batch that was cut stay in this queue if some were completed, or if data came and a smaller batch can follow.
+ * A batch is limited by its bytes. This limit follows the speed of the network, so a batch usually takes a few
+ * seconds, and at most nine checks of its progress. The pins of a batch that was cut stay in this queue if some were
+ * completed, or if data came and a smaller batch can follow.
  */
 export function createFetcher(context: JobContext): { readonly step: Step; readonly maxBytes: () => number } {
   let maxBytes = BATCH_BYTES.first
@@ -157,19 +158,20 @@ export function createFetcher(context: JobContext): { readonly step: Step; reado
   return { step, maxBytes: () => maxBytes }
 }
 
-/** For a pin with a quota and no size, `sourceBytes` is the size that a member has measured. See `Sources`. */
+/** Reserves the bytes of the pins that have a quota and no size. Leaves out those that may not fit. */
 async function selectWithinQuotas({ quotas }: JobContext, batch: readonly Job[]): Promise<readonly Job[]> {
   const areLimited = await quotas.areLimited(batch.map(({ record }) => record))
-  // A direct pin loses its size when it becomes recursive. Then its row may still have the bytes of one block.
-  const measured = batch.filter(({ row }, at) => areLimited[at] === true && row.pinBytes === 0)
+  const sizes = batch.flatMap(({ record, row: { measuredBytes } }, at) =>
+    areLimited[at] === true && measuredBytes !== null ? [[record, measuredBytes] as const] : [],
+  )
 
-  const admitted = await quotas.admitMeasured(new Map(measured.map(({ record, row }) => [record, row.sourceBytes])))
+  const admitted = await quotas.admitMeasured(new Map(sizes))
   return batch.filter(({ record }, at) => areLimited[at] === false || admitted.has(record))
 }
 
 /** Checks the progress every `checkMs`, and cuts the call if too little or too much has arrived. */
 async function fetchBatch(
-  { ipfs, jobs }: JobContext,
+  { ipfs, jobs, quotas }: JobContext,
   batch: readonly Job[],
   checkMs: number,
   outer: AbortSignal,
@@ -196,11 +198,15 @@ async function fetchBatch(
   const signal = AbortSignal.any([outer, cut.signal])
   const results = await ipfs.fetch(pins, { sources, onProgress, signal }).catch(() => undefined)
   clearInterval(timer)
-  outer.throwIfAborted()
 
   const copies =
     results?.map((result) => (result instanceof Error ? undefined : result)) ??
-    (await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
+    (outer.aborted ? [] : await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
+  for (const [at, { pin }] of batch.entries()) {
+    if (copies[at] === undefined) quotas.release(pin.cid)
+  }
+  outer.throwIfAborted()
+
   // A Kubo reports no progress for a quick pin.
   const completeBytes = sumBytes(batch.filter((_, at) => copies[at] !== undefined))
   return { copies, wasCut: results === undefined, arrivedBytes: Math.max(reportedBytes, completeBytes) }

@@ -70,8 +70,10 @@ export interface RowFields extends CompleteCopy {
   readonly neededBytes: number
   /** The IPFS node of a member that has the first block. Empty: none is known. */
   readonly source: string
-  /** The size that this member has estimated, or measured if the pin has a quota and no size. */
+  /** The size that this member has estimated. Nothing proves it. */
   readonly sourceBytes: number
+  /** The size of the whole DAG, if a member has measured it for a quota. */
+  readonly measuredBytes: number | null
   readonly search: Search
   /** It stays until the copy is complete again. */
   readonly damage: Damage
@@ -117,6 +119,7 @@ export const EMPTY_ROW: Omit<Row, 'cid' | 'key'> = {
   neededBytes: 0,
   source: '',
   sourceBytes: 0,
+  measuredBytes: null,
   search: 'unknown',
   damage: 'none',
   mode: null,
@@ -157,6 +160,7 @@ export const SCHEMA = `
     pinBytes REAL NOT NULL,
     source TEXT NOT NULL DEFAULT '',
     sourceBytes REAL NOT NULL DEFAULT 0,
+    measuredBytes REAL,
     search TEXT NOT NULL,
     damage TEXT NOT NULL,
     mode TEXT,

@@ -241,7 +241,7 @@ export class CopyTable {
     }
   }
 
-  /** The searched rows that no timer asks about. Each page is read when the caller asks for it. */
+  /** The searched rows without a timer of their own. Each page is read when the caller asks for it. */
   async *resting(): AsyncGenerator<readonly Row[]> {
     const from = `${SEARCHED} AND askMs = ${RESTING_MS} AND id > ? ORDER BY id LIMIT ${PAGE_ROWS}`
     for (let after: number | undefined = 0; after !== undefined;) {

@@ -82,7 +82,7 @@ export class QuotaGuard {
    * Reserves the bytes of limited pins just before their fetch. A pin that does not fit reserves nothing.
    *
    * @param sizes - as a member has measured them.
-   * @returns the pins that fit. They do not need `fetch`.
+   * @returns the pins that fit. They do not need `fetch`, but `release` if they stay incomplete.
    */
   async admitMeasured(sizes: ReadonlyMap<PinRecord, number>): Promise<ReadonlySet<PinRecord>> {
     const admitted = new Set<PinRecord>()
@@ -96,15 +96,20 @@ export class QuotaGuard {
       for (const [record, bytes] of sizes) {
         const charge: Charge = { cid: record.pin.cid, owners: payersOf(record), bytes, state: 'kept' }
         const key = cidKey(charge.cid)
-        const earlier = this.#charges.get(key)
-        this.#charges.set(key, charge)
+        // An earlier attempt has stored blocks, which have to count also after `release`.
+        if (this.#charges.has(key)) continue
 
+        this.#charges.set(key, charge)
         if (this.#fits(charge.cid, charge.owners, free)) admitted.add(record)
-        else if (earlier === undefined) this.#charges.delete(key)
-        else this.#charges.set(key, earlier)
+        else this.#charges.delete(key)
       }
     })
     return admitted
+  }
+
+  /** Ends a reservation of `admitMeasured`. */
+  release(cid: CID): void {
+    this.#charges.delete(cidKey(cid))
   }
 
   /**

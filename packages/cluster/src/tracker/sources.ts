@@ -5,7 +5,7 @@
  * Such pins rest. A _sweep_ asks the members about all resting pins. It runs when a member returns or its stored bytes
  * change, and otherwise every six hours. This peer counts as a member too, if its node has an index.
  *
- * An origin gives no such sign. So each origin is asked regularly, but only about a few of its pins.
+ * An origin gives no such sign. So each list of origins is asked regularly, but only about a few of its pins.
  */
 import { type PeerId, type Pin, PIN_MANY_LIMITS } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
@@ -78,9 +78,11 @@ export class Sources {
   #lastSweep = { endMs: 0, pauseMs: 0 }
   /** The next round of `watchOrigins` begins after this `originsId`. */
   #lastOriginsId = 0
+  /** When that round is due, as in `performance.now()`. */
+  #nextRoundMs = 0
   /** By `originsId`: the next sample begins below this row id. */
   readonly #sampledIds = new LRUCache<number, number>({ max: 4096 })
-  /** Each `originsId` whose origins had content in the last round. */
+  /** Each `originsId` whose origins had content at the last question. */
   #returned: ReadonlySet<number> = new Set()
 
   constructor(context: SourcesContext) {
@@ -146,7 +148,10 @@ export class Sources {
     const pauseMs = ORIGIN_PAUSE_FACTOR * settings.retryDelayMs
     if (watch.store === null || table.waitMs('ask-again') === Infinity) return pauseMs
 
-    const rows = this.#returned.size > 0 ? await this.#sampleReturned() : await this.#sampleNextOrigins()
+    const isRoundDue = this.#returned.size === 0 || performance.now() >= this.#nextRoundMs
+    if (isRoundDue) this.#nextRoundMs = performance.now() + pauseMs
+    const rows = [...(isRoundDue ? await this.#sampleNextOrigins() : []), ...(await this.#sampleReturned())]
+
     const found = await this.#askAbout(rows, { members: [], asksOrigins: true }, signal)
     this.#returned = new Set(found.map(({ originsId }) => originsId))
     return found.length > 0 ? 0 : pauseMs
@@ -186,7 +191,7 @@ export class Sources {
       this.#lastOriginsId = originsId ?? 0
       if (originsId === undefined) break
 
-      rows.push(...(await this.#sample(originsId, SAMPLE_ROWS)))
+      if (!this.#returned.has(originsId)) rows.push(...(await this.#sample(originsId, SAMPLE_ROWS)))
     }
     return rows
   }
@@ -320,26 +325,27 @@ export class Sources {
 
       const dueMs = Math.min(row.dueMs, table.nowMs)
       const queue = batched.has(job) ? 'batch' : 'found'
-      return { queue, dueMs, source: source.node, sourceBytes: batched.get(job) ?? source.bytes, search: 'unknown' }
+      const measuredBytes = batched.get(job) ?? null
+      return { queue, dueMs, source: source.node, sourceBytes: source.bytes, measuredBytes, search: 'unknown' }
     })
   }
 
-  /** The small pins that a member has, with their bytes. A quota needs more than the size that content declares. */
+  /** The small pins that a member has, with their `measuredBytes`. A pin with a quota and no size needs these. */
   async #selectBatched(
     batch: readonly Job[],
     sources: readonly (Source | undefined)[],
     signal: AbortSignal,
-  ): Promise<ReadonlyMap<Job, number>> {
+  ): Promise<ReadonlyMap<Job, number | null>> {
     const { quotas, rpc } = this.#context
     const small = batch.flatMap((job, at) => {
       const { member, bytes } = sources[at] ?? ELSEWHERE
-      return member !== undefined && bytes <= SMALL_PIN_BYTES && job.row.turns === 0 ? { job, member, bytes } : []
+      return member !== undefined && bytes <= SMALL_PIN_BYTES && job.row.turns === 0 ? { job, member } : []
     })
     const areLimited = await quotas.areLimited(small.map(({ job }) => job.record))
-    const batched = new Map(small.filter((_, at) => areLimited[at] === false).map(({ job, bytes }) => [job, bytes]))
+    const unlimited = small.filter((_, at) => areLimited[at] === false)
+    const batched = new Map<Job, number | null>(unlimited.map(({ job }) => [job, null]))
 
-    // A direct pin is left out, because it could become recursive after it was measured.
-    const limited = small.filter(({ job }, at) => areLimited[at] === true && job.pin.mode === 'recursive')
+    const limited = small.filter((_, at) => areLimited[at] === true)
     for (const [member, group] of Map.groupBy(limited, (each) => each.member)) {
       for (const part of splitList(group, PIN_MANY_LIMITS.maxPins)) {
         const pins = part.map(({ job }) => ({ cid: job.pin.cid, isDirect: false }))
