@@ -316,6 +316,18 @@ describe('PinTracker: what somebody has comes first', () => {
       expect(continuesAfter(20)).toBe(false)
     })
 
+    it('sends the waiting pins of a dead source back to the members, instead of trying each batch', async () => {
+      {
+        using _ = stallQueues()
+        await pinSome(100, 'later')
+      }
+      await eventually(() => expect(tracker.backlog).toBe(84))
+
+      rpc.respond(BOB.peerId, HAS_ROOTS, () => Promise.reject(new Error('bob is off')))
+      expect(continuesAfter(0)).toBe(false)
+      await eventually(() => expect(tracker.backlog).toBe(0))
+    })
+
     it('is split to fit the line, although no pin is complete yet', async () => {
       using fetch = vi.spyOn(ipfs, 'fetch')
       expect(continuesAfter(1.5)).toBe(false)
@@ -377,8 +389,8 @@ describe('PinTracker: what somebody has comes first', () => {
       await eventually(() => expect(ask.mock.lastCall?.[0]).toHaveLength(21))
 
       ask.mockClear().mockImplementation(async (asked) => {
-        const confirmed = asked.filter(({ cid }) => !cid.equals(other.cid)).slice(0, hits)
-        return asked.map((pin) => confirmed.includes(pin))
+        const confirmed = new Set(asked.filter(({ cid }) => !cid.equals(other.cid)).slice(0, hits))
+        return asked.map((pin) => confirmed.has(pin))
       })
       await eventually(() => expect(ask.mock.calls.length).toBeGreaterThan(50))
       const later = ask.mock.calls.slice(1, 50).flatMap(([asked]) => asked)

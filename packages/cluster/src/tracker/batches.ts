@@ -6,6 +6,7 @@ import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Row, RowChange } from './copy-row.ts'
 import { BATCH_ROWS, type Job, type JobContext, selectFitting, type Step } from './jobs.ts'
 import type { NewPins } from './new-pins.ts'
+import type { Sources } from './sources.ts'
 
 const BATCH_BYTES = { min: 256 << 10, first: 8 << 20, max: 64 << 20 }
 /** Between two checks, at least this part of a batch has to arrive. */
@@ -123,34 +124,45 @@ function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): bool
  * seconds, and at most nine checks of its progress. The pins of a batch that was cut stay in this queue if some were
  * completed, or if data came and a smaller batch can follow.
  */
-export function createFetcher(context: JobContext): { readonly step: Step; readonly maxBytes: () => number } {
+export function createFetcher(
+  context: JobContext,
+  { doubted }: Pick<Sources, 'doubted'>,
+): { readonly step: Step; readonly maxBytes: () => number } {
+  const { jobs, settings } = context
+  const checkMs = 2 * settings.firstSliceMs
   let maxBytes = BATCH_BYTES.first
 
-  const step: Step = async (due, signal) => {
-    const { jobs, settings } = context
-    const selected = selectFitting(
-      due.toSorted((a, b) => a.row.dueMs - b.row.dueMs),
-      maxBytes,
-    )
-    const batch = await selectWithinQuotas(context, selected)
-    const bytes = sumBytes(batch)
+  const adjustLimit = (bytes: number, arrivedBytes: number, checks: number): void => {
+    // A dead source says nothing about the network.
+    if (arrivedBytes === 0) return
 
-    const checkMs = 2 * settings.firstSliceMs
-    const startMs = performance.now()
-    const { copies, wasCut, arrivedBytes } = await fetchBatch(context, batch, checkMs, signal)
-
-    const checks = (performance.now() - startMs) / checkMs
     const bytesPerCheck = Math.max(arrivedBytes / Math.max(1, checks), BATCH_BYTES.min)
     if (bytesPerCheck < bytes / 2) maxBytes = Math.min(maxBytes, bytesPerCheck)
     else if (checks < 1 / 3 && bytes > maxBytes / 2) maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
+  }
+
+  const step: Step = async (due, signal) => {
+    const changes = new Map<Job, RowChange>()
+    for (const job of due.filter(({ row }) => doubted.has(row.source))) changes.set(job, { queue: 'ask', source: '' })
+
+    const waiting = due.filter((job) => !changes.has(job)).toSorted((a, b) => a.row.dueMs - b.row.dueMs)
+    const selected = selectFitting(waiting, maxBytes)
+    for (const job of selected) changes.set(job, { queue: 'found', turns: 1 })
+    const batch = await selectWithinQuotas(context, selected)
+    const bytes = sumBytes(batch)
+
+    const startMs = performance.now()
+    const { copies, wasCut, arrivedBytes } = await fetchBatch(context, batch, checkMs, signal)
+    adjustLimit(bytes, arrivedBytes, (performance.now() - startMs) / checkMs)
 
     const canSplit = arrivedBytes > 0 && batch.length > 1 && bytes > maxBytes
     const mayContinue = wasCut && (canSplit || copies.some((copy) => copy !== undefined))
-    const changes = new Map<Job, RowChange>(selected.map((job) => [job, { queue: 'found', turns: 1 }]))
     for (const [at, job] of batch.entries()) {
       const copy = copies[at]
       if (copy !== undefined) changes.set(job, jobs.complete(job, copy))
       else if (mayContinue) changes.delete(job)
+
+      if (wasCut && copy === undefined) doubted.add(job.row.source)
     }
     return due.map((job) => (changes.has(job) ? (changes.get(job) ?? null) : {}))
   }

@@ -68,6 +68,8 @@ const ORIGINS_PER_ROUND = 64
 const SAMPLE_ROWS = 10
 
 export class Sources {
+  /** The IPFS nodes whose batch was cut, and whose members have not responded to a question since. */
+  readonly doubted = new Set<string>()
   readonly #context: SourcesContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
@@ -371,6 +373,7 @@ export class Sources {
     const ask = async (peerId: PeerId): Promise<void> => {
       const { ipfsId: node, found } = await this.#context.rpc.call(peerId, HAS_ROOTS, cids, { signal })
       this.#heard(peerId)
+      this.doubted.delete(node)
       for (const { at, bytes } of found) {
         if (at < cids.length) sources[at] ??= { member: peerId, node, bytes }
       }

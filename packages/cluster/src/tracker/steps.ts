@@ -71,7 +71,7 @@ export function createSteps(parts: TrackerParts): Steps {
     (signal) => pinAndUnpin(parts, newPins, signal),
     { subscribe: () => [consensus.events.on('pin:apply', () => pinner.wake())] },
   )
-  const fetcher = createFetcher(parts)
+  const fetcher = createFetcher(parts, sources)
   const queued = [
     pinner,
     inBatches('ask the members for content', 'ask', sources.askFirst),
