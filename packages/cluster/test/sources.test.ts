@@ -279,6 +279,37 @@ describe('PinTracker: what somebody has comes first', () => {
     await becomes(next, 'pinned')
   })
 
+  it('still counts the complete pins of a batch that a removal has ended', async () => {
+    const [done, stuck, next] = [pinOf('done'), pinOf('stuck'), pinOf('next')]
+    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
+      ipfsId: 'bob',
+      usedBytes: 0,
+      found: cids.map((_, at) => ({ at, bytes: 1 })),
+    }))
+    rpc.respond(BOB.peerId, SIZES, (pins) => pins.map(() => 2_000))
+    await consensus.logQuota('alice', { maxBytes: 4_000 })
+    await startTracker(STUCK)
+    await eventually(() => expect(tracker.isBehind).toBe(false))
+
+    ipfs.available.add(done.cid.toString())
+    {
+      using _ = stallQueues()
+      await consensus.putAll([done, stuck].map((pin) => ({ ...pin, owner: 'alice' })))
+    }
+    await eventually(() => expect([ipfs.pinned.size, ipfs.fetching.size]).toEqual([1, 1]))
+
+    // The rows of the table wait, so the next pin overtakes the complete one.
+    using _ = vi.spyOn(CopyTable.prototype, 'waitMs').mockReturnValue(Infinity)
+    using add = vi.spyOn(CopyTable.prototype, 'add')
+    await consensus.logUnpin(stuck.cid)
+    rpc.respond(BOB.peerId, SIZES, () => [3_000])
+    ipfs.available.add(next.cid.toString())
+    await consensus.put({ ...next, owner: 'alice' })
+
+    await eventually(() => expect(add.mock.calls.flatMap(([rows]) => rows)).toHaveLength(1))
+    expect(ipfs.pinned.size).toBe(1)
+  })
+
   describe('a batch on a slow line', () => {
     const CHECK_MS = 2 * STUCK.firstSliceMs
 

@@ -1,6 +1,7 @@
 /** The steps that pin, fetch and unpin many CIDs with one call to the IPFS node. */
 import type { CompleteCopy, PinProgress } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import { setImmediate } from 'node:timers/promises'
 
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Row, RowChange } from './copy-row.ts'
@@ -121,8 +122,9 @@ function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): bool
  * The step for the queue `batch`. A pin that fails gets an attempt of its own, which reports the reason.
  *
  * A batch is limited by its bytes. This limit follows the speed of the network, so a batch usually takes a few
- * seconds, and at most nine checks of its progress. The pins of a batch that was cut stay in this queue if some were
- * completed, or if data came and a smaller batch can follow.
+ * seconds, and at most nine checks of its progress. The pins of a batch that was cut get another batch if some were
+ * completed, or if data came and a smaller batch can follow. If a source has completed no pin of such a batch, the
+ * members are asked again about its waiting pins.
  */
 export function createFetcher(
   context: JobContext,
@@ -156,13 +158,14 @@ export function createFetcher(
     adjustLimit(bytes, arrivedBytes, (performance.now() - startMs) / checkMs)
 
     const canSplit = arrivedBytes > 0 && batch.length > 1 && bytes > maxBytes
-    const mayContinue = wasCut && (canSplit || copies.some((copy) => copy !== undefined))
+    const delivering = new Set(batch.flatMap(({ row }, at) => (copies[at] === undefined ? [] : row.source)))
+    const mayContinue = wasCut && (canSplit || delivering.size > 0)
     for (const [at, job] of batch.entries()) {
       const copy = copies[at]
       if (copy !== undefined) changes.set(job, jobs.complete(job, copy))
       else if (mayContinue) changes.delete(job)
 
-      if (wasCut && copy === undefined) doubted.add(job.row.source)
+      if (wasCut && !delivering.has(job.row.source)) doubted.add(job.row.source)
     }
     return due.map((job) => (changes.has(job) ? (changes.get(job) ?? null) : {}))
   }
@@ -188,7 +191,11 @@ async function fetchBatch(
   checkMs: number,
   outer: AbortSignal,
 ): Promise<FetchedBatch> {
-  if (batch.length === 0) return { copies: [], wasCut: false, arrivedBytes: 0 }
+  if (batch.length === 0) {
+    // Many steps without a call must not block the thread.
+    await setImmediate()
+    return { copies: [], wasCut: false, arrivedBytes: 0 }
+  }
 
   const pins = batch.map((job) => jobs.toMake(job))
   const sources = [...new Set(batch.map(({ row }) => row.source))]
@@ -210,14 +217,15 @@ async function fetchBatch(
   const signal = AbortSignal.any([outer, cut.signal])
   const results = await ipfs.fetch(pins, { sources, onProgress, signal }).catch(() => undefined)
   clearInterval(timer)
+  outer.throwIfAborted()
 
   const copies =
     results?.map((result) => (result instanceof Error ? undefined : result)) ??
-    (outer.aborted ? [] : await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
-  for (const [at, { pin }] of batch.entries()) {
-    if (copies[at] === undefined) quotas.release(pin.cid)
+    (await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
+  // A pin without a result may be complete, so it keeps its reservation.
+  for (const [at, copy] of copies.entries()) {
+    if (copy === undefined) quotas.release((batch[at] as Job).pin.cid)
   }
-  outer.throwIfAborted()
 
   // A Kubo reports no progress for a quick pin.
   const completeBytes = sumBytes(batch.filter((_, at) => copies[at] !== undefined))

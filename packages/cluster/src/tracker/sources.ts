@@ -68,7 +68,7 @@ const ORIGINS_PER_ROUND = 64
 const SAMPLE_ROWS = 10
 
 export class Sources {
-  /** The IPFS nodes whose batch was cut, and whose members have not responded to a question since. */
+  /** The IPFS nodes that completed no pin of a batch that was cut, until their members respond to a question. */
   readonly doubted = new Set<string>()
   readonly #context: SourcesContext
   /** The members that have not responded to the last request. */
@@ -347,7 +347,8 @@ export class Sources {
     const unlimited = small.filter((_, at) => areLimited[at] === false)
     const batched = new Map<Job, number | null>(unlimited.map(({ job }) => [job, null]))
 
-    const limited = small.filter((_, at) => areLimited[at] === true)
+    // `measuredBytes` would be too much for a direct pin.
+    const limited = small.filter(({ job }, at) => areLimited[at] === true && job.pin.mode === 'recursive')
     for (const [member, group] of Map.groupBy(limited, (each) => each.member)) {
       for (const part of splitList(group, PIN_MANY_LIMITS.maxPins)) {
         const pins = part.map(({ job }) => ({ cid: job.pin.cid, isDirect: false }))
