@@ -16,6 +16,7 @@ import {
   rpc,
   stallQueues,
   startTracker,
+  stopTracker,
   tracker,
   useTracker,
 } from './tracker-fixture.ts'
@@ -193,6 +194,26 @@ describe('PinTracker: what somebody has comes first', () => {
       using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + 600_000)
       ipfs.available.add(pin.cid.toString())
       await becomes(pin, 'pinned')
+    })
+
+    it('gets one search at a time if it is long, until an outsider can be asked', async () => {
+      respond('small')
+      ipfs.isAlone = true
+      await startTracker(STUCK)
+      await eventually(() => expect(tracker.isBehind).toBe(false))
+      {
+        using _ = stallQueues()
+        await pinSome(1_100, 'dead')
+      }
+      await eventually(async () => expect((await tracker.counts(1_100)).byStatus).toEqual({ pin_error: 1_100 }))
+
+      await stopTracker()
+      ipfs.mostFetching = 0
+      await startTracker(STUCK)
+      await eventually(() => expect(ipfs.mostFetching).toBe(1))
+
+      ipfs.isAlone = false
+      await eventually(() => expect(ipfs.fetching.size).toBe(2))
     })
 
     it.each([

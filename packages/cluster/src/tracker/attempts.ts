@@ -30,6 +30,8 @@ interface Running extends Attempt {
 
 const ARRIVING_SLICE_MS = 60_000
 const SILENT_SLICE_MS = 20_000
+/** With more failed pins, the slots of the queue `silent` are busy for hours. */
+const MANY_FAILURES = 1_000
 
 /** The free space must grow by this factor and by these bytes, because it changes a little all the time. */
 const GROWTH = 1.1
@@ -64,7 +66,7 @@ export class Attempts {
 
     const { table } = this.#context
     for (const queue of FETCH_QUEUES) {
-      const free = this.#context.settings.concurrency - this.#inSlots(queue).length
+      const free = this.#countSlots(queue) - this.#inSlots(queue).length
       if (free > 0) {
         for (const row of await table.take(queue, free)) this.#start(row, queue, signal)
       }
@@ -101,6 +103,15 @@ export class Attempts {
     }
   }
 
+  /** Without outsiders, a search only repeats the questions of `Sources`. So a long list of them gets only one slot. */
+  #countSlots(queue: FetchQueue): number {
+    const { settings, table, watch } = this.#context
+    if (queue !== 'silent' || !watch.isAlone) return settings.concurrency
+
+    const failed = table.lastCounts.find(({ status, damage }) => status === 'pin_error' && damage === 'none')
+    return (failed?.rows ?? 0) > MANY_FAILURES ? 1 : settings.concurrency
+  }
+
   #inSlots(queue: FetchQueue): readonly Running[] {
     return [...this.#running.values()].filter((attempt) => attempt.queue === queue)
   }
@@ -108,7 +119,7 @@ export class Attempts {
   /** The time until a slot of this queue can be free. Infinity: wait for the end of an attempt. */
   #untilFreeMs(queue: FetchQueue): number {
     const attempts = this.#inSlots(queue)
-    if (attempts.length < this.#context.settings.concurrency) return 0
+    if (attempts.length < this.#countSlots(queue)) return 0
     if (attempts.some(({ abort }) => abort.signal.aborted)) return Infinity
     return Math.min(...attempts.map(({ untilMs }) => untilMs)) - performance.now()
   }
@@ -117,7 +128,7 @@ export class Attempts {
     const { table } = this.#context
     if (
       table.waitMs(queue) > 0 ||
-      this.#inSlots(queue).length < this.#context.settings.concurrency ||
+      this.#inSlots(queue).length < this.#countSlots(queue) ||
       this.#untilFreeMs(queue) > 0
     ) {
       return
@@ -126,7 +137,7 @@ export class Attempts {
     const overdue = this.#inSlots(queue).filter(({ untilMs }) => untilMs <= performance.now())
     for (const attempt of overdue.sort((a, b) => a.untilMs - b.untilMs).slice(0, waiting)) {
       const next = attempt.progress === undefined ? 'silent' : 'arriving'
-      const hasSlot = this.#inSlots(next).length < this.#context.settings.concurrency
+      const hasSlot = this.#inSlots(next).length < this.#countSlots(next)
       if (next !== queue && hasSlot) this.#takeSlot(attempt, next)
       else attempt.abort.abort(GIVE_WAY)
     }
