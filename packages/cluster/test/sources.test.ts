@@ -300,35 +300,38 @@ describe('PinTracker: what somebody has comes first', () => {
     await becomes(next, 'pinned')
   })
 
-  it('still counts the complete pins of a batch that a removal has ended', async () => {
-    const [done, stuck, next] = [pinOf('done'), pinOf('stuck'), pinOf('next')]
+  it.each([
+    [3_000, 1],
+    [2_000, 2],
+  ])('counts only the complete pins of an aborted batch: %i more bytes', async (bytes, pinned) => {
+    const [done, stuck, removed, next] = [pinOf('done'), pinOf('stuck'), pinOf('removed'), pinOf('next')]
     rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
       ipfsId: 'bob',
       usedBytes: 0,
       found: cids.map((_, at) => ({ at, bytes: 1 })),
     }))
-    rpc.respond(BOB.peerId, SIZES, (pins) => pins.map(() => 2_000))
-    await consensus.logQuota('alice', { maxBytes: 4_000 })
+    rpc.respond(BOB.peerId, SIZES, (pins) => pins.map(() => 1_000))
+    await consensus.logQuota('alice', { maxBytes: 3_000 })
     await startTracker(STUCK)
     await eventually(() => expect(tracker.isBehind).toBe(false))
 
     ipfs.available.add(done.cid.toString())
     {
       using _ = stallQueues()
-      await consensus.putAll([done, stuck].map((pin) => ({ ...pin, owner: 'alice' })))
+      await consensus.putAll([done, stuck, removed].map((pin) => ({ ...pin, owner: 'alice' })))
     }
-    await eventually(() => expect([ipfs.pinned.size, ipfs.fetching.size]).toEqual([1, 1]))
+    await eventually(() => expect([ipfs.pinned.size, ipfs.fetching.size]).toEqual([1, 2]))
 
     // The rows of the table wait, so the next pin overtakes the complete one.
     using _ = vi.spyOn(CopyTable.prototype, 'waitMs').mockReturnValue(Infinity)
     using add = vi.spyOn(CopyTable.prototype, 'add')
-    await consensus.logUnpin(stuck.cid)
-    rpc.respond(BOB.peerId, SIZES, () => [3_000])
+    await consensus.logUnpin(removed.cid)
+    rpc.respond(BOB.peerId, SIZES, () => [bytes])
     ipfs.available.add(next.cid.toString())
     await consensus.put({ ...next, owner: 'alice' })
 
     await eventually(() => expect(add.mock.calls.flatMap(([rows]) => rows)).toHaveLength(1))
-    expect(ipfs.pinned.size).toBe(1)
+    expect(ipfs.pinned.size).toBe(pinned)
   })
 
   describe('a batch on a slow line', () => {

@@ -30,7 +30,7 @@ interface Running extends Attempt {
 
 const ARRIVING_SLICE_MS = 60_000
 const SILENT_SLICE_MS = 20_000
-/** With more failed pins, the slots of the queue `silent` are busy for hours. */
+/** With more failed pins, the slots of the queue `silent` are usually busy for hours. */
 const MANY_FAILURES = 1_000
 
 /** The free space must grow by this factor and by these bytes, because it changes a little all the time. */

@@ -217,15 +217,12 @@ async function fetchBatch(
   const signal = AbortSignal.any([outer, cut.signal])
   const results = await ipfs.fetch(pins, { sources, onProgress, signal }).catch(() => undefined)
   clearInterval(timer)
-  outer.throwIfAborted()
 
   const copies =
     results?.map((result) => (result instanceof Error ? undefined : result)) ??
-    (await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
-  // A pin without a result may be complete, so it keeps its reservation.
-  for (const [at, copy] of copies.entries()) {
-    if (copy === undefined) quotas.release((batch[at] as Job).pin.cid)
-  }
+    (outer.aborted ? [] : await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
+  await quotas.releaseMissing(pins.filter((_, at) => copies[at] === undefined))
+  outer.throwIfAborted()
 
   // A Kubo reports no progress for a quick pin.
   const completeBytes = sumBytes(batch.filter((_, at) => copies[at] !== undefined))

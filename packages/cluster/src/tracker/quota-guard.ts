@@ -14,6 +14,7 @@ import {
   type PinRecord,
   type PinsetView,
   QuotaExceededError,
+  type WantedPin,
 } from '@pinset/interface'
 import { cidKey, isReservedOwner } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -82,7 +83,7 @@ export class QuotaGuard {
    * Reserves the bytes of limited pins just before their fetch. A pin that does not fit reserves nothing.
    *
    * @param sizes - as a member has measured them.
-   * @returns the pins that fit. They do not need `fetch`, but `release` if they stay incomplete.
+   * @returns the pins that fit. They do not need `fetch`, but `releaseMissing` if they stay incomplete.
    */
   async admitMeasured(sizes: ReadonlyMap<PinRecord, number>): Promise<ReadonlySet<PinRecord>> {
     const admitted = new Set<PinRecord>()
@@ -96,7 +97,7 @@ export class QuotaGuard {
       for (const [record, bytes] of sizes) {
         const charge: Charge = { cid: record.pin.cid, owners: payersOf(record), bytes, state: 'kept' }
         const key = cidKey(charge.cid)
-        // An earlier attempt has stored blocks, which have to count also after `release`.
+        // An earlier attempt has stored blocks, which have to count also after `releaseMissing`.
         if (this.#charges.has(key)) continue
 
         this.#charges.set(key, charge)
@@ -107,9 +108,16 @@ export class QuotaGuard {
     return admitted
   }
 
-  /** Ends a reservation of `admitMeasured`. */
-  release(cid: CID): void {
-    this.#charges.delete(cidKey(cid))
+  /** Ends the reservations of those pins that the node reports as missing. An aborted call may have completed some. */
+  async releaseMissing(pins: readonly WantedPin[]): Promise<void> {
+    const { ipfs, stopping } = this.#context
+    const reserved = pins.filter(({ cid }) => this.#charges.has(cidKey(cid)))
+    if (reserved.length === 0) return
+
+    const copies = await ipfs.copies(reserved, { signal: stopping }).catch(() => [])
+    for (const [at, { cid }] of reserved.entries()) {
+      if (copies[at]?.state === 'missing') this.#charges.delete(cidKey(cid))
+    }
   }
 
   /**
