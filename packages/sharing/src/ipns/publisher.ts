@@ -211,8 +211,7 @@ export class Publisher implements Startable {
       if (!publication.isList) return false
       if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
       throw new RefusedError(
-        this.#components.list.problem ||
-          'the public list is private or gone; to end it, run `pinset unpublish --pinset`',
+        this.#components.list.problem || 'the public list is private or gone; `pinset unpublish` can end it',
       )
     }
 
