@@ -114,9 +114,12 @@ export class QuotaGuard {
     const reserved = pins.filter(({ cid }) => this.#charges.has(cidKey(cid)))
     if (reserved.length === 0) return
 
+    const charges = reserved.map(({ cid }) => this.#charges.get(cidKey(cid)))
     const copies = await ipfs.copies(reserved, { signal: stopping }).catch(() => [])
     for (const [at, { cid }] of reserved.entries()) {
-      if (copies[at]?.state === 'missing') this.#charges.delete(cidKey(cid))
+      // An attempt may have fetched the pin meanwhile.
+      const isSame = this.#charges.get(cidKey(cid)) === charges[at]
+      if (isSame && copies[at]?.state === 'missing') this.#charges.delete(cidKey(cid))
     }
   }
 
