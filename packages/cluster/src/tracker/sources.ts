@@ -43,7 +43,7 @@ interface Source {
   readonly bytes: number
 }
 
-/** Whom to ask about waiting pins. */
+/** The members and origins that get a question about waiting pins. */
 interface Asked {
   readonly members: readonly PeerId[]
   readonly asksOrigins: boolean
