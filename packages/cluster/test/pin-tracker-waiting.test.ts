@@ -52,6 +52,20 @@ describe('PinTracker', () => {
       expect(ipfs.calls).toHaveLength(2)
     })
 
+    it('ends the long turn of a pin whose data has stopped, if another pin waits', async () => {
+      ipfs.immediate = false
+      const fetch = ipfs.fetch.bind(ipfs)
+      vi.spyOn(ipfs, 'fetch').mockImplementation(async (pins, options) => {
+        options?.onProgress?.({ blocks: 1, bytes: 10 })
+        return await fetch(pins, options)
+      })
+      await startTracker({ concurrency: 1, firstSliceMs: 10 })
+
+      await pinSome(3, 'damaged')
+
+      await eventually(() => expect(ipfs.calls.length).toBeGreaterThan(5))
+    })
+
     it('fetches no more pins at the same time than configured', async () => {
       ipfs.immediate = false
       await startTracker({ concurrency: 3 })

@@ -21,8 +21,9 @@ interface Running extends Attempt {
   readonly abort: AbortController
   /** The queue whose slot it uses. */
   queue: FetchQueue
-  /** From this time on, it gives way to a waiting row. As in `performance.now()`. */
+  /** The end of its turn, and when data last came or the attempt began. As in `performance.now()`. */
   untilMs: number
+  lastDataMs: number
   progress: PinProgress | undefined
   searched: string
   done?: Promise<void>
@@ -121,7 +122,16 @@ export class Attempts {
     const attempts = this.#inSlots(queue)
     if (attempts.length < this.#countSlots(queue)) return 0
     if (attempts.some(({ abort }) => abort.signal.aborted)) return Infinity
-    return Math.min(...attempts.map(({ untilMs }) => untilMs)) - performance.now()
+    return Math.min(...attempts.map((attempt) => this.#giveWayMs(attempt))) - performance.now()
+  }
+
+  /**
+   * From this time on, the attempt gives way to a waiting row. A long turn ends early if the data stops, as at a lost
+   * block. The allowed pause grows with each turn, because one block may take long on a slow line.
+   */
+  #giveWayMs({ queue, row, untilMs, lastDataMs }: Running): number {
+    const pauseMs = this.#context.settings.firstSliceMs * 2 ** Math.max(2, row.turns)
+    return queue === 'arriving' ? Math.min(untilMs, lastDataMs + pauseMs) : untilMs
   }
 
   async #makeRoom(queue: FetchQueue): Promise<void> {
@@ -134,7 +144,7 @@ export class Attempts {
       return
     }
     const waiting = await table.countDue(queue, this.#context.settings.concurrency)
-    const overdue = this.#inSlots(queue).filter(({ untilMs }) => untilMs <= performance.now())
+    const overdue = this.#inSlots(queue).filter((attempt) => this.#giveWayMs(attempt) <= performance.now())
     for (const attempt of overdue.sort((a, b) => a.untilMs - b.untilMs).slice(0, waiting)) {
       const next = attempt.progress === undefined ? 'silent' : 'arriving'
       const hasSlot = this.#inSlots(next).length < this.#countSlots(next)
@@ -152,7 +162,8 @@ export class Attempts {
 
   #start(row: Row, queue: FetchQueue, stopping: AbortSignal): void {
     const abort = new AbortController()
-    const attempt: Running = { row, abort, queue, untilMs: 0, progress: undefined, searched: '' }
+    const lastDataMs = performance.now()
+    const attempt: Running = { row, abort, queue, untilMs: 0, lastDataMs, progress: undefined, searched: '' }
     if (stopping.aborted) abort.abort(stopping.reason)
     // A pause may have begun while the row was read.
     if (this.#pauses > 0) abort.abort(PAUSED)
@@ -195,6 +206,7 @@ export class Attempts {
     let { search } = row
     const onProgress = (progress: PinProgress): void => {
       attempt.progress = progress
+      attempt.lastDataMs = performance.now()
       // An IPFS node may count the first block before it has come.
       if (search !== 'unknown' && (progress.bytes > 0 || progress.blocks > 1)) {
         search = 'unknown'
