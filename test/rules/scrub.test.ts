@@ -45,6 +45,22 @@ describe('the scrub @long', () => {
     expect(new Set(run.mock.contexts).size).toBeLessThan(PINS / 5)
   })
 
+  it('restores a pin that the node has lost unnoticed, and removes a surplus pin', async () => {
+    const { peer, roots } = await startWithSmallPins()
+    const [lost, removed] = roots as [CID, CID]
+    await peer.restart({ settings: SCRUBS_OFTEN })
+    const { table } = peer.node.pins
+    await peer.ask('root', `DELETE /pins/${String(removed)}`)
+    await until(async () => table.get(removed) === undefined)
+
+    table.put({ cid: removed, isRecursive: true, owner: table.get(lost)?.owner ?? '' })
+    table.delete(lost)
+
+    await expect
+      .poll(() => [lost, removed].map((cid) => table.get(cid) !== undefined), { timeout: 30_000 })
+      .toEqual([true, false])
+  })
+
   it('reports a damaged small copy, and still checks all others', async () => {
     const { peer, roots } = await startWithSmallPins()
     const [pack = ''] = await Array.fromAsync(glob(join(peer.directory, '**', '*.car')))

@@ -102,6 +102,14 @@ export class Reconciler {
     this.resume()
   }
 
+  /** Gives up all pins of the node that do not belong to this peer. Yields after each page. */
+  async *removeSurplus(signal: AbortSignal): AsyncGenerator<void, void> {
+    const { ipfs, jobs } = this.#context
+    if (this.#node?.state !== 'reconciled' || !jobs.hasCaughtUp) return
+
+    yield* this.#findSurplus(this.#node, ipfs.ownPins({ signal }), signal)
+  }
+
   /** Whether a finished row is known to have its pin on the node. */
   get isCompared(): boolean {
     return this.#node !== null && this.#node.state !== 'unknown'

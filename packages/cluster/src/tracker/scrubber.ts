@@ -54,7 +54,7 @@ export async function scrubIfDue(context: ScrubContext, settings: ScrubSettings,
 }
 
 async function runPass(context: ScrubContext, settings: ScrubSettings, signal: AbortSignal): Promise<void> {
-  const { consensus, logger, reconciler, table } = context
+  const { consensus, ipfs, logger, reconciler, table } = context
   const notes = table.notes.scrub
   const beganMs = notes?.pass === undefined ? Date.now() : notes.beganMs
   const after = notes?.pass && parseCid(notes.pass.after)
@@ -80,7 +80,10 @@ async function runPass(context: ScrubContext, settings: ScrubSettings, signal: A
 
   await table.note({ scrub: { beganMs, oldestMs } })
   if (copies > 0) logger.info('The scrub has checked the copies that were due', { copies })
-  if (notes !== undefined) reconciler.compareAll()
+
+  // The first start has compared everything, and a Kubo is compared every hour.
+  if (notes === undefined || !ipfs.hasIndex) return
+  for await (const _ of reconciler.removeSurplus(signal)) await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
 }
 
 /** @throws when the IPFS node or the table does not work. The pass continues later. */
@@ -102,7 +105,7 @@ async function findCopies(
   return ipfs.hasIndex ? await askNode(context, complete, signal) : complete
 }
 
-/** Those of the copies that are complete by the index of the node, with its figures. */
+/** Those of the copies that are complete by the index of the node, with its figures. Records the others as lost. */
 async function askNode(
   context: ScrubContext,
   asked: readonly Checked[],
@@ -110,6 +113,9 @@ async function askNode(
 ): Promise<readonly Checked[]> {
   const pins = asked.map(({ pin }) => pin)
   const copies = await context.ipfs.copies(pins, { signal })
+
+  const losses = copies.flatMap(({ state }, at) => (state === 'complete' ? [] : { cid: (pins[at] as Pin).cid, state }))
+  if (context.reconciler.isCompared) await context.verifier.lost(losses)
   return pins.flatMap((pin, at) => (copies[at]?.state === 'complete' ? { ...copies[at], pin } : []))
 }
 
