@@ -1,5 +1,6 @@
 import {
   type AbortOptions,
+  type AllocationSum,
   type IndexedRequest,
   type NameSettings,
   type OwnedName,
@@ -17,11 +18,12 @@ import {
 import { bytesKey, cidFromBytes, cidPrefixToBytes, cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { ALLOCATIONS, ownerPrefix } from './machine/allocation-table.ts'
 import { SETTINGS, settingsKey } from './machine/name-table.ts'
 import { decodeUsage, OWNERS } from './machine/owner-table.ts'
 import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf, undecidedRangeOf } from './machine/pin-index.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
-import { findSum, NO_TOTALS, TOTALS, type Totals } from './machine/totals.ts'
+import { addBytes, findSum, NO_TOTALS, TOTALS, type Totals } from './machine/totals.ts'
 
 /**
  * The CIDs of a name or an owner are sorted in memory. For more requests than this, the view reads the whole pinset
@@ -142,12 +144,40 @@ export class SnapshotView implements PinsetView {
     return decodeUsage(row.key, (await this.#snapshot.getMany([row]))[0])
   }
 
+  async allocations(owner: string): Promise<readonly AllocationSum[]> {
+    this.#checkOpen()
+    const key = Buffer.from(owner)
+    const [row] = await this.#snapshot.getMany([{ table: OWNERS.name, key }])
+    if (row === undefined) return []
+
+    const { cids, bytes, unknownSizes } = OWNERS.decode(row, key)
+    const everywhere = { allocations: [], pins: cids, bytes, unknownSizes }
+    const sums = await Array.fromAsync(this.#allocationRows(owner))
+    for (const sum of sums) {
+      everywhere.pins -= sum.pins
+      everywhere.bytes = addBytes(everywhere.bytes, -sum.bytes)
+      everywhere.unknownSizes -= sum.unknownSizes
+    }
+    return everywhere.pins > 0 ? [everywhere, ...sums] : sums
+  }
+
   async *usages({ signal }: AbortOptions = {}): AsyncGenerator<OwnerUsage> {
     this.#checkOpen()
     for await (const rows of this.#snapshot.rows({ table: OWNERS.name, signal })) {
       const usages = rows.map(({ key, value }) => decodeUsage(key, value))
       yield* usages.filter(({ pins, maxPins, maxBytes }) => pins > 0 || maxPins !== null || maxBytes !== null)
       this.#checkOpen()
+    }
+  }
+
+  async *#allocationRows(owner: string): AsyncGenerator<AllocationSum> {
+    const after = { table: ALLOCATIONS.name, key: Buffer.from(ownerPrefix(owner)) }
+
+    for await (const rows of this.#snapshot.rows({ table: ALLOCATIONS.name, after })) {
+      for (const { key, value } of rows) {
+        if (!after.key.equals(key.subarray(0, after.key.length))) return
+        yield ALLOCATIONS.decode(value, key)
+      }
     }
   }
 

@@ -5,7 +5,8 @@
  * same pins again later, even if new entries or a snapshot were applied, or the log was compacted.
  */
 import type { PinsetConsensus } from '@pinset/consensus/internal'
-import type { IndexedRequest, OwnerUsage, PinsetView, RequestSelection } from '@pinset/interface'
+import type { IndexedRequest, OwnerUsage, Pin, PinsetView, RequestSelection } from '@pinset/interface'
+import { ownedBy } from '@pinset/model'
 import { isDeepStrictEqual } from 'node:util'
 
 import { checkCounts } from '../invariants/counted-holders.ts'
@@ -42,6 +43,7 @@ export async function checkView(world: PinsetWorld, { name }: SimulatedPeer, vie
   const due = await collect(view.pins({ select: { by: 'due', beforeMs } }))
   const usages: OwnerUsage[] = []
   for (const each of OWNERS) usages.push(await view.usage(each))
+  const sums = await view.allocations(owner)
   world.trace.mix(revision)
   world.trace.mix(requests.length)
 
@@ -65,7 +67,23 @@ export async function checkView(world: PinsetWorld, { name }: SimulatedPeer, vie
     )
     same('indexes', due.map(({ pin }) => pin.cid.toString()).sort(), [...expired].sort())
     for (const usage of usages) same('usage', usage, world.pinset.usageAt(usage.owner, revision))
+
+    const owned = records.flatMap((record) => ownedBy(record, owner)?.pin ?? [])
+    same('usage', Object.fromEntries(sums.map(({ allocations, ...sum }) => [allocations.join(), sum])), sumUp(owned))
   })
+}
+
+/** By the sorted allocations. */
+function sumUp(pins: readonly Pin[]): object {
+  const sums: Record<string, Record<'pins' | 'bytes' | 'unknownSizes', number>> = {}
+  for (const { allocations, bytes } of pins) {
+    const key = allocations.toSorted().join()
+    sums[key] ??= { pins: 0, bytes: 0, unknownSizes: 0 }
+    sums[key].pins += 1
+    sums[key].bytes += bytes ?? 0
+    sums[key].unknownSizes += Number(bytes === undefined)
+  }
+  return sums
 }
 
 function list(world: PinsetWorld, calls: Calls, random: Random): string | null {

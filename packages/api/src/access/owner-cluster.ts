@@ -111,7 +111,11 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
       )
     },
     copies: async (options) => (await countOwn(owned, options)).copies,
-    verify: async (options) => ({ ...(await cluster.verify(options)), pins: await countOwnPins(owned, options) }),
+    async verify(options) {
+      const verified = await cluster.verify(options)
+      await using view = await cluster.state({ signal: options?.signal })
+      return { ...verified, pins: await countOwnPins(view, owner) }
+    },
     content: ownContent(owned, mayChange),
     async *createImportStream(source, options = {}) {
       using meter = await createQuotaMeter(cluster, owner, options)

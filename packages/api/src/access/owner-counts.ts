@@ -27,7 +27,6 @@ import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
 import { hasLostPeer, listsUnfinished, SITUATION_MS, situationKey } from '../situation.ts'
-import { type AllocationCount, allocationKey, countAllocations } from './owner-allocations.ts'
 import { askPeers, FEW_PINS, ownStatuses } from './owner-status.ts'
 import type { Owned } from './owner-view.ts'
 
@@ -118,8 +117,7 @@ async function countFromAllocations(owned: Owned, queue: Queue, options: PinStat
   if (recent === undefined) return undefined
 
   const tally = createTally()
-  const finished = new Map<string, AllocationCount>()
-  for (const group of await countAllocations(owned, view, options)) finished.set(allocationKey(group), group)
+  const finished = new Map((await view.allocations(owned.owner)).map((group) => [allocationKey(group), group]))
 
   const situation = situationKey(view.revision, peers)
   const known =
@@ -200,6 +198,10 @@ function finishedOn({ id, name, ipfs, pins }: PeerInfo, allocations: readonly Pe
   const node = { peerId: id, peerName: name, ipfsPeerId: ipfs?.id ?? '', ipfsAddresses: [] }
   const details = { timestampMs: 0, error: '', attemptCount: 0, priorityPin: false }
   return { ...node, ...details, status: pins === null ? 'cluster_error' : own }
+}
+
+function allocationKey({ allocations }: { readonly allocations: readonly PeerId[] }): string {
+  return allocations.toSorted().join()
 }
 
 function createTally(): Tally {

@@ -1,6 +1,5 @@
 /** The pinset as one owner sees it. A CID that only other owners pin looks like a CID that nobody pins. */
 import type {
-  AbortOptions,
   Cluster,
   ContentVisibility,
   FoundPins,
@@ -75,6 +74,7 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
     settings: async (names) =>
       await view.settings(names.map((each) => ({ name: each.name, owner: checkOwner(owned, each.owner) }))),
     usage: async (asked) => await view.usage(checkOwner(owned, asked)),
+    allocations: async (asked) => await view.allocations(checkOwner(owned, asked)),
     async *usages() {
       yield await view.usage(owner)
     },
@@ -112,11 +112,8 @@ async function* ownRequests(requests: AsyncIterable<IndexedRequest>, owner: stri
 }
 
 /** The number of CIDs that the owner pins. */
-export async function countOwnPins(owned: Owned, { signal }: AbortOptions = {}): Promise<number> {
-  await using view = await openOwnView(owned, { signal })
-  let count = 0
-  for await (const _ of view.pins({ signal })) count += 1
-  return count
+export async function countOwnPins(view: PinsetView, owner: string): Promise<number> {
+  return (await view.allocations(owner)).reduce((sum, { pins }) => sum + pins, 0)
 }
 
 /**

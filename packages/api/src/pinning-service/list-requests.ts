@@ -11,7 +11,6 @@ import { cidText, findRequests, inBatches, parseCid, requestIdOf } from '@pinset
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 
-import { countAllocations } from '../access/owner-allocations.ts'
 import { listsUnfinished, SITUATION_MS, situationKey } from '../situation.ts'
 import {
   countUnfinished,
@@ -157,12 +156,12 @@ export class RequestLister {
   }
 
   /** The status of a pin that only silent peers hold depends on its allocations, which no index has. */
-  async #needsAllocations(view: PinsetView, { owner, query, signal }: Asked, unfinished: Unfinished): Promise<boolean> {
+  async #needsAllocations(view: PinsetView, { owner, query }: Asked, unfinished: Unfinished): Promise<boolean> {
     if (unfinished.silent.size === 0) return false
     // Such a search has few pins, which are quicker to read than the counts.
     if ((query.cid ?? query.name) !== undefined) return true
 
-    const groups = await countAllocations({ cluster: this.#whole, owner }, view, { signal })
+    const groups = await view.allocations(owner)
     return groups.some((group) => isOutOfReach(unfinished, group))
   }
 }

@@ -6,6 +6,7 @@ import { findSettings, requestIdOf, visibilityOf } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 
+import { countOwnPins } from '../access/owner-view.ts'
 import { type ApiResponse, type Call, type Handlers, json, Page } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
 import { findPin, notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
@@ -81,8 +82,8 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
   async countPins(call) {
     await using view = await call.cluster.state(readOptions(call))
     let count = 0
-    if (selectsAll(call.query) && call.onlyOwner === undefined) {
-      ;({ count } = view)
+    if (selectsAll(call.query)) {
+      count = call.onlyOwner === undefined ? view.count : await countOwnPins(view, call.onlyOwner)
     } else {
       for await (const pins of selectedPins(view, call.query, call)) count += pins.length
     }

@@ -96,11 +96,13 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
       return { peerId, name, pins: allocated + everywhere, bytes, unknownSizes }
     })
   }
+
   const lines = members.map(({ peerId, name }) => ({ peerId, name, ...emptySum() }))
-  for await (const { pin } of view.pins({ signal: caller.signal })) {
-    for (const line of lines.filter(({ peerId }) => isAllocatedTo(pin, peerId))) {
-      line.pins += 1
-      addSize(line, pin)
+  for (const sum of await view.allocations(caller.onlyOwner)) {
+    for (const line of lines.filter(({ peerId }) => isAllocatedTo(sum, peerId))) {
+      line.pins += sum.pins
+      line.bytes += sum.bytes
+      line.unknownSizes += sum.unknownSizes
     }
   }
   return lines

@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 
 import { commandCodec, listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import { OPERATION_VERSION } from '../codec/limits.ts'
+import { ALLOCATIONS } from './allocation-table.ts'
 import { applyCommand, type CommandOutcome } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
 import { DEFAULTS } from './defaults-table.ts'
@@ -38,7 +39,19 @@ interface PinsetMachineOptions {
   readonly onSize?: (cid: CID) => void
 }
 
-const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, LISTED_NAMES, SETTINGS, OWNERS, IDEMPOTENCY_KEYS, EXPIRIES, EXPIRY_QUEUE]
+const TABLES = [
+  PINS,
+  DEFAULTS,
+  TOTALS,
+  NAMES,
+  LISTED_NAMES,
+  SETTINGS,
+  OWNERS,
+  ALLOCATIONS,
+  IDEMPOTENCY_KEYS,
+  EXPIRIES,
+  EXPIRY_QUEUE,
+]
 
 /** @throws {TypeError} when two extensions or two tables have the same name. */
 export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {

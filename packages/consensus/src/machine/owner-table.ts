@@ -1,11 +1,12 @@
 /** The usage and the quota of each owner. */
-import type { OwnerUsage, PinRecord, QuotaChange } from '@pinset/interface'
+import type { OwnerUsage, Pin, PinRecord, QuotaChange } from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import { logField } from '@pinset/replica/internal'
 import * as z from 'zod'
 
+import { countAllocation } from './allocation-table.ts'
 import { REFUSALS } from './refusals.ts'
 import { addBytes } from './totals.ts'
 
@@ -21,6 +22,7 @@ const ownerRow = createCodec(
     maxBytes: limit,
     lastCreatedMs: logField.timeMs,
     settings: field.int(),
+    cids: field.int(),
   }),
 )
 type OwnerRow = ValueOf<typeof ownerRow>
@@ -33,6 +35,7 @@ const UNUSED: OwnerRow = Object.freeze({
   maxBytes: null,
   lastCreatedMs: 0,
   settings: 0,
+  cids: 0,
 })
 /** How far creation times may run ahead of the leader's clock to stay unique. */
 const MAX_AHEAD_MS = 10_000
@@ -83,21 +86,27 @@ export function findQuotaRefusal(
   return maxBytes !== null && needed > 0 && bytes + needed > maxBytes ? REFUSALS.byteQuota : null
 }
 
-/** Counts a change of a pin. A new size counts for all its owners. */
+/** Counts a change of a pin. A new size or new allocations count for all its owners. */
 export function countUsage(
   rows: Rows,
   before: PinRecord | undefined,
   after: PinRecord | undefined,
   changedOwners: readonly string[],
 ): void {
-  const isResized = before && after && (before.pin.bytes !== after.pin.bytes || before.pin.mode !== after.pin.mode)
-  const owners = isResized ? new Set([...before.requests, ...after.requests].map(({ owner }) => owner)) : changedOwners
+  const isForAll = before && after && !isStoredAlike(before.pin, after.pin)
+  const owners = isForAll ? new Set([...before.requests, ...after.requests].map(({ owner }) => owner)) : changedOwners
+
   for (const owner of owners) {
+    const [old, next] = [ownedBy(before, owner), ownedBy(after, owner)]
+    countAllocation(rows, owner, old?.pin, -1)
+    countAllocation(rows, owner, next?.pin, 1)
+
     const row = readOwner(rows, owner)
-    const more = difference(ownedBy(before, owner), ownedBy(after, owner))
+    const more = difference(old, next)
     rows.set(OWNERS, owner, {
       ...row,
       pins: row.pins + more.pins,
+      cids: row.cids + Number(next !== undefined) - Number(old !== undefined),
       bytes: addBytes(row.bytes, more.bytes),
       unknownSizes: row.unknownSizes + more.unknownSizes,
     })
@@ -116,6 +125,10 @@ export function countSettings(rows: Rows, owner: string, more: number): void {
 
 function readOwner(rows: Rows, owner: string): OwnerRow {
   return rows.get(OWNERS, owner) ?? UNUSED
+}
+
+function isStoredAlike(a: Pin, b: Pin): boolean {
+  return a.bytes === b.bytes && a.mode === b.mode && a.allocations.join() === b.allocations.join()
 }
 
 function difference(

@@ -180,6 +180,14 @@ export interface OwnerUsage extends SizeSum {
   readonly maxBytes: number | null
 }
 
+/** The pins of one owner that have the same allocations. */
+export interface AllocationSum extends SizeSum {
+  /** Sorted. Empty: all peers. */
+  readonly allocations: readonly PeerId[]
+  /** The number of CIDs, at least 1. */
+  readonly pins: number
+}
+
 /** The reasons of a `RefusedOutcome` that a quota has caused. */
 export const QUOTA_REFUSALS = Object.freeze({
   pins: 'the owner has as many pins as the quota allows; remove pins, or ask an administrator for a higher quota',

@@ -9,6 +9,7 @@ import type { NameConditions, NameSettings, OwnedName, RenameStep } from '../pin
 import type {
   IndexedRequest,
   OwnerUsage,
+  AllocationSum,
   PinRecord,
   PinRequest,
   PinRequestId,
@@ -158,6 +159,8 @@ export interface PinsetView extends AsyncDisposable {
   settings(names: readonly OwnedName[]): Promise<readonly (NameSettings | undefined)[]>
   /** An unknown owner uses nothing and has no quota. */
   usage(owner: string): Promise<OwnerUsage>
+  /** The pins of this owner, summed by their allocations, in no particular order. Reads only counters. */
+  allocations(owner: string): Promise<readonly AllocationSum[]>
   /** All owners that have requests or a quota, sorted by name. */
   usages(options?: AbortOptions): AsyncIterable<OwnerUsage>
   /** Releases the view. `await using` calls this, too. */
