@@ -99,7 +99,9 @@ const peerResponse = z.object({
   routingError: optional(note),
   /** Members to whose IPFS nodes the node of this peer cannot connect. */
   ipfsDisconnected: list(peerId, MAX_ADDRESSES),
-  storage: z.object({ usedBytes: count, freeBytes: count, limit: optional(note) }).nullable(),
+  storage: z
+    .object({ usedBytes: count, freeBytes: count, reclaimableBytes: optional(count), limit: optional(note) })
+    .nullable(),
   // A newer version may allow more than `config.json` does now.
   tags: field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 }),
   /** The URL of the public gateway. The page makes a link of it. */

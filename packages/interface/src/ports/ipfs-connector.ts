@@ -378,6 +378,8 @@ export interface IpfsStorage {
   readonly usedBytes: number
   /** Bytes that the node can still store. */
   readonly freeBytes: number
+  /** The part of `usedBytes` that no pin needs, and that the node deletes to make room. Missing: none. */
+  readonly reclaimableBytes?: number
   /** Names the setting that limits `freeBytes`, for people. Missing if the disk does. */
   readonly limit?: string
 }

@@ -1,0 +1,40 @@
+/** Calls between members that carry content. */
+import type { AbortOptions } from '../options.ts'
+import type { PeerId } from '../peer.ts'
+import type { RpcMethod } from './rpc.ts'
+
+/** A stream of bytes. The sender may reuse a chunk when the next one is asked for. The receiver owns its chunks. */
+type Chunks = AsyncIterable<Uint8Array>
+
+/** The signal is aborted when the caller leaves, or the connection ends. */
+interface BulkCall {
+  readonly from: PeerId
+  readonly signal: AbortSignal
+}
+
+/**
+ * Like `Rpc`, but with a stream of any length, and with backpressure. The bytes are encrypted and pass a tunnel, so
+ * Raft never waits behind them. A stream that breaks off throws; it never looks complete. A peer cannot call itself.
+ */
+export interface BulkRpc {
+  /** @throws the error of the handler or of `chunks`, and the same errors as `Rpc.call`. */
+  upload<Request, Response>(
+    to: PeerId,
+    method: RpcMethod<Request, Response>,
+    request: Request,
+    chunks: Chunks,
+    options?: AbortOptions,
+  ): Promise<Response>
+  /** @throws the error of the handler, and the same errors as `Rpc.call`. */
+  download<Request>(to: PeerId, method: RpcMethod<Request, null>, request: Request, options?: AbortOptions): Chunks
+  /** @returns a function that removes the handler. */
+  handleUpload<Request, Response>(
+    method: RpcMethod<Request, Response>,
+    handler: (request: Request, chunks: Chunks, call: BulkCall) => Promise<Response>,
+  ): () => void
+  /** @returns a function that removes the handler. */
+  handleDownload<Request>(
+    method: RpcMethod<Request, null>,
+    handler: (request: Request, call: BulkCall) => Chunks,
+  ): () => void
+}
