@@ -45,6 +45,12 @@ export interface AllocatorInit {
   readonly repinAfterMs: number
 }
 
+export interface AllocationPlan {
+  /** Undefined: too few peers can hold the pin. */
+  readonly holders: readonly PeerId[] | undefined
+  readonly candidates: readonly Candidate[]
+}
+
 const CHECK_MS = 1_000
 /** A peer that is silent for longer gets no new pins. */
 const MAX_IDLE_MS = 10_000
@@ -122,6 +128,17 @@ export class Allocator {
     return this.#allocate(asked, null)
   }
 
+  /** Says what `allocate` would choose now, and from which members. Reserves nothing. */
+  plan(asked: AllocationRequest): AllocationPlan {
+    const candidates = this.#recentCandidates()
+    try {
+      return { holders: allocate(this.#requestOf(asked), candidates), candidates }
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error
+      return { holders: undefined, candidates }
+    }
+  }
+
   /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
   get unplacedCopies(): number {
     return [...this.#attempts.values()].reduce((sum, { failures }) => sum + failures, 0)
@@ -187,11 +204,7 @@ export class Allocator {
 
   /** The next pin does not get the space that this one needs. */
   #allocate(asked: AllocationRequest, move: Move | null): readonly PeerId[] {
-    const [present, userAllocations] = [
-      this.#withSuccessors(asked.present),
-      this.#withSuccessors(asked.userAllocations),
-    ]
-    const request = { ...asked, present, userAllocations }
+    const request = this.#requestOf(asked)
     const candidates = this.#recentCandidates()
     const peers = move === null ? allocate(request, candidates) : reallocate(request, candidates, move)
     if (request.bytes === undefined) return peers
@@ -200,6 +213,11 @@ export class Allocator {
     }
     this.#recent = NO_CANDIDATES
     return peers
+  }
+
+  #requestOf(asked: AllocationRequest): AllocationRequest {
+    const { present, userAllocations } = asked
+    return { ...asked, present: this.#withSuccessors(present), userAllocations: this.#withSuccessors(userAllocations) }
   }
 
   /** The same list for a while, because every write needs it. A removed peer is out of it at once. */
