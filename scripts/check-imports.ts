@@ -55,6 +55,8 @@ const PARSERS = [
 const GATE = 'packages/cluster/src/privacy/visibility-gate.ts'
 const MAY_LOG_PINS = new Set([
   GATE,
+  // It adds shards to a request, and changes none of its options.
+  'packages/cluster/src/pool/oversized-pins.ts',
   // Its port leads to the gate.
   'packages/cluster/src/pins/list-writer.ts',
   // It changes only the successor of a request.

@@ -78,12 +78,22 @@ export async function startPeer(options: PeerOptions = {}): Promise<TestPeer> {
   }
 }
 
-/** Resolves when each peer reaches all others. */
-export async function startCluster(size: number, options: Omit<PeerOptions, 'joins'> = {}): Promise<TestCluster> {
+/**
+ * Resolves when each peer reaches all others.
+ *
+ * @param wanted - the number of peers, or further settings for each peer.
+ */
+export async function startCluster(
+  wanted: number | readonly Settings[],
+  shared: Omit<PeerOptions, 'joins'> = {},
+): Promise<TestCluster> {
+  const [size, own] = typeof wanted === 'number' ? [wanted, []] : [wanted.length, wanted]
+  const optionsOf = (at: number): PeerOptions => ({ ...shared, settings: { ...shared.settings, ...own[at] } })
+
   await using stack = new AsyncDisposableStack()
-  const peers: [TestPeer, ...TestPeer[]] = [stack.use(await startPeer(options))]
+  const peers: [TestPeer, ...TestPeer[]] = [stack.use(await startPeer(optionsOf(0)))]
   while (peers.length < size) {
-    peers.push(stack.use(await startPeer({ ...options, joins: peers[0] })))
+    peers.push(stack.use(await startPeer({ ...optionsOf(peers.length), joins: peers[0] })))
   }
 
   for (const { cluster } of peers) {

@@ -23,11 +23,11 @@ import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from 
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { compareMembers } from './monitor/agreement.ts'
 import { Adoption } from './pins/adoption.ts'
-import { importEntries } from './pins/import-entries.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { StoredSizes } from './pins/stored-sizes.ts'
+import { withoutShards } from './pins/visible-pins.ts'
 import { WriteThrottle } from './pins/write-throttle.ts'
 import { isHidden } from './privacy/private-content.ts'
 import { undelete } from './removed/undelete.ts'
@@ -65,7 +65,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
   return {
     ...createWrites(components, init),
     find: (cids, options) => consensus.find(cids, options),
-    state: (options) => consensus.state(options),
+    state: async (options) => withoutShards(await consensus.state(options)),
     status,
     statusAll,
     async recover(cid, options) {
@@ -90,11 +90,11 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
 }
 
 /** The content of the IPFS node. No gateway is asked for a path below a private CID. */
-function guardContent({ ipfs, privateContent }: ClusterComponents): ClusterPins['content'] {
+function guardContent({ content, ipfs, privateContent }: ClusterComponents): ClusterPins['content'] {
   return {
-    open: (root, options) => ipfs.open(root, options),
-    blocks: (cids, options) => ipfs.blocks(cids, options),
-    has: (cids, options) => ipfs.has(cids, options),
+    open: (root, options) => content.open(root, options),
+    blocks: (cids, options) => content.blocks(cids, options),
+    has: (cids, options) => content.has(cids, options),
     async resolve(given, options) {
       if (!options?.origins?.length) return await ipfs.resolve(given, options)
       const path = /^\/?ipns\b/u.test(given) ? (await ipfs.resolveName(given, options)).path : given
@@ -137,7 +137,8 @@ function createWrites(
       if (!reserve.hasRoom()) await reserve.check(options)
 
       const isMeasuredHere = valid !== checked && valid.cid.multihash.code !== IDENTITY
-      const writing = options.isUpload === true || isMeasuredHere ? { ...options, holder: init.peerId } : options
+      const isHere = options.isUpload === true ? options.shards === undefined : isMeasuredHere
+      const writing = isHere ? { ...options, holder: init.peerId } : options
       const written = await counters.write(gate.logPin(valid, writing))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written
@@ -172,7 +173,7 @@ function createWrites(
           return await counters.write(gate.logPins(sized, { ...writing, holder }))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
-        state: (...query) => consensus.state(...query),
+        state: async (...query) => withoutShards(await consensus.state(...query)),
         status: () => consensus.status(),
       }
       const list = pinMany(writer, requests, options, options.adopt === true ? new Adoption(components) : undefined)
@@ -193,7 +194,7 @@ function createWrites(
       checkCid(options.successor)
       return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
-    createImportStream: (entries, options) => importEntries(components, entries, options),
+    createImportStream: (entries, options) => components.pool.importEntries(entries, options),
   }
 }
 

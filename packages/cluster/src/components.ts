@@ -1,4 +1,3 @@
-/** The parts that the `Cluster` of a peer needs. */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import type {
   AbortOptions,
@@ -23,6 +22,9 @@ import type { AwayCopies } from './members/away-copies.ts'
 import type { MemberReports } from './members/member-reports.ts'
 import type { IpfsConnections } from './monitor/ipfs-connections.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
+import type { PoolContent } from './pool/pool-content.ts'
+/** The parts that the `Cluster` of a peer needs. */
+import type { Pool } from './pool/pool.ts'
 import type { PrivateContent } from './privacy/private-content.ts'
 import type { PublicContent } from './privacy/public-content.ts'
 import type { VisibilityGate } from './privacy/visibility-gate.ts'
@@ -39,6 +41,8 @@ export interface ClusterComponents {
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
+  readonly pool: Pick<Pool, 'importEntries' | 'withPlacement'>
+  readonly content: PoolContent
   readonly privateContent: Pick<PrivateContent, 'announcer' | 'check' | 'isOnNoMember'>
   readonly gate: VisibilityGate
   readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>

@@ -133,6 +133,10 @@ export class PinsetConsensus
     return await this.#write(toExtensionRequest(extension, command), options)
   }
 
+  hasShards(): boolean {
+    return (this.all(TOTALS).get('') ?? NO_TOTALS).shards > 0
+  }
+
   privatePins(): readonly PrivatePinCount[] {
     return (this.all(TOTALS).get('') ?? NO_TOTALS).privatePins
   }
@@ -210,7 +214,10 @@ export class PinsetConsensus
       for (const cid of listCids(request)) changed.set(bytesKey(cid.bytes), cid)
       return changed.size <= MAX_CHANGED_PINS
     })
-    return isComplete ? [...changed.values()] : null
+
+    // The log does not name the shards that change together with their root.
+    const { shardsIndex } = this.all(TOTALS).get('') ?? NO_TOTALS
+    return isComplete && shardsIndex <= after.revision ? [...changed.values()] : null
   }
 
   async find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins> {

@@ -68,6 +68,10 @@ export class SnapshotView implements PinsetView {
     return this.#totals.pins
   }
 
+  get shardCount(): number {
+    return this.#totals.shards
+  }
+
   get allocatedPeers(): readonly PeerId[] {
     return this.#totals.sums.map(({ peerId }) => peerId as PeerId).filter((peerId) => peerId !== '')
   }

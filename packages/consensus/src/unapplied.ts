@@ -40,7 +40,9 @@ class Affected {
     this.#extensions = extensions
   }
 
-  readonly add = ({ request }: PinsetCommand): void => {
+  readonly add = ({ request, shards = [] }: PinsetCommand): void => {
+    for (const { cid } of shards) this.#keep(cid, 'recursive')
+
     switch (request.kind) {
       case 'pin':
       case 'pin-many':

@@ -27,5 +27,5 @@ export {
   RAW,
 } from './hashes.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
-export { blockLinks, type Codec, CODECS, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
+export { blockLinks, type Codec, CODECS, declaredSizes, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'

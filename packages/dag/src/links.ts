@@ -1,4 +1,3 @@
-/** Finds the links in blocks. */
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 import type { BlockCodec } from 'multiformats/codecs/interface'
@@ -6,6 +5,8 @@ import * as json from 'multiformats/codecs/json'
 import * as raw from 'multiformats/codecs/raw'
 import { identity } from 'multiformats/hashes/identity'
 
+/** Finds the links in blocks. */
+import { dagKey } from './cid-set.ts'
 import { dagCbor, dagJson, dagPb } from './codecs/ipld-codecs.ts'
 import { OTHER_CODECS } from './codecs/other-codecs.ts'
 
@@ -69,6 +70,11 @@ export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): 
     }
   }
   return stored
+}
+
+/** By `dagKey`: the sizes that the links of a valid dag-pb block give for their DAGs. Nothing proves them. */
+export function declaredSizes(bytes: Uint8Array): ReadonlyMap<string, number> {
+  return new Map(dagPb.decode(bytes).Links.flatMap(({ Hash, Tsize = 0 }) => (Tsize > 0 ? [[dagKey(Hash), Tsize]] : [])))
 }
 
 /** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */

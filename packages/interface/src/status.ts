@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from './peer.ts'
+import type { ShardCounts } from './pins/shard.ts'
 import type { PinVisibility } from './visibility.ts'
 
 /** The statuses of IPFS Cluster, as its API prints them. */
@@ -172,6 +173,8 @@ export interface GlobalPinInfo {
   readonly peers: readonly PinInfo[]
   /** Missing if there are none. They are in `peers` only if `allocations` names them. */
   readonly away?: readonly AwayPeer[] | undefined
+  /** Only for a sharded pin. Then `allocations`, `peers` and `away` are those of its weakest shard. */
+  readonly shards?: ShardCounts | undefined
   /** The revision of the pinset that was read. Only known on the peer that has read it. */
   readonly revision?: number
 }

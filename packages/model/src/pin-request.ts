@@ -38,7 +38,10 @@ export function cidOfRequestId(id: string): CID | null {
  * @param requests - at least one, in the order of their last writes.
  * @param placed - where the content is, and its size.
  */
-export function mergeRequests(requests: readonly StoredRequest[], placed: Pick<Pin, 'allocations' | 'bytes'>): Pin {
+export function mergeRequests(
+  requests: readonly StoredRequest[],
+  placed: Pick<Pin, 'allocations' | 'bytes' | 'shards'>,
+): Pin {
   const first = requests[0] as StoredRequest
   const options = requests.slice(1).reduce(stronger, first)
   return {
@@ -56,6 +59,7 @@ export function mergeRequests(requests: readonly StoredRequest[], placed: Pick<P
     allocations: options.replicationFactorMax === -1 ? [] : placed.allocations,
     timestampMs: requests.reduce((latestMs, { createdMs }) => Math.max(latestMs, createdMs), 0),
     ...(placed.bytes !== undefined && { bytes: placed.bytes }),
+    ...(placed.shards !== undefined && { shards: placed.shards }),
   }
 }
 
@@ -96,8 +100,8 @@ export function ownedBy(record: PinRecord | undefined, owner: string): PinRecord
   const requests = record?.requests.filter((request) => request.owner === owner) ?? []
   if (record === undefined || requests.length === 0) return undefined
   if (requests.length === record.requests.length) return record
-  const { allocations, bytes, mode, visibility } = record.pin
-  const { visibility: _own, ...own } = mergeRequests(requests, { allocations })
+  const { allocations, bytes, mode, shards, visibility } = record.pin
+  const { visibility: _own, ...own } = mergeRequests(requests, { allocations, shards })
   const pin = {
     ...own,
     ...(visibility !== undefined && { visibility }),

@@ -1,9 +1,13 @@
 /** Compares pins, and finds their peers. */
-import type { PeerId, Pin, PinOptions, ReplicationFactors, Visibility } from '@pinset/interface'
+import type { GlobalPinInfo, PeerId, Pin, PinOptions, ReplicationFactors, Visibility } from '@pinset/interface'
 
-/** Whether this peer has to keep the content of the pin. */
-export function isAllocatedTo({ allocations }: Pick<Pin, 'allocations'>, peerId: PeerId): boolean {
-  return allocations.length === 0 || allocations.includes(peerId)
+/**
+ * Whether this peer has to keep the content of the pin. No peer keeps a sharded pin itself. But the status of such a
+ * pin describes its weakest shard.
+ */
+export function isAllocatedTo(pin: Pick<Pin | GlobalPinInfo, 'allocations' | 'shards'>, peerId: PeerId): boolean {
+  const { allocations, shards } = pin
+  return allocations.length === 0 ? !Array.isArray(shards) : allocations.includes(peerId)
 }
 
 /** A pin of the pinset is public unless it says otherwise. An undecided pin is treated as private. */

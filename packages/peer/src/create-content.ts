@@ -4,6 +4,7 @@ import {
   IpfsWatch,
   type MemberReports,
   PinTracker,
+  PoolContent,
   PrivateContent,
   PublicContent,
   PublicRoots,
@@ -37,6 +38,7 @@ interface ContentComponents {
 
 export interface Content {
   readonly ipfs: BuiltInConnector | KuboConnector
+  readonly poolContent: PoolContent
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
   /** Tells the IPFS node how to reach the IPFS nodes of the other members. */
@@ -93,17 +95,18 @@ export async function createContent(
     peerId,
   )
   const roots = access && new PublicRoots({ consensus, access, watch, privateContent, pace: tracker.pace, logger })
+  const poolContent = new PoolContent({ consensus, ipfs, rpc, bulk: transport.bulk })
   const publicContent = new PublicContent({
     consensus,
     rpc,
     access,
     watch,
-    content: ipfs,
+    content: poolContent,
     roots,
     removal,
   })
 
-  return { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots }
+  return { ipfs, poolContent, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots }
 }
 
 /** @param onDamage - called when Kubo has returned a damaged block. */

@@ -6,6 +6,7 @@ import {
   decideUndecidedPins,
   forgetOldRemovals,
   MemberReports,
+  Pool,
   type PublicContent,
   releaseOldVersions,
   VisibilityGate,
@@ -160,7 +161,7 @@ async function createClusterParts(
   owned: Owned,
 ): Promise<ClusterParts> {
   const { transport, consensus, rpc } = core
-  const { ipfs, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots } = content
+  const { ipfs, poolContent, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots } = content
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
 
   const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
@@ -188,7 +189,12 @@ async function createClusterParts(
       options,
     )
   }
-  const gate = new VisibilityGate({ consensus, ipfs, rpc, privateContent, tracker })
+  const gate = new VisibilityGate({ consensus, ipfs: poolContent, rpc, privateContent, tracker })
+  const { bulk } = transport
+  const pool = new Pool(
+    { consensus, rpc, bulk, ipfs, content: poolContent, watch, tracker, privateContent, allocator, reports, logger },
+    peerId,
+  )
   const cluster = createCluster(
     {
       consensus,
@@ -196,6 +202,8 @@ async function createClusterParts(
       rpc,
       dialer: transport,
       ipfs,
+      pool,
+      content: poolContent,
       watch,
       ipfsConnections,
       tracker,
@@ -241,6 +249,7 @@ async function createClusterParts(
     tracker,
     privateContent,
     publicContent,
+    pool,
     cluster,
     members,
     ...(roots ? [roots] : []),

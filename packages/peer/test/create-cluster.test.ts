@@ -1,4 +1,5 @@
 import {
+  type BulkRpc,
   type Cluster,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
@@ -18,6 +19,8 @@ import type { ClusterComponents } from '../../cluster/src/components.ts'
 import { createCluster } from '../../cluster/src/create-cluster.ts'
 import { IpfsConnections } from '../../cluster/src/monitor/ipfs-connections.ts'
 import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
+import { PoolContent } from '../../cluster/src/pool/pool-content.ts'
+import { Pool } from '../../cluster/src/pool/pool.ts'
 import { VisibilityGate } from '../../cluster/src/privacy/visibility-gate.ts'
 import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
@@ -80,6 +83,9 @@ async function peerWithNewcomer(
     mayBePrivate: () => true,
     isOnNoMember: () => true,
   }
+  const bulk = {} as BulkRpc
+  const content = new PoolContent({ consensus, ipfs, rpc, bulk })
+  const parts = { consensus, allocator, bulk, content, ipfs, privateContent, reports, rpc, tracker, watch }
   return {
     peer: createCluster(
       {
@@ -91,6 +97,8 @@ async function peerWithNewcomer(
         freeLogBytes: async () => 1e12,
         tracker,
         ipfs,
+        content,
+        pool: new Pool({ ...parts, logger: silentLogger }, SELF),
         privateContent,
         gate: new VisibilityGate({ consensus, ipfs, rpc, privateContent, tracker }),
         publicContent: { parentOf: async () => undefined, search: async () => [] },

@@ -54,6 +54,7 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
     get count(): never {
       throw needsAllPins()
     },
+    shardCount: 0,
     get allocatedPeers(): never {
       throw needsAllPins()
     },

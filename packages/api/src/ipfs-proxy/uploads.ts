@@ -37,11 +37,12 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
       const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) => {
         Stats = { BlockCount: blocks, BlockBytesCount: blockBytes }
       }
-      const options = { format: 'car', noPin: !isPinned, onImported, signal: call.signal } as const
+      const pin = isPinned ? { owner: call.owner } : undefined
+      const options = { format: 'car', pin, noPin: !isPinned, onImported, signal: call.signal } as const
       const imported = addedFrom(call, options, isPinned ? nameUnnamed : withoutRoots)
-      for await (const { cid, droppedBlocks, uncheckedBlocks } of imported) {
+      for await (const { cid, droppedBlocks, uncheckedBlocks, placement } of imported) {
         if (!isPinned) continue
-        await pinRoot({ cid, owner: call.owner })
+        await pinRoot({ cid, owner: call.owner }, { placement })
         const Root = { Cid: { '/': cid.toString() }, PinErrorMsg: '' }
         yield { Root, DroppedBlocks: droppedBlocks, UncheckedBlocks: uncheckedBlocks }
       }
@@ -78,6 +79,7 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
     noPin: !pin,
     isOneVersion: Boolean(name),
     versionOf: { owner: call.owner, name },
+    pin: pin ? { owner: call.owner, name: name ?? '' } : undefined,
     signal,
     ...(onProgress && {
       onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
@@ -86,10 +88,10 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   await using pinRoot = createRootPinner(call)
   const toEntries = wrapWithDirectory ? keepUnnamed : nameUnnamed
   const entries = addedFrom(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
-  for await (const { path, cid, dagBytes, isRoot, pinBytes } of entries) {
+  for await (const { path, cid, dagBytes, isRoot, pinBytes, placement } of entries) {
     if (pin && isRoot && !onlyHash) {
       const root = { cid, bytes: pinBytes, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }
-      await pinRoot(root, { path })
+      await pinRoot(root, { path, placement })
     }
     if (query.silent !== true) {
       yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }

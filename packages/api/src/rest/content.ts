@@ -52,13 +52,17 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         expectedBytes: query.expectedBytes,
         uploadId: query.uploadId,
         versionOf: pinOptions,
+        pin: noPin && query.uploadId === undefined ? undefined : pinOptions,
+        shardBytes: query.shard === true ? (query.shardSize ?? 0) : undefined,
         onProtected: pinRoot.onProtected,
         signal: call.signal,
       }
-      for await (const { pinBytes, ...entry } of addedFrom(call, options)) {
+      for await (const { pinBytes, placement, ...entry } of addedFrom(call, options)) {
         const isPinned = !noPin && entry.isRoot
         const root = { ...pinOptions, cid: entry.cid, bytes: pinBytes }
-        const pinned = isPinned ? await pinRoot(root, { allowEmpty: query.allowEmpty, path: entry.path }) : undefined
+        const pinned = isPinned
+          ? await pinRoot(root, { allowEmpty: query.allowEmpty, path: entry.path, placement })
+          : undefined
         // For a CAR file, IPFS Cluster has the sum of its blocks in the field `bytes`.
         const contentBytes = addOptions.format === 'car' ? entry.dagBytes : entry.contentBytes
         yield { ...entry, contentBytes, allocations: [], ...pinned }
@@ -72,8 +76,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       : { kind: 'lines', headers, items, heartbeat: true }
   },
 
-  has: ({ cluster, query: { blocks }, body, signal }) =>
-    slowLine(async () => ({ has: await cluster.content.has(body.cids, { blocks, signal }) })),
+  has: ({ cluster, query: { blocks, members }, body, signal }) =>
+    slowLine(async () => ({ has: await cluster.content.has(body.cids, { blocks, members, signal }) })),
 
   /** Pinned web pages never share the origin of the API, and `fetch-metadata.ts` refuses their calls. */
   async file(call) {

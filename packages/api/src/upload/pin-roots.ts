@@ -1,6 +1,6 @@
 /** Pins the roots of an upload. Each is a new version of its name. */
 import type { AddedRoot } from '@pinset/endpoints'
-import type { PeerId, Pin, VersionRequest, VersionWriteOptions } from '@pinset/interface'
+import type { AddedEntry, PeerId, Pin, VersionRequest, VersionWriteOptions } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 
 import type { Call } from '../endpoint.ts'
@@ -12,7 +12,7 @@ type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isU
 interface RootPinner extends AsyncDisposable {
   (
     root: VersionRequest,
-    options?: Pick<VersionWriteOptions, 'allowEmpty'> & { readonly path?: string },
+    options?: Pick<VersionWriteOptions, 'allowEmpty'> & Partial<Pick<AddedEntry, 'path' | 'placement'>>,
   ): Promise<PinnedRoot>
   /** Pass this to `Cluster.createImportStream`, if roots may be pinned after the end of the stream. */
   readonly onProtected: (protection: AsyncDisposable) => void
@@ -32,11 +32,12 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
   }
 
   const pinRoot = async (...[root, options]: Parameters<RootPinner>): Promise<PinnedRoot> => {
-    const { path, ...checks } = options ?? {}
+    const { path, placement, ...checks } = options ?? {}
+    const { shards, ...placed } = placement ?? {}
     const paths = [root.source, path].filter((known) => known !== undefined)
     const { outcome } = await cluster.addVersion(
-      { ...root, mode: 'recursive' },
-      { ...checks, paths, actor, signal, defaultVisibility, isUpload: true },
+      { ...root, ...placed, mode: 'recursive' },
+      { ...checks, paths, shards, actor, signal, defaultVisibility, isUpload: true },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)
     return { allocations: peersOf(pin), requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }

@@ -59,7 +59,10 @@ interface Upload {
   readonly paths: readonly Found[]
   readonly cache: StatCache
   readonly optionsOf: (counts: Counts) => ClientAddOptions
+  /** The size of the last version, whose blocks the paths may repeat. */
   readonly storedBytes: number
+  /** The pin has a replication factor, so its blocks may be on any member. */
+  readonly isPooled: boolean
   /** The number of files that earlier attempts have collected for printing. */
   seen: number
   /** Entries that are not printed yet. Directories come last, as in `ipfs add`. */
@@ -93,11 +96,12 @@ export class Uploader {
     this.#report = transferReporter(context, 'adding')
   }
 
-  /**
-   * @param optionsOf - the options of the pin. They depend on what could be read.
-   * @param storedBytes - the size of the last version, whose blocks the paths may repeat.
-   */
-  async upload(named: readonly Found[], optionsOf: Upload['optionsOf'], storedBytes: number): Promise<Uploaded> {
+  /** @param optionsOf - the options of the pin. They depend on what could be read. */
+  async upload(
+    named: readonly Found[],
+    optionsOf: Upload['optionsOf'],
+    version: Pick<Upload, 'isPooled' | 'storedBytes'>,
+  ): Promise<Uploaded> {
     const { io, progress, signal } = this.#context
     if (progress.isShown) {
       this.#totalBytes ??= await this.#source.totalBytes(this.uploads.flat(), () => this.#pause(signal))
@@ -114,7 +118,7 @@ export class Uploader {
       paths,
       cache,
       optionsOf,
-      storedBytes,
+      ...version,
       seen: 0,
       files: new PendingEntries(),
       directories: new Map(),
@@ -165,7 +169,7 @@ export class Uploader {
     const counts = { files: 0, bytes: 0, unreadable: 0, changed: 0, skipped: 0, vanished: 0 }
     const has = async (cids: readonly CID[], blocks: boolean, signal: AbortSignal): Promise<readonly boolean[]> => {
       if (upload.sendsAll || cids.length === 0) return []
-      const result = await this.#context.client.has(cids, { blocks, signal })
+      const result = await this.#context.client.has(cids, { blocks, members: upload.isPooled || undefined, signal })
       this.#hasResponded = true
       return result
     }
@@ -173,7 +177,7 @@ export class Uploader {
     const sender = new BlockSender({
       client: this.#context.client,
       options: { ...optionsOf(counts), uploadId },
-      estimateBytes: () => Math.max(0, this.#estimateBytes(paths) - upload.storedBytes),
+      estimateBytes: () => Math.max(0, this.#estimateBytes(upload) - upload.storedBytes),
       hasBlocks: (cids, signal) => has(cids, true, signal),
       partBytes: this.#partBytes,
       signal: this.#context.signal,
@@ -209,8 +213,11 @@ export class Uploader {
     }
   }
 
-  /** Never too high. A second pass over a large folder would slow the upload, so only its first entries count. */
-  #estimateBytes(paths: readonly Found[]): number {
+  /**
+   * Never too high. A second pass over a large folder slows the upload. So only its first entries count, unless the
+   * size decides which members get it.
+   */
+  #estimateBytes({ paths, isPooled }: Upload): number {
     if (this.uploads.length === 1 && this.#totalBytes !== undefined) return this.#totalBytes
 
     let bytes = 0
@@ -218,7 +225,7 @@ export class Uploader {
     for (const { stats } of this.#source.walk(paths)) {
       if (stats.isFile()) bytes += stats.size
       entries += 1
-      if (entries === MAX_ESTIMATED_ENTRIES) break
+      if (entries === MAX_ESTIMATED_ENTRIES && !isPooled) break
     }
     return bytes
   }

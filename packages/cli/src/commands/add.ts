@@ -217,10 +217,21 @@ async function* uploads(
   if (flags.pin) before.push(...(await checkPlannedPins(context, planned, flags)))
   for (const [at, { name, paths: group }] of planned.entries()) {
     const found = uploader.uploads[at] ?? []
-    const storedBytes = sumBytes(before.filter((version) => version.name === name))
-    const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts), storedBytes)
+    const previous = before.filter((version) => version.name === name)
+    const isPooled = flags.pin === true && (await hasReplicationFactor(context, [pinOptions, ...previous]))
+    const version = { storedBytes: sumBytes(previous), isPooled }
+    const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts), version)
     yield { ...(await explainingConflict(names, name, flags, upload)), nameOf: () => name }
   }
+}
+
+/** @param choices - the first one with factors counts, and otherwise the default of the cluster. */
+async function hasReplicationFactor(
+  { client }: Context,
+  choices: readonly NonNullable<ClientAddOptions['pin']>[],
+): Promise<boolean> {
+  const chosen = choices.map((each) => each.replicationFactorMin || each.replicationFactorMax).find(Boolean)
+  return (chosen ?? (await client.cluster()).replication.min) > 0
 }
 
 function sumBytes(versions: readonly ListedRequest[]): number {

@@ -31,29 +31,39 @@ export class UploadPrivacy {
     await this.#request?.untilMembersKnow()
   }
 
-  /** Never rejects. */
-  async endWithRoots(roots: readonly CID[], { rootsLinkToAll }: { readonly rootsLinkToAll: boolean }): Promise<void> {
+  /** @returns whether pins cover the upload. Never rejects. */
+  async endWithRoots(
+    roots: readonly CID[],
+    { rootsLinkToAll }: { readonly rootsLinkToAll: boolean },
+  ): Promise<boolean> {
     const { noPin, uploadId } = this.#options
     // The client pins these roots later, and then ends the upload.
     if (noPin === true && uploadId !== undefined && rootsLinkToAll) {
       this.#request?.joinUpload(uploadId)
-      return
+      return false
     }
 
     if (rootsLinkToAll && (await this.#announcer.arePinned(roots))) {
       this.#release()
-      return
+      return true
     }
 
     // A request without blocks has no announcement yet. The announcement of its stored blocks may expire soon.
     await waitBriefly(this.announceToAll({}), LATE_MS).catch(() => {})
+    return false
   }
 
-  /** A CAR file with blocks is a part of an upload. An empty file ends the upload. */
-  endWithoutRoots(): void {
+  /**
+   * A CAR file with blocks is a part of an upload. An empty file ends the upload.
+   *
+   * @returns whether the upload has ended.
+   */
+  endWithoutRoots(): boolean {
     const { uploadId } = this.#options
-    if (this.#request === undefined) this.#release()
-    else if (uploadId !== undefined) this.#request.joinUpload(uploadId)
+    const request = this.#request
+    if (request === undefined) this.#release()
+    else if (uploadId !== undefined) request.joinUpload(uploadId)
+    return request === undefined
   }
 
   #release(): void {

@@ -10,7 +10,7 @@ import { countNodes, SAFE_COPIES } from '@pinset/model'
 import { CHECK, type PinInfoResponse, splitList, STATUS } from '../rpc/methods.ts'
 
 export interface VerifyCopiesComponents {
-  readonly consensus: Pick<Consensus, 'peers'>
+  readonly consensus: Pick<Consensus, 'find' | 'peers'>
   readonly rpc: Pick<Rpc, 'call'>
 }
 
@@ -39,9 +39,37 @@ export interface Verdict {
 
 /**
  * Asks the allocated peers of each pin. A peer that does not respond has no copy. Ask again later if a pin is not
- * verified.
+ * verified. A sharded pin gets the worst verdict of its shards.
  */
 export async function verifyCopies(
+  components: VerifyCopiesComponents,
+  pins: readonly Pin[],
+  options: VerifyCopiesOptions,
+): Promise<readonly Verdict[]> {
+  const whole = pins.filter(({ shards }) => shards === undefined)
+  const verdicts = new Map((await verifyWhole(components, whole, options)).map((verdict, at) => [whole[at], verdict]))
+
+  const all: Verdict[] = []
+  for (const pin of pins) all.push(verdicts.get(pin) ?? (await verifyShards(components, pin, options)))
+  return all
+}
+
+async function verifyShards(
+  components: VerifyCopiesComponents,
+  root: Pin,
+  options: VerifyCopiesOptions,
+): Promise<Verdict> {
+  const { records } = await components.consensus.find(root.shards ?? [], { signal: options.signal })
+  const shards = records.flatMap((record) => record?.pin ?? [])
+  // The root was removed meanwhile.
+  if (shards.length < records.length) return { kind: 'lacking', nodes: new Set() }
+
+  const verdicts = await verifyWhole(components, shards, { ...options, sinceMs: () => options.sinceMs(root) })
+  const worst = (['lacking', 'checking'] as const).find((bad) => verdicts.some(({ kind }) => kind === bad))
+  return { kind: worst ?? 'verified', nodes: new Set() }
+}
+
+async function verifyWhole(
   { consensus, rpc }: VerifyCopiesComponents,
   pins: readonly Pin[],
   { sinceMs, without, maxCopies = Infinity, signal }: VerifyCopiesOptions,

@@ -10,6 +10,8 @@ import {
   type OwnedName,
   type PeerId,
   type PinsetView,
+  type Placement,
+  IncompleteDagError,
   RefusedError,
   type RequestResult,
   type UndeleteOptions,
@@ -23,7 +25,7 @@ import type { VersionComponents } from '../versions/request-store.ts'
 import { writeVersion } from '../versions/write-version.ts'
 import { findRemoved } from './removed-list.ts'
 
-type Components = Pick<ClusterComponents, 'consensus' | 'rpc'> & { readonly versions: VersionComponents }
+type Components = Pick<ClusterComponents, 'consensus' | 'pool' | 'rpc'> & { readonly versions: VersionComponents }
 type Options = NonNullable<Parameters<Cluster['undelete']>[1]>
 
 const OTHER_NAME = 'bring it back under another name, with --name'
@@ -38,7 +40,21 @@ export async function undelete(
     throw new NotFoundError('this owner has no such removed pin; `pinset ls --removed` lists those of the last 7 days')
   }
 
-  const holder = await findHolder(components, removed, options)
+  let holder: PeerId
+  try {
+    holder = await findHolder(components, removed, options)
+  } catch (notWhole) {
+    if (removed.mode === 'direct') throw notWhole
+
+    // The pin may have had shards.
+    const wish = { copies: Math.max(1, removed.replicationFactorMin), userAllocations: removed.userAllocations }
+    const write = ({ shards, ...placed }: Placement): Promise<RequestResult> =>
+      writeRequest(components, removed, { ...renew(removed, target), ...placed }, { ...options, shards })
+    return await components.pool.withPlacement(removed.cid, wish, write, options).catch((err: unknown) => {
+      throw err instanceof IncompleteDagError ? notWhole : err
+    })
+  }
+
   const result = await writeRequest(components, removed, { ...renew(removed, target), holders: [holder] }, options)
 
   // A garbage collection may have been faster than the pin.
@@ -69,7 +85,7 @@ async function writeRequest(
   { consensus, versions }: Components,
   old: OwnedName,
   request: SizedRequest,
-  options: Options,
+  options: Options & Pick<Placement, 'shards'>,
 ): Promise<RequestResult> {
   await using view = await consensus.state({ consistency: 'linearizable', signal: options.signal })
   const [[record], [settings]] = await Promise.all([view.find([request.cid]), view.settings([request])])

@@ -1,13 +1,3 @@
-/**
- * The status of pins on every peer.
- *
- * - It reads the pinset in pages, so memory does not grow with the pinset.
- * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished
- *   ones.
- * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
- * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A
- *   member that may be away is listed in `away` instead, and in both places if the allocations name it.
- */
 import { pinsetPages } from '@pinset/consensus/internal'
 import type {
   Consensus,
@@ -21,7 +11,16 @@ import type {
   RpcMethod,
   StatusFilter,
 } from '@pinset/interface'
-import { cidKey, countStatuses, isAllocatedTo, nameOf, UNFINISHED_STATUSES, UNPINNING_STATUSES } from '@pinset/model'
+import {
+  cidKey,
+  countStatuses,
+  isAllocatedTo,
+  isShard,
+  nameOf,
+  rootsOfShard,
+  UNFINISHED_STATUSES,
+  UNPINNING_STATUSES,
+} from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { AwayCopies } from '../members/away-copies.ts'
@@ -37,6 +36,18 @@ import {
   UNFINISHED,
 } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
+/**
+ * The status of pins on every peer.
+ *
+ * - It reads the pinset in pages, so memory does not grow with the pinset.
+ * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished
+ *   ones.
+ * - A list has the root of a sharded pin instead of its shards. In a list of unfinished pins, these roots come last.
+ * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
+ * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A
+ *   member that may be away is listed in `away` instead, and in both places if the allocations name it.
+ */
+import { withWeakestShard } from './shard-status.ts'
 
 /** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */
 const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST
@@ -93,13 +104,38 @@ class Listing {
   }
 
   async *infos(): AsyncGenerator<GlobalPinInfo> {
-    const { statuses } = this.#filter
-    const wanted = statuses === undefined ? undefined : new Set(statuses)
+    const { cids, statuses } = this.#filter
+    const isWanted = ({ peers }: GlobalPinInfo): boolean =>
+      statuses === undefined || peers.some(({ status }) => statuses.includes(status))
+    /** The sharded pins that have come in a page, and those whose shards have. */
+    const listed = new Set<string>()
+    const roots = new Map<string, CID>()
+
     for await (const page of this.#pages()) {
-      for (const info of (await this.#infosOf(page)).map(withSilentHolders)) {
-        if (wanted === undefined || info.peers.some(({ status }) => wanted.has(status))) yield info
+      const isHidden = ({ record }: Subject): boolean => cids === undefined && record !== undefined && isShard(record)
+      for (const { cid, record } of cids === undefined ? page.subjects : []) {
+        if (record?.pin.shards !== undefined) listed.add(cidKey(cid))
+        for (const root of record === undefined ? [] : rootsOfShard(record)) roots.set(cidKey(root), root)
+      }
+
+      const subjects = page.subjects.filter((subject) => !isHidden(subject))
+      for (const info of (await this.#describe({ ...page, subjects })).filter(isWanted)) yield info
+    }
+
+    const rest = [...roots].flatMap(([key, root]) => (listed.has(key) ? [] : root))
+    for await (const page of this.#lookUp(rest)) yield* (await this.#describe(page)).filter(isWanted)
+  }
+
+  async #describe(page: Page): Promise<readonly GlobalPinInfo[]> {
+    const infos = [...(await this.#infosOf(page))]
+
+    for (const [at, { record }] of page.subjects.entries()) {
+      if (record?.pin.shards === undefined) continue
+      for await (const shards of this.#lookUp(record.pin.shards, record.pin.shards.length)) {
+        infos[at] = withWeakestShard(infos[at] as GlobalPinInfo, await this.#infosOf(shards))
       }
     }
+    return infos.map(withSilentHolders)
   }
 
   async *#pages(): AsyncGenerator<Page> {

@@ -44,6 +44,8 @@ const CHANGED = new Error('the pinset has changed')
 const PAUSED = new Error('the attempts are paused')
 
 export class Attempts {
+  /** See `PinTracker.onNoSpace`. */
+  onNoSpace: ((pin: Job['pin']) => void) | undefined
   readonly #context: JobContext
   readonly #running = new Map<string, Running>()
   #pauses = 0
@@ -170,7 +172,12 @@ export class Attempts {
     this.#takeSlot(attempt, queue)
     this.#running.set(row.key, attempt)
     attempt.done = this.#context.jobs
-      .run([row], abort.signal, async ([job]) => [await this.#attempt(job as Job, attempt)])
+      .run([row], abort.signal, async (jobs) => {
+        const [job] = jobs as [Job]
+        const change = await this.#attempt(job, attempt)
+        if (change?.errorCode === 'ERR_NO_SPACE') this.onNoSpace?.(job.pin)
+        return [change]
+      })
       .catch(() => {}) // the pinset was not readable, and the row is due again
       .finally(() => {
         if (this.#running.get(row.key) === attempt) this.#running.delete(row.key)

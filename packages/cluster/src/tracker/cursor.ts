@@ -196,7 +196,9 @@ export class Cursor {
 
     const { pin, requests = [], revision, before, holder, isNew, isUpload = false } = change
     if (!this.#context.settings.isAllocatedHere(pin)) {
-      const wasMoved = before !== undefined && before.pin.allocations.join() !== pin.allocations.join()
+      const wasMoved =
+        before !== undefined &&
+        (before.pin.allocations.join() !== pin.allocations.join() || before.pin.shards?.length !== pin.shards?.length)
       const mayBeStored = wasMoved || isUploaded(pin.cid) || (!jobs.hasCaughtUp && this.#unapplied.has(key))
       if (mayBeStored) this.#add({ cid: key, queue: 'hand-over', completeMode })
       return

@@ -70,7 +70,10 @@ async function keepStored(
   const pins = batch.map(({ pin: { cid, mode, name } }) => ({ cid, mode, name }))
   let copies = await ipfs.copies(pins, { signal })
   // Blocks without a pin are garbage: those of an upload or an unfinished download, or of a pin that the node has lost.
-  const unpinned = pins.flatMap((pin, at) => (copies[at]?.state === 'missing' ? { ...pin, keepsIncomplete: true } : []))
+  // But all peers have the first blocks of a sharded pin.
+  const unpinned = pins.flatMap((pin, at) =>
+    copies[at]?.state === 'missing' ? { ...pin, keepsIncomplete: batch[at]?.pin.shards === undefined } : [],
+  )
   if (unpinned.length > 0) {
     await ipfs.pinStored(unpinned, { isThorough: true, signal })
     copies = await ipfs.copies(pins, { signal })

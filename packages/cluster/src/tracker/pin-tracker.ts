@@ -197,6 +197,19 @@ export class PinTracker implements Startable {
     })
   }
 
+  /**
+   * Calls one listener after each attempt for a pin that does not fit on this peer.
+   *
+   * @returns a function that ends this.
+   */
+  onNoSpace(listener: (pin: Pin) => void): () => void {
+    const { attempts } = this.#parts
+    attempts.onNoSpace = listener
+    return () => {
+      attempts.onNoSpace = undefined
+    }
+  }
+
   /** The numbers of damaged and missing copies. */
   get damage(): Pick<PinCounts, 'damaged' | 'missing'> {
     return countDamage(this.#parts.table.lastCounts)

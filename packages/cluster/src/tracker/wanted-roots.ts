@@ -3,6 +3,7 @@
  *
  * Each pin protects its stored blocks, complete or not, unless:
  *
+ * - it has shards, which protect the blocks themselves,
  * - it is over its quota,
  * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
  * - it does not fit here, and no peer has ever had all of it.
@@ -122,8 +123,9 @@ export class PinsetRoots implements WantedRoots {
     return pins.map(({ cid, mode = 'recursive' }) => ({ cid, mode, name: '' }))
   }
 
-  /** Leaves out the three exceptions. */
-  async #select(records: readonly PinRecord[]): Promise<readonly Pin[]> {
+  /** Leaves out the exceptions. */
+  async #select(all: readonly PinRecord[]): Promise<readonly Pin[]> {
+    const records = all.filter(({ pin }) => pin.shards === undefined)
     if (records.length === 0) return []
     const { quotas, settings, table } = this.#context
     const pins = records.map(({ pin }) => pin)

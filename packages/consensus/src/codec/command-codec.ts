@@ -8,7 +8,15 @@ import { hash } from 'node:crypto'
 import * as z from 'zod'
 
 import { actor, idempotencyKey, optional, parseIdempotencyKey } from './fields.ts'
-import { decidedName, encodePinsetRequest, pinsetRequest, type PinsetRequest, toLoggedRequest } from './pin-codec.ts'
+import {
+  decidedName,
+  encodePinsetRequest,
+  manyPins,
+  pinsetRequest,
+  type PinsetRequest,
+  shardToRequest,
+  toLoggedRequest,
+} from './pin-codec.ts'
 
 export const commandCodec = createCodec(
   'command',
@@ -23,6 +31,7 @@ export const commandCodec = createCodec(
     isNew: z.boolean(),
     isUpload: z.boolean(),
     holder: optional(field.peerId),
+    shards: optional(manyPins),
     denied: optional(field.bytes({ max: PIN_MANY_LIMITS.maxPins })),
   }),
 )
@@ -40,7 +49,10 @@ export function toCommand(request: PinsetRequest, options: PinWriteOptions & Pin
 
   const { names = [], original, isAttempt = false, holder } = options
   const conditions = { ifModifiedIndex, ifNameUnchangedSince, names }
-  const command = { request, idempotency: null, ...conditions, actor, isNew, isUpload, holder }
+  const shards = request.kind === 'pin' ? options.shards?.map(shardToRequest) : undefined
+  if (shards !== undefined) checkMany([...listCids(request), ...shards.map(({ cid }) => cid)])
+
+  const command = { request, idempotency: null, ...conditions, actor, isNew, isUpload, holder, shards }
   if (key === undefined) return command
 
   const asked = original && {
@@ -52,7 +64,7 @@ export function toCommand(request: PinsetRequest, options: PinWriteOptions & Pin
   return { ...command, idempotency: { key: parseIdempotencyKey(key), fingerprint, isAttempt } }
 }
 
-/** The CIDs that a request may change. */
+/** The CIDs that a request may change, without their shards. */
 export function listCids(request: PinsetRequest): readonly CID[] {
   switch (request.kind) {
     case 'pin':

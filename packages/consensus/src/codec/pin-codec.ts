@@ -4,6 +4,7 @@
  */
 import {
   type ChangeOutcome,
+  DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
   type PeerId,
   PIN_LIMITS,
@@ -13,6 +14,7 @@ import {
   type PinRequest,
   type PinRequestId,
   REQUEST_LIMITS,
+  type Shard,
   type StoredRequest,
   type UnpinOutcome,
   USER_LIMITS,
@@ -54,6 +56,11 @@ export function toLoggedRequest(request: PinRequest): LoggedRequest {
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
     visibility, owner, createdMs, version, isPartial, successor, causedByKeep, bytes, allocations: holders,
   }
+}
+
+/** A command lists its shards like the pins of a list, which is compact. Their options have no meaning. */
+export function shardToRequest(shard: Shard): LoggedRequest {
+  return toLoggedRequest({ ...DEFAULT_PIN_OPTIONS, ...shard })
 }
 
 const { cid, peerId } = field
@@ -155,7 +162,7 @@ function column<Value>(values: readonly Value[]): readonly Value[] {
   return values.some(Boolean) ? values : []
 }
 
-const manyPins = field.mapped(pinList, {
+export const manyPins = field.mapped(pinList, {
   encode: (pins: readonly LoggedRequest[]) => {
     const allocatedPeers = [...new Set(pins.flatMap((pin) => pin.allocations))].sort()
     const options: Options[] = []

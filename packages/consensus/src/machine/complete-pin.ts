@@ -52,7 +52,7 @@ export function completePins<Result>(
   requests: readonly LoggedRequest[],
   context: PrepareContext,
   allocate: Allocate,
-  then: (completed: readonly LoggedRequest[]) => Result,
+  then: (completed: readonly LoggedRequest[], find: CompletionContext['find']) => Result | Promise<Result>,
 ): Result | Promise<Result> {
   if (context.isAllCurrent) {
     const { replication } = rowToDefaults(context.all(DEFAULTS).get(''))
@@ -70,10 +70,13 @@ function completeWith<Result>(
   requests: readonly LoggedRequest[],
   context: PrepareContext,
   allocate: Allocate,
-  then: (completed: readonly LoggedRequest[]) => Result,
+  then: (completed: readonly LoggedRequest[], find: CompletionContext['find']) => Result | Promise<Result>,
 ): Result | Promise<Result> {
-  const complete = (find: CompletionContext['find']): Result =>
-    then(requests.map((request) => completePin(request, { nowMs: context.timeMs, defaults, find, allocate })))
+  const complete = (find: CompletionContext['find']): Result | Promise<Result> =>
+    then(
+      requests.map((request) => completePin(request, { nowMs: context.timeMs, defaults, find, allocate })),
+      find,
+    )
   const keys: Uint8Array[] = []
   for (const request of requests) {
     for (const { bytes } of pinsToRead(request, defaults, context.timeMs)) keys.push(bytes)
@@ -109,7 +112,8 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
 
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
-  if (isEverywhere(factors)) return { ...request, replicationFactorMin, replicationFactorMax, allocations: [] }
+  const needsNoPeers = isEverywhere(factors) || find(request.cid)?.pin.shards !== undefined
+  if (needsNoPeers) return { ...request, replicationFactorMin, replicationFactorMax, allocations: [] }
 
   // Peers that have the pin or its predecessor keep it, so that no content moves without need.
   const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])

@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 
 import { commandCodec, listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import { OPERATION_VERSION } from '../codec/limits.ts'
+import { allocateShards } from './allocate-shards.ts'
 import { ALLOCATIONS } from './allocation-table.ts'
 import { applyCommand, type CommandOutcome } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
@@ -119,11 +120,20 @@ function prepareCommand(
 
   const isDenied = ({ cid }: PinRequest): boolean => extensions.some((each) => each.denies?.(cid, context))
   const denied = given.some(isDenied) && Uint8Array.from(given, (pin) => Number(isDenied(pin)))
-  return completePins(given, context, allocate, (pins) => ({
-    ...command,
-    ...(denied && { denied }),
-    request: request.kind === 'pin' ? { kind: 'pin', pin: pins[0] ?? request.pin } : { kind: 'pin-many', pins },
-  }))
+  const checked = denied ? { ...command, denied } : command
+  const allocateWhole = command.shards === undefined ? allocate : () => []
+
+  return completePins<PinsetCommand>(given, context, allocateWhole, (pins, find) => {
+    if (request.kind === 'pin-many') return { ...checked, request: { kind: 'pin-many', pins } }
+
+    const [pin = request.pin] = pins
+    const record = find(pin.cid)
+    const completed = { ...checked, request: { kind: 'pin', pin } } as const
+    if ((command.shards ?? record?.pin.shards) === undefined) return completed
+
+    const allocating = allocateShards({ request: pin, record, given: command.shards }, context, allocate)
+    return allocating.then((shards) => ({ ...completed, shards }))
+  })
 }
 
 /**

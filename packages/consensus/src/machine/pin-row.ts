@@ -1,6 +1,15 @@
 /** Computes the next row of a pin. */
-import type { IndexedRequest, Membership, PeerId, PinRecord, StoredRequest, Visibility } from '@pinset/interface'
+import {
+  type IndexedRequest,
+  type Membership,
+  type PeerId,
+  type PinRecord,
+  SHARD_OWNER,
+  type StoredRequest,
+  type Visibility,
+} from '@pinset/interface'
 import { decidedVisibilityOf, mergeRequests, requestIdOf, visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
 
@@ -9,6 +18,7 @@ export interface PinRow {
   readonly requests: readonly StoredRequest[]
   readonly allocations: readonly PeerId[]
   readonly bytes?: number | undefined
+  readonly shards?: readonly CID[] | undefined
   readonly modifiedIndex: number
   /** See `PinRecord.createdIndex`. */
   readonly createdIndex?: number | undefined
@@ -103,8 +113,14 @@ export function withRequest(
   return { requests, allocations: [...new Set(peers)].slice(0, mostPeers(requests)).sort(), bytes }
 }
 
+/** A row keeps its shards while any request wants all blocks. */
+export function withShards(row: PinRow, shards: PinRow['shards']): PinRow {
+  return shards === undefined || modeOf(row.requests) === 'direct' ? row : { ...row, allocations: [], shards }
+}
+
+/** Never selects the request of a shard, which goes only with its root. */
 export function selectedBy({ owner, requestId }: Removal, row: PinRow | undefined): readonly StoredRequest[] {
-  const owned = row?.requests.filter((request) => owner === undefined || request.owner === owner) ?? []
+  const owned = row?.requests.filter((each) => each.owner === (owner ?? each.owner) && each.owner !== SHARD_OWNER) ?? []
   return requestId === undefined ? owned : owned.filter((request) => requestIdOf(request) === requestId)
 }
 

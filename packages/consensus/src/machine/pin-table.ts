@@ -6,6 +6,7 @@ import {
   type PinRecord,
   type PinsetChange,
   REQUEST_LIMITS,
+  SHARD_OWNER,
   type StoredRequest,
   type UnpinOutcome,
   type Visibility,
@@ -18,6 +19,7 @@ import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
+import { cids } from '../codec/fields.ts'
 import { allocations, encodeRequest, rowRequest, size, type SizedRequest } from '../codec/pin-codec.ts'
 import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-codec.ts'
 import { NameWriter } from './name-table.ts'
@@ -32,9 +34,10 @@ import {
   requestToStore,
   selectedBy,
 } from './pin-row.ts'
-import { isUndecided, withDecision, withoutRequests, withRequest, withUpdate } from './pin-row.ts'
+import { isUndecided, withDecision, withoutRequests, withRequest, withShards, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
-import { countPin, notePrivateRemoval } from './totals.ts'
+import { lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
+import { countPin, notePrivateRemoval, noteShardChange } from './totals.ts'
 
 const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
 const pinRow = createCodec(
@@ -45,22 +48,23 @@ const pinRow = createCodec(
     requests,
     allocations,
     bytes: size,
+    shards: cids,
     modifiedIndex: field.int({ min: 1 }),
     createdIndex: logField.index,
   }),
 )
 
 function encodePinRow(row: PinRow): Uint8Array {
-  const { requests, allocations, bytes, modifiedIndex, createdIndex = 0 } = row
+  const { requests, allocations, bytes, modifiedIndex, createdIndex = 0, shards = [] } = row
   const { cid } = requests[0] as StoredRequest
-  return pinRow.encode({ cid, requests, allocations, bytes, modifiedIndex, createdIndex })
+  return pinRow.encode({ cid, requests, allocations, bytes, shards, modifiedIndex, createdIndex })
 }
 
 /** @throws {CorruptError} when the bytes are no row of a pin. */
 function decodePinRow(value: Uint8Array): PinRow {
-  const { cid, requests, allocations, bytes, modifiedIndex, createdIndex } = pinRow.decode(value)
+  const { cid, requests, allocations, bytes, shards, modifiedIndex, createdIndex } = pinRow.decode(value)
   const row = { requests: requests.map((request) => ({ ...request, cid })), allocations, bytes, modifiedIndex }
-  return createdIndex === 0 ? row : { ...row, createdIndex }
+  return withShards(createdIndex === 0 ? row : { ...row, createdIndex }, shards.length === 0 ? undefined : shards)
 }
 
 /** By the bytes of the CID. So CIDv0 and CIDv1 of the same content are different pins. */
@@ -103,7 +107,9 @@ export class PinWriter {
 
   /** LogPin: adds a request to the row of its CID, or replaces one. A refusal changes nothing. */
   put(given: LoggedRequest): PinOutcome {
-    const { isNew, isUpload } = this.#command
+    if (given.owner === SHARD_OWNER) return refused(REFUSALS.isShard)
+
+    const { isNew, isUpload, shards: placed } = this.#command
     const row = this.get(given.cid)
     const replaced = isNew ? undefined : replacedBy(given, row)
     if (!this.names.allows(given, replaced)) return { kind: 'conflict', modifiedIndex: row?.modifiedIndex ?? 0 }
@@ -111,10 +117,12 @@ export class PinWriter {
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
     if (row !== undefined && publishesMore(given, row, replaced)) return refused(REFUSALS.publishesMore)
     if (row !== undefined && publishesPart(given, row)) return refused(REFUSALS.publishesPart)
+    if (placed !== undefined && isPartOfOthers(row)) return refused(REFUSALS.isShard)
 
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)
-    const next = this.#withIndexes(row, withRequest(row, request, replaced, given))
+    const shards = row?.shards ?? placed?.map(({ cid }) => cid)
+    const next = this.#withIndexes(row, withRequest(row, request, replaced, given), shards)
 
     // An equal request changes nothing. An upload always counts, because it may bring content that was missing.
     const isEqual = row !== undefined && isSame(replaced, request) && isSamePlace(row, next)
@@ -123,13 +131,16 @@ export class PinWriter {
     }
 
     const after = recordOfRow(next)
+    const shardChanges = this.#planShards(before, after, placed ?? [])
     // One request alone always fits, because it has fitted into a command.
     const reason =
       row !== undefined && isTooLarge(row, next, request)
         ? REFUSALS.tooManyRequests
-        : findQuotaRefusal(this.#context.rows, request.owner, before, after)
+        : (findQuotaRefusal(this.#context.rows, request.owner, before, after) ??
+          findShardRefusal(shardChanges, before, after))
     if (reason !== null) return refused(reason)
 
+    this.#writeShards(shardChanges)
     this.#write(given.cid, next, before, after, [request.owner])
     this.names.record(request, replaced === undefined ? 1 : 0)
     return pinned(after, request, true)
@@ -149,8 +160,9 @@ export class PinWriter {
     if (isOutdated || !this.#stays(removal, next)) return { kind: 'conflict', modifiedIndex: row.modifiedIndex }
 
     const before = recordOfRow(row)
-    this.#write(removal.cid, next, before, next && recordOfRow(next), [...new Set(removed.map(({ owner }) => owner))])
-    if (next === undefined) notePrivateRemoval(this.#context.rows, before.pin, this.#context.timeMs)
+    const after = next && recordOfRow(next)
+    this.#writeShards(this.#planShards(before, after))
+    this.#write(removal.cid, next, before, after, [...new Set(removed.map(({ owner }) => owner))])
     for (const request of removed) {
       this.names.record(request, -1)
       this.removed.push({ ...request, bytes: request.mode === before.pin.mode ? row.bytes : undefined })
@@ -160,6 +172,8 @@ export class PinWriter {
 
   /** Gives the versions with these CIDs another name: all of them, or none. */
   rename({ owner, name, to, cids }: Rename): ChangeOutcome {
+    if (owner === SHARD_OWNER) return refused(REFUSALS.isShard)
+
     const isMoved = (request: StoredRequest): boolean => request.owner === owner && request.name === name
     const rows = cids.flatMap((cid) => this.get(cid) ?? []).filter(({ requests }) => requests.some(isMoved))
     const moved = rows.flatMap(({ requests }) => requests.filter(isMoved))
@@ -207,7 +221,25 @@ export class PinWriter {
     if (row === undefined || owners.size === 0) return
 
     const next = this.#withIndexes(row, withDecision(row, decision))
-    this.#write(cid, next, recordOfRow(row), recordOfRow(next), [...owners])
+    const [before, after] = [recordOfRow(row), recordOfRow(next)]
+    this.#writeShards(this.#planShards(before, after))
+    this.#write(cid, next, before, after, [...owners])
+  }
+
+  #planShards(before?: PinRecord, after?: PinRecord, placed?: readonly LoggedRequest[]): readonly ShardChange[] {
+    return planShardChanges(
+      { before: before?.pin, after: after?.pin, placed, isUpload: this.#command.isUpload },
+      (cid) => this.get(cid),
+    )
+  }
+
+  #writeShards(changes: readonly ShardChange[]): void {
+    if (changes.length > 0) noteShardChange(this.#context.rows, this.#context.index)
+
+    for (const { cid, row, next: planned } of changes) {
+      const next = planned && this.#withIndexes(row, planned)
+      this.#write(cid, next, row && recordOfRow(row), next && recordOfRow(next), [SHARD_OWNER])
+    }
   }
 
   /** Owner, name and time identify a request, so a new one must differ from all others in the row. */
@@ -224,10 +256,14 @@ export class PinWriter {
     return createdMs
   }
 
-  #withIndexes(row: PinRow | undefined, { requests, allocations, bytes }: Omit<PinRow, 'modifiedIndex'>): PinRow {
+  #withIndexes(
+    row: PinRow | undefined,
+    { requests, allocations, bytes }: Omit<PinRow, 'modifiedIndex'>,
+    shards = row?.shards,
+  ): PinRow {
     const modifiedIndex = this.#context.index
     const createdIndex = row?.createdIndex ?? row?.modifiedIndex ?? modifiedIndex
-    const next = { requests, allocations, bytes, modifiedIndex }
+    const next = withShards({ requests, allocations, bytes, modifiedIndex }, shards)
     return createdIndex === modifiedIndex ? next : { ...next, createdIndex }
   }
 
@@ -255,8 +291,9 @@ export class PinWriter {
 
     // The sums change together with the row, so that quotas and status never have to read the whole pinset.
     countUsage(rows, before, after, owners ?? [])
-    if (before !== undefined) countPin(rows, before.pin, -1)
-    if (after !== undefined) countPin(rows, after.pin, 1)
+    if (before !== undefined) countPin(rows, before, -1)
+    if (after !== undefined) countPin(rows, after, 1)
+    else if (before !== undefined) notePrivateRemoval(rows, before.pin, this.#context.timeMs)
     if (owners === null) return
 
     const { actor, holder, isUpload } = this.#command
@@ -276,12 +313,35 @@ function isDenied({ denied, request }: PinsetCommand, given: LoggedRequest): boo
   return denied?.[request.kind === 'pin-many' ? request.pins.indexOf(given) : 0] === 1
 }
 
+/** A shard has no shards of its own. */
+function isPartOfOthers(row: PinRow | undefined): boolean {
+  return row?.requests.some(({ owner }) => owner === SHARD_OWNER) === true
+}
+
+function findShardRefusal(
+  changes: readonly ShardChange[],
+  before: PinRecord | undefined,
+  after: PinRecord,
+): string | null {
+  if (changes.length === 0) return null
+  if (changes.some(({ row }) => row?.shards !== undefined)) return REFUSALS.changedMeanwhile
+  if (changes.some(({ row, next }) => row && isTooLarge(row, { ...row, ...next }, { owner: '' }))) {
+    return REFUSALS.tooManyRequests
+  }
+
+  const wasSpread = before?.pin.shards !== undefined && before.pin.replicationFactorMax !== -1
+  if (wasSpread && after.pin.replicationFactorMax === -1) return REFUSALS.shardsEverywhere
+
+  const needsMore = after.pin.replicationFactorMin > (before?.pin.replicationFactorMin ?? 0)
+  return needsMore && changes.some(lacksPeers) ? REFUSALS.shardsLackPeers : null
+}
+
 function isSame(replaced: StoredRequest | undefined, request: StoredRequest): boolean {
   return replaced !== undefined && logField.bytesEqual(encodeRequest(replaced), encodeRequest(request))
 }
 
 function isSamePlace(a: PinRow, b: PinRow): boolean {
-  return a.bytes === b.bytes && a.allocations.join() === b.allocations.join()
+  return a.bytes === b.bytes && a.shards === b.shards && a.allocations.join() === b.allocations.join()
 }
 
 /** A change that does not make the row larger is always allowed. */

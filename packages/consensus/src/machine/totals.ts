@@ -1,5 +1,6 @@
 /** The number and the size of the pins, so that nobody has to count them. */
-import { type Pin, PIN_LIMITS, type PrivatePinCount } from '@pinset/interface'
+import { type Pin, PIN_LIMITS, type PinRecord, type PrivatePinCount } from '@pinset/interface'
+import { isShard } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import * as z from 'zod'
@@ -25,6 +26,8 @@ const totalsRow = createCodec(
     sums: field.list(sum, MAX_SUMS),
     privatePins: field.list(privateCount, MAX_SUMS * PIN_LIMITS.maxReplicationFactor),
     privateRemovals: field.list(privateRemoval, MAX_REMOVALS),
+    shards: field.int(),
+    shardsIndex: field.int(),
   }),
 )
 /** state.proto describes the fields. */
@@ -32,7 +35,14 @@ export type Totals = ValueOf<typeof totalsRow>
 
 /** Has one row, with an empty key. */
 export const TOTALS: Table<Totals> = { name: 'totals', inMemory: true, encodeLater: true, ...totalsRow }
-export const NO_TOTALS: Totals = Object.freeze({ pins: 0, sums: [], privatePins: [], privateRemovals: [] })
+export const NO_TOTALS: Totals = Object.freeze({
+  pins: 0,
+  sums: [],
+  privatePins: [],
+  privateRemovals: [],
+  shards: 0,
+  shardsIndex: 0,
+})
 
 /** The pins that are allocated to this peer. Without a peer: the pins that all peers hold. */
 export function findSum({ sums }: Totals, peerId = EVERYWHERE): ValueOf<typeof sum> {
@@ -40,8 +50,11 @@ export function findSum({ sums }: Totals, peerId = EVERYWHERE): ValueOf<typeof s
 }
 
 /** Adds a pin to the totals, or takes it away. */
-export function countPin(rows: Rows, { allocations, bytes, visibility }: Pin, by: 1 | -1): void {
+export function countPin(rows: Rows, record: PinRecord, by: 1 | -1): void {
+  const { allocations, bytes, visibility } = record.pin
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
+  if (record.pin.shards !== undefined) return rows.set(TOTALS, '', { ...totals, pins: totals.pins + by })
+
   const holders: readonly string[] = allocations.length === 0 ? [EVERYWHERE] : allocations
   const sums = totals.sums.filter(({ peerId }) => !holders.includes(peerId))
   for (const peerId of new Set(holders)) {
@@ -54,12 +67,19 @@ export function countPin(rows: Rows, { allocations, bytes, visibility }: Pin, by
 
   const privatePins =
     visibility === 'private' ? countPrivatePin(totals.privatePins, allocations, by) : totals.privatePins
-  rows.set(TOTALS, '', { pins: totals.pins + by, sums, privatePins, privateRemovals: totals.privateRemovals })
+  const { privateRemovals, shardsIndex } = totals
+  const shards = totals.shards + (isShard(record) ? by : 0)
+  rows.set(TOTALS, '', { pins: totals.pins + by, sums, privatePins, privateRemovals, shards, shardsIndex })
+}
+
+/** This entry changes shards that its command may not name. */
+export function noteShardChange(rows: Rows, shardsIndex: number): void {
+  rows.set(TOTALS, '', { ...(rows.get(TOTALS, '') ?? NO_TOTALS), shardsIndex })
 }
 
 /** The holders of a private pin keep its blocks after its removal. A pin without a size has had no complete copy. */
-export function notePrivateRemoval(rows: Rows, { allocations, bytes, visibility }: Pin, timeMs: number): void {
-  if (visibility !== 'private' || bytes === undefined) return
+export function notePrivateRemoval(rows: Rows, { allocations, bytes, shards, visibility }: Pin, timeMs: number): void {
+  if (visibility !== 'private' || bytes === undefined || shards !== undefined) return
 
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
   const holders = allocations.length

@@ -43,7 +43,7 @@ export const PIN_OPTIONS = {
   ),
   'allow-secrets': about('If the content becomes public, skip the check for files such as `.env`', FLAG),
   'shard-size': about(
-    'For clients of IPFS Cluster, which always send it. It applies only to `shard=true`, which is refused',
+    'Only for an upload with `shard=true`: the bytes in a shard, roughly',
     number(0, Number.MAX_SAFE_INTEGER),
   ),
   'pin-update': about(

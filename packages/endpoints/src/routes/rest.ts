@@ -249,7 +249,13 @@ export const CONTENT = {
     scope: 'add',
     isReadOnly: true,
     deadline: 'none',
-    query: { blocks: about('Ask only for the first block of each DAG', FLAG) },
+    query: {
+      blocks: about('Ask only for the first block of each DAG', FLAG),
+      members: about(
+        'Also ask the other members. Before an upload with a replication factor, one of them is enough',
+        FLAG,
+      ),
+    },
     body: CIDS,
     response: lines(format(z.object({ has: z.readonly(z.array(z.boolean())) }))),
   }),

@@ -6,6 +6,7 @@ import type { PeerId } from '../peer.ts'
 import type { Visibility } from '../visibility.ts'
 import type { NameConditions, NameSettings } from './name.ts'
 import type { Pin, PinOptions } from './pin.ts'
+import type { Shard } from './shard.ts'
 import type { SizeSum } from './usage.ts'
 
 /**
@@ -102,6 +103,8 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isUpload?: boolean
   /** A member that has the whole content now, so that others need not ask. Only the log keeps it. */
   readonly holder?: PeerId | undefined
+  /** Sets `Pin.shards`, unless the pin has some. They must cover the DAG, so they must not come from a user. */
+  readonly shards?: readonly Shard[] | undefined
   /** For an upload: the known paths of its root, for the check for files such as `.env`. They are not stored. */
   readonly paths?: readonly string[] | undefined
   /** A feature of the cluster writes for itself, so it may add requests of a reserved owner. No API passes this on. */

@@ -45,12 +45,14 @@ export interface PinOptions {
  */
 export interface Pin extends PinOptions {
   readonly cid: CID
-  /** The peers that must have the content. Empty: all peers (`replicationFactorMax` is −1). */
+  /** The peers that must have the content. Empty: all peers (`replicationFactorMax` is −1), or see `shards`. */
   readonly allocations: readonly PeerId[]
   /** When the newest request was created, in Unix milliseconds. */
   readonly timestampMs: number
   /** The size of the blocks, as in `CompleteCopy`. Missing until a peer has reported it. */
   readonly bytes?: number | undefined
+  /** The pins that keep the content; the first one is the top. With shards, this pin is allocated to nobody. */
+  readonly shards?: readonly CID[] | undefined
 }
 
 /** What the cluster itself changes in a pin. */

@@ -143,6 +143,8 @@ export interface PinsetView extends AsyncDisposable {
   readonly revision: number
   /** The number of pins. */
   readonly count: number
+  /** How many of these pins exist only as shards of other pins. */
+  readonly shardCount: number
   /** All peers that are in the allocations of a pin. Some may have left the cluster. */
   readonly allocatedPeers: readonly PeerId[]
   /** How many pins this peer has to hold: pins that are allocated to it, and pins that all peers hold. */
@@ -185,6 +187,8 @@ export interface Consensus extends Replication {
 
   /** The status of the replica, with the defaults for pins and the pins of each member. Reads only memory. */
   status(): ClusterStatus
+  /** Whether any pin has shards. Reads only memory. */
+  hasShards(): boolean
   /** Changes these defaults for new pins. Existing pins do not change. Throws the same errors as `logPin`. */
   logDefaults(defaults: Partial<PinDefaults>, options?: AbortOptions): Promise<Written>
   /**

@@ -3,7 +3,8 @@ import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
-import type { PinMode } from '../pins/pin.ts'
+import type { PinMode, PinOptions } from '../pins/pin.ts'
+import type { Placement } from '../pins/shard.ts'
 import type { CollectGarbageOptions, IpfsCopies, IpfsStoreHealth } from './ipfs-copies.ts'
 
 /** The libp2p peer id and the addresses of an IPFS node. They differ from those of its Pinset peer. */
@@ -216,6 +217,19 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 export interface ImportOptions extends AddOptions {
   /** The caller will not pin the content. So the stream begins when all members would keep a pin of it private. */
   readonly noPin?: boolean
+  /**
+   * The options that the pins of the roots will get. With a replication factor, the blocks may go to other members.
+   * Then pin each root with its `AddedEntry.placement`.
+   *
+   * @default this peer stores all blocks
+   */
+  readonly pin?: (Partial<PinOptions> & { readonly owner?: string | undefined }) | undefined
+  /**
+   * With `pin`: make shards of about this size at most. 0: of any size.
+   *
+   * @default shards only for content that fits on too few members
+   */
+  readonly shardBytes?: number | undefined
   /** The same for all CAR files of one upload. The last file has the roots or is empty; pins then cover all parts. */
   readonly uploadId?: string | undefined
   /** The blocks are not from a user, so the peer tells the cluster nothing about them. No API passes this on. */
@@ -239,12 +253,40 @@ export interface Lease {
   abandon(): void
 }
 
+/** The blocks of one upload. */
+export interface BlockImport extends Pick<AddOptions, 'expectedBytes'> {
+  /** CAR sections, without a header. A chunk is valid until the next one is asked for. */
+  readonly sections: AsyncIterable<Uint8Array>
+  /** Read after the last section. */
+  readonly roots: () => readonly CID[]
+  /** The sections have all blocks of the roots. */
+  readonly isComplete: boolean
+  readonly signal: AbortSignal
+}
+
+/** What a node has stored. */
+export interface ImportedBlocks extends ImportStats {
+  /** Undefined if there are no roots. */
+  readonly lease: Lease | undefined
+}
+
+/**
+ * Stores the blocks, and leases the DAGs of the roots. Fetches nothing.
+ *
+ * @throws {IncompleteDagError}
+ */
+export type ImportBlocks = (upload: BlockImport) => Promise<ImportedBlocks>
+
 /** The options of `IpfsConnector.add`. */
 export interface IpfsAddOptions extends AddOptions {
   /** Takes over the lease, before the first root comes. Without this function, the lease ends with the stream. */
   readonly onLease?: (lease: Lease) => void
   /** Called for each root of a CAR file that lacks blocks. Yields those that other peers have, as CAR sections. */
   readonly gather?: (root: CID) => AsyncIterable<Uint8Array>
+  /** Asked before `gather`. If it returns false, the upload fails instead. */
+  readonly mayGather?: () => boolean
+  /** Gets the blocks instead of this node, and may store them on other members. */
+  readonly route?: ((upload: BlockImport, importHere: ImportBlocks) => Promise<ImportedBlocks>) | undefined
 }
 
 /** A file or directory that was imported. The directory of `wrapWithDirectory` has an empty `path`. */
@@ -265,6 +307,8 @@ export interface AddedEntry {
    * is not known.
    */
   readonly uncheckedBlocks?: number
+  /** For a root whose blocks may be on other members. See `ImportOptions.pin`. */
+  readonly placement?: Placement | undefined
 }
 
 /** The options of `IpfsContent.open`. The signal ends all reads of the `DagReader`. */
@@ -287,6 +331,10 @@ export interface OpenOptions extends AbortOptions {
    * @default false
    */
   readonly isOneBlock?: boolean | undefined
+  /** The gateways among these addresses are asked first. Give them only for public content. */
+  readonly origins?: readonly MultiaddrText[] | undefined
+  /** The idle timeout for blocks that have to come from other nodes. */
+  readonly waitMs?: number | undefined
 }
 
 /**
@@ -306,11 +354,9 @@ export interface DagReader extends Disposable {
 }
 
 /** The options of `IpfsContent.blocks`. */
-export interface BlocksOptions extends AbortOptions {
+export interface BlocksOptions extends Pick<OpenOptions, 'offline' | 'signal' | 'waitMs'> {
   /** The pin that contains the blocks. The peer checks this pin if a block is damaged. */
   readonly pin?: CID | undefined
-  /** The idle timeout for blocks that have to come from other nodes. */
-  readonly waitMs?: number | undefined
   /**
    * The caller checks the hashes. So the peer may skip this check, and send a damaged block as it is. Ask for such a
    * block again without this option.
@@ -331,6 +377,12 @@ export interface HasOptions extends AbortOptions {
    * @default false
    */
   readonly blocks?: boolean | undefined
+  /**
+   * A peer also asks the other members. It is enough if one of them has the block, or the whole DAG.
+   *
+   * @default false
+   */
+  readonly members?: boolean | undefined
 }
 
 /** The limit for the CIDs in one request that asks which content is stored. */

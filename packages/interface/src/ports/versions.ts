@@ -63,7 +63,7 @@ export interface VersionOptions {
 }
 
 /** A CID, and only the options that the caller has chosen. Replication factors of 0 count as not chosen. */
-export interface VersionRequest extends Partial<PinOptions>, VersionOptions, Pick<PinRequest, 'version'> {
+export interface VersionRequest extends Partial<PinOptions>, VersionOptions, Pick<PinRequest, 'holders' | 'version'> {
   readonly cid: CID
   /** Puts the version in its old place. Its options do not become settings, and it replaces no other version. */
   readonly createdMs?: number | undefined
@@ -74,7 +74,15 @@ export interface VersionRequest extends Partial<PinOptions>, VersionOptions, Pic
 /** The options of a write that adds a version. */
 export interface VersionWriteOptions extends Pick<
   PinWriteOptions,
-  'actor' | 'defaultVisibility' | 'ifModifiedIndex' | 'isFeature' | 'isUpload' | 'onlyAdds' | 'paths' | 'signal'
+  | 'actor'
+  | 'defaultVisibility'
+  | 'ifModifiedIndex'
+  | 'isFeature'
+  | 'isUpload'
+  | 'onlyAdds'
+  | 'paths'
+  | 'shards'
+  | 'signal'
 > {
   /** Add the version although it has no byte of data, and the newest version has some. */
   readonly allowEmpty?: boolean | undefined

@@ -12,7 +12,7 @@ import {
   SourceError,
 } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
-import { GatewayClient, parseGateway } from '@pinset/sources'
+import { type GatewayAddress, GatewayClient, parseGateway } from '@pinset/sources'
 import { readNode, walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -77,9 +77,10 @@ export abstract class NodeContent {
     options.signal?.throwIfAborted()
     let node: DagReader | undefined
     let isDisposed = false
+    const gateways = options.origins?.flatMap((origin) => parseGateway(origin) ?? []) ?? []
     const getBlock = this.#cache.reader((cid) => {
       node ??= this.#readFromNode(root, options)
-      return node.getBlock(cid)
+      return gateways.length === 0 ? node.getBlock(cid) : this.#readFromGateways(cid, gateways, node, options)
     })
     return {
       getBlock(cid) {
@@ -96,7 +97,7 @@ export abstract class NodeContent {
   /** Follows names from a CID. Each block comes from the first gateway that sends it, or else from the node. */
   protected async walk([root = '', ...names]: readonly string[], options: ResolveOptions = {}): Promise<CID> {
     const { origins = [], allowsPrivate = false, signal = new AbortController().signal } = options
-    using reader = await this.open(parseCid(root), options)
+    using reader = await this.open(parseCid(root), { signal })
     const gateways = origins.flatMap((origin) => parseGateway(origin) ?? [])
     const failures: string[] = []
     const getBlock: GetBlock = async (cid) => {
@@ -118,8 +119,24 @@ export abstract class NodeContent {
     throw new NotFoundError(`there is nothing at this path: no file or folder is named ${name}`)
   }
 
+  async #readFromGateways(
+    cid: CID,
+    gateways: readonly GatewayAddress[],
+    node: DagReader,
+    { signal = new AbortController().signal }: OpenOptions,
+  ): Promise<Uint8Array> {
+    for (const gateway of gateways) {
+      const block = await this.gateways.block(gateway, cid, signal).catch(() => undefined)
+      if (block !== undefined) return block
+    }
+    return await node.getBlock(cid)
+  }
+
   /** Disposing of the reader ends the requests that read ahead. */
-  #readFromNode(root: CID, { offline = false, onlyMembers, signal: outer }: OpenOptions): DagReader {
+  #readFromNode(
+    root: CID,
+    { offline = false, onlyMembers, waitMs = this.limits.stallMs, signal: outer }: OpenOptions,
+  ): DagReader {
     const controller = new AbortController()
     setMaxListeners(0, controller.signal)
     const abort = (): void => controller.abort(outer?.reason ?? null)
@@ -134,11 +151,11 @@ export abstract class NodeContent {
         )
       }
       if (offline) return new NotStoredError(`this peer does not store block ${block}; ask a peer that has a copy`)
-      return new IpfsError(`Block ${block} did not arrive in ${this.limits.stallMs / 1000} s. ${NOT_FOUND}`)
+      return new IpfsError(`Block ${block} did not arrive in ${waitMs / 1000} s. ${NOT_FOUND}`)
     }
     return {
       getBlock: this.#createReader(
-        { pin: root, offline, onlyMembers, onDamaged, signal: controller.signal },
+        { pin: root, offline, onlyMembers, waitMs, onDamaged, signal: controller.signal },
         unreadable,
       ),
       [Symbol.dispose]() {

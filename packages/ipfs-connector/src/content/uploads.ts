@@ -10,7 +10,9 @@ import {
   type AddedEntry,
   type AddEntry,
   type AddOptions,
-  type ImportStats,
+  type BlockImport as Upload,
+  type ImportBlocks,
+  type ImportedBlocks as Imported,
   IncompleteDagError,
   InvalidRequestError,
   type IpfsAddOptions,
@@ -18,33 +20,11 @@ import {
 } from '@pinset/interface'
 import { joinSmall, LARGE_BYTES } from '@pinset/resources'
 import { buildTree } from '@pinset/unixfs'
-import type { CID } from 'multiformats/cid'
 import { addAbortListener, once } from 'node:events'
 import { PassThrough, Readable } from 'node:stream'
 import { raceSignal } from 'race-signal'
 
-/** The blocks of one upload. */
-export interface Upload extends Pick<AddOptions, 'expectedBytes'> {
-  /** CAR sections, without a header. A chunk is valid until the next one is asked for. */
-  readonly sections: AsyncIterable<Uint8Array>
-  /** Read after the last section. */
-  readonly roots: () => readonly CID[]
-  /** The sections have all blocks of the roots. */
-  readonly isComplete: boolean
-  readonly signal: AbortSignal
-}
-
-export interface Imported extends ImportStats {
-  /** Undefined if there are no roots. */
-  readonly lease: Lease | undefined
-}
-
-/**
- * Stores the blocks, and leases the DAGs of the roots. Fetches nothing.
- *
- * @throws {IncompleteDagError}
- */
-export type ImportBlocks = (upload: Upload) => Promise<Imported>
+export type { Imported, ImportBlocks, Upload }
 
 type Store = (blocks: Omit<Upload, 'signal'>) => Promise<Imported>
 
@@ -68,10 +48,11 @@ export async function* addContent(
   const keepLease = (lease: Lease): void => {
     own = lease
   }
-  const { onLease = keepLease, expectedBytes } = options
+  const { onLease = keepLease, expectedBytes, route } = options
+  const importAnywhere: ImportBlocks = route === undefined ? importBlocks : (upload) => route(upload, importBlocks)
   const store: Store = async (blocks) => {
     const sections = options.meter?.(blocks.sections) ?? blocks.sections
-    const imported = await importAndLease(importBlocks, { ...blocks, sections, expectedBytes, signal }, onLease)
+    const imported = await importAndLease(importAnywhere, { ...blocks, sections, expectedBytes, signal }, onLease)
     options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
     return imported
   }
@@ -113,7 +94,7 @@ export async function importAndLease(
 /** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
 async function* addCars(
   entries: AsyncIterable<AddEntry>,
-  { gather, joinsRoots = false }: IpfsAddOptions,
+  { gather, mayGather = () => true, joinsRoots = false }: IpfsAddOptions,
   store: Store,
 ): AsyncGenerator<AddedEntry> {
   using unlinked = new UnlinkedBlocks()
@@ -131,7 +112,7 @@ async function* addCars(
 
   const upload = { roots: () => roots.map(({ cid }) => cid), isComplete: false }
   const { blockBytes } = await store({ ...upload, sections: sections() }).catch((error: unknown) => {
-    if (gather === undefined || !(error instanceof IncompleteDagError)) throw error
+    if (gather === undefined || !mayGather() || !(error instanceof IncompleteDagError)) throw error
     return store({ ...upload, sections: gathered() })
   })
 

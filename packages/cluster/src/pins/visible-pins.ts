@@ -1,0 +1,50 @@
+/** People see a sharded pin as one pin. */
+import { type PinRecord, type PinsetView, type PinsOptions, SHARD_OWNER } from '@pinset/interface'
+import { isShard } from '@pinset/model'
+
+/** A view whose lists and `count` leave out the shards. `find` still finds a shard, and `held` counts it. */
+export function withoutShards(view: PinsetView): PinsetView {
+  if (view.shardCount === 0) return view
+
+  return {
+    revision: view.revision,
+    count: view.count - view.shardCount,
+    shardCount: 0,
+    allocatedPeers: view.allocatedPeers,
+    held: (peerId) => view.held(peerId),
+    async *pins(options) {
+      for await (const page of readPages(view, options)) yield* page
+    },
+    pages: (options) => readPages(view, options),
+    find: (cids) => view.find(cids),
+    requests: (select, options) => withoutShardOwner(view.requests(select, options)),
+    settings: (names) => view.settings(names),
+    usage: (owner) => view.usage(owner),
+    allocations: (owner) => view.allocations(owner),
+    usages: (options) => withoutShardOwner(view.usages(options)),
+    close: () => view.close(),
+    [Symbol.asyncDispose]: () => view.close(),
+  }
+}
+
+async function* readPages(
+  view: PinsetView,
+  { limit = Infinity, ...range }: PinsOptions = {},
+): AsyncGenerator<readonly PinRecord[]> {
+  let left = limit
+  for await (const records of view.pages(range)) {
+    const page = records.filter((record) => !isShard(record)).slice(0, left)
+    if (page.length > 0) yield page
+
+    left -= page.length
+    if (left <= 0) return
+  }
+}
+
+async function* withoutShardOwner<Item extends { readonly owner: string }>(
+  items: AsyncIterable<Item>,
+): AsyncGenerator<Item> {
+  for await (const item of items) {
+    if (item.owner !== SHARD_OWNER) yield item
+  }
+}

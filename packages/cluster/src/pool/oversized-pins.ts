@@ -1,0 +1,194 @@
+/** Shards the pins for which this peer has no room, if they fit on too few other members. */
+import { CidSet, DagWalk, type GetBlock, storedLinks } from '@pinset/dag'
+import {
+  OVER_QUOTA,
+  type Pin,
+  type PinRecord,
+  QuotaExceededError,
+  RefusedError,
+  type Startable,
+  type StoredRequest,
+} from '@pinset/interface'
+import { attempt, cidKey, rootsOfShard, visibilityOf } from '@pinset/model'
+import { Worker } from '@pinset/resources'
+import { decodeNode } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+
+import type { Plan } from './calls.ts'
+import { type Cut, cutDag, type Link } from './cut-dag.ts'
+import { chooseShardBytes, keepShards, type PoolContext, sizeOf } from './place-content.ts'
+import { checkTotalRoom } from './plan-runs.ts'
+
+/** The tracker reports a pin again at each retry. */
+const MAX_WAITING = 1024
+/** Each holder waits this long for the holder before it, so that usually only one cuts the pin. */
+const TURN_MS = 1_000
+
+export class OversizedPins implements Startable {
+  readonly #context: PoolContext
+  readonly #worker: Worker
+  readonly #waiting = new Map<string, CID>()
+  /** A walk of all blocks is repeated only if the limit that has ended it has grown. By CID. */
+  readonly #exceededBytes = new Map<string, number>()
+
+  constructor(context: PoolContext) {
+    this.#context = context
+    const init = { task: 'shard a pin', logger: context.logger, logLevel: 'warn', firstAfterMs: Infinity } as const
+
+    this.#worker = new Worker(init, async (signal) => {
+      for (const [key, cid] of this.#waiting) await this.#shard(cid, signal).finally(() => this.#waiting.delete(key))
+      return Infinity
+    })
+  }
+
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+  }
+
+  /** This pin does not fit on this peer. */
+  add(pin: Pin): void {
+    if (!canBeSharded(pin) || this.#waiting.size >= MAX_WAITING) return
+
+    this.#waiting.set(cidKey(pin.cid), pin.cid)
+    this.#worker.wake()
+  }
+
+  async #shard(cid: CID, signal: AbortSignal): Promise<void> {
+    const { consensus, content, ipfs, members } = this.#context
+    const [record] = (await consensus.find([cid], { signal })).records
+    if (record === undefined || !canBeSharded(record.pin) || rootsOfShard(record).length > 0) return
+
+    const { pin } = record
+    const isPrivate = visibilityOf(pin) === 'private'
+    await ipfs.askOrigins([pin], { signal })
+    using reader = await content.open(cid, { origins: isPrivate ? [] : pin.origins, onlyMembers: isPrivate, signal })
+    const expectedBytes = pin.bytes ?? (await readDeclaredBytes(cid, reader.getBlock))
+    const plan = await this.#plan(pin, expectedBytes ?? 0, signal)
+    // The leader moves a pin that fits on other members.
+    if (expectedBytes !== undefined && plan.holders.length > 0) return
+    if (attempt(() => checkRoom(pin, plan, expectedBytes ?? 0)) === undefined) return
+
+    await delay(Math.max(0, pin.allocations.indexOf(members.self)) * TURN_MS, undefined, { signal })
+    const [current] = (await consensus.find([cid], { signal })).records
+    if (current === undefined || !canBeSharded(current.pin)) return
+
+    const cut = await this.#cut(record, plan, reader.getBlock, signal)
+    if (cut !== undefined) await this.#record(cid, cut, checkRoom(pin, plan, sizeOf(cut)), signal)
+  }
+
+  async #plan(pin: Pin, bytes: number, signal: AbortSignal): Promise<Plan> {
+    const { members } = this.#context
+    const { cid, replicationFactorMin: copies } = pin
+    const [whole] = await members.locate([cid], { signal })
+
+    return await members.plan({ cid, bytes, copies, userAllocations: [], related: whole?.holders ?? [] }, { signal })
+  }
+
+  /** Undefined: an earlier walk has shown that the content is too large. */
+  async #cut(record: PinRecord, plan: Plan, getBlock: GetBlock, signal: AbortSignal): Promise<Cut | undefined> {
+    const { members } = this.#context
+    const { pin } = record
+    const key = cidKey(pin.cid)
+    const quotaBytes = await this.#findFreeQuota(record, signal)
+    const check = (bytes: number): Plan => {
+      if (bytes > quotaBytes) throw new QuotaExceededError(`${pin.cid.toString()}: ${OVER_QUOTA}`)
+      return checkRoom(pin, plan, bytes)
+    }
+    if (attempt(() => check(this.#exceededBytes.get(key) ?? 0)) === undefined) return undefined
+    if (this.#exceededBytes.size >= MAX_WAITING) this.#exceededBytes.clear()
+
+    let totalBytes = 0
+    const measureOutside = async ({ cid, declaredBytes }: Link, maxBytes: number): Promise<number> => {
+      const bytes = (quotaBytes === Infinity ? declaredBytes : undefined) ?? (await measure(cid, getBlock, maxBytes))
+      if (bytes <= maxBytes) totalBytes += bytes
+      this.#exceededBytes.set(key, totalBytes)
+      check(totalBytes)
+      return bytes
+    }
+
+    const maxPieceBytes = chooseShardBytes(plan.rooms)
+    return await cutDag(pin.cid, {
+      locate: (cids) => members.locate(cids, { signal }),
+      getBlock,
+      maxPieceBytes,
+      measureOutside,
+    })
+  }
+
+  /** The most bytes that one of the owners may give to this pin. */
+  async #findFreeQuota({ pin, requests }: PinRecord, signal: AbortSignal): Promise<number> {
+    await using view = await this.#context.consensus.state({ signal })
+    const usages = await Promise.all(requests.filter(isRecursive).map(({ owner }) => view.usage(owner)))
+    return Math.max(...usages.map(({ bytes, maxBytes }) => (maxBytes ?? Infinity) - bytes)) + (pin.bytes ?? 0)
+  }
+
+  /** Writes one request again, unchanged. So this needs no `VisibilityGate`. */
+  async #record(cid: CID, cut: Cut, { rooms }: Plan, signal: AbortSignal): Promise<void> {
+    const { consensus, logger, members } = this.#context
+    const uploadId = randomUUID()
+
+    try {
+      const packing = { maxPieceBytes: chooseShardBytes(rooms), rooms }
+      const { bytes, shards = [] } = await keepShards(this.#context, cut, packing, {
+        uploadId,
+        isFeature: true,
+        signal,
+      })
+
+      const [record] = (await consensus.find([cid], { consistency: 'linearizable', signal })).records
+      const request = record?.requests.findLast(isRecursive)
+      if (record === undefined || request === undefined || !canBeSharded(record.pin)) return
+
+      const options = { shards, ifModifiedIndex: record.modifiedIndex, signal }
+      const { outcome } = await consensus.logPin({ ...request, bytes, pinUpdate: null }, options)
+      if (outcome.kind === 'refused') throw new RefusedError(`${cid.toString()}: ${outcome.reason}`)
+      if (outcome.kind !== 'pinned') return
+
+      logger.info('A pin fits on too few peers, so it was sharded', { cid: cid.toString(), shards: shards.length - 1 })
+    } finally {
+      await members.endUpload(uploadId, { isCovered: false })
+    }
+  }
+}
+
+/** A pin for all peers gains nothing from shards, and a sharded pin has no allocations. */
+function canBeSharded({ allocations, mode, visibility }: Pin): boolean {
+  return allocations.length > 0 && mode === 'recursive' && visibility !== 'undecided'
+}
+
+function isRecursive({ mode }: StoredRequest): boolean {
+  return mode === 'recursive'
+}
+
+/** See `checkTotalRoom`. */
+function checkRoom({ replicationFactorMin: copies }: Pin, plan: Plan, bytes: number): Plan {
+  checkTotalRoom(plan.rooms, { bytes, copies })
+  return plan
+}
+
+/** Undefined unless the content is a file or a folder. */
+async function readDeclaredBytes(cid: CID, getBlock: GetBlock): Promise<number | undefined> {
+  const block = await getBlock(cid)
+  return attempt(() => Math.min(decodeNode(cid, block).dagBytes, Number.MAX_SAFE_INTEGER))
+}
+
+/** Reads the blocks of a DAG until they have more than `maxBytes`. */
+async function measure(root: CID, getBlock: GetBlock, maxBytes: number): Promise<number> {
+  const seen = new CidSet()
+  using walk = new DagWalk<Pick<Link, 'cid'>>(getBlock)
+  walk.add([{ cid: root }])
+
+  let bytes = 0
+  for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
+    bytes += next.block.length
+    if (bytes > maxBytes) break
+    walk.add(storedLinks(next.step.cid, next.block).flatMap((cid) => (seen.add(cid) ? { cid } : [])))
+  }
+  return bytes
+}

@@ -1,0 +1,141 @@
+/** Prepares the pin of content whose blocks are on any members: as a whole if it fits, and otherwise as shards. */
+import { dagKey, type GetBlock } from '@pinset/dag'
+import { IncompleteDagError, NotStoredError, type PeerId, type Pin, type Placement } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import type { Plan, Room } from './calls.ts'
+import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
+import { sum } from './plan-runs.ts'
+import type { PoolComponents, PoolMembers, UploadOptions } from './pool-members.ts'
+import { type EarlierShards, packShards, packTop, readShardList, sumBytes } from './shard-lists.ts'
+
+export interface PoolContext extends PoolComponents {
+  readonly members: PoolMembers
+}
+
+/** What decides where content goes. */
+export interface Wish {
+  readonly copies: number
+  readonly userAllocations: readonly PeerId[]
+  /** The newest version of its name. */
+  readonly previous?: Pin | undefined
+  /** See `ImportOptions.shardBytes`. */
+  readonly shardBytes?: number | undefined
+}
+
+/** An average machine holds about this many shards, so that unequal disks can fill evenly. */
+const SHARDS_PER_MEMBER = 32
+const SHARD_BYTES = { min: 256 << 10, max: 4 * 2 ** 30 }
+
+/** Whether the content gets shards, also if it fits on single machines. */
+export function wantsShards({ previous, shardBytes }: Wish): boolean {
+  return shardBytes !== undefined || previous?.shards !== undefined
+}
+
+/**
+ * Afterwards, a member protects each part of the content until `PoolMembers.endUpload`.
+ *
+ * @throws {IncompleteDagError} when no running member has one of its blocks.
+ */
+export async function placeContent(
+  context: PoolContext,
+  root: CID,
+  wish: Wish,
+  options: UploadOptions,
+): Promise<Placement> {
+  const { consensus, content, members } = context
+  const { copies, userAllocations } = wish
+  const plan = (bytes: number, related: readonly PeerId[]): Promise<Plan> =>
+    members.plan({ cid: root, copies, userAllocations, bytes, related }, options)
+
+  const [record] = (await consensus.find([root], { signal: options.signal })).records
+  const isSharded = record?.pin.shards !== undefined
+  const [whole] = isSharded || wantsShards(wish) ? [] : await members.locate([root], options)
+  const { holders, rooms } = await plan(whole?.bytes ?? 0, whole?.holders ?? [])
+  if (whole !== undefined && holders.length > 0) return await keepWhole(context, root, whole.holders, options)
+
+  using reader = await content.openStored(root, options)
+  const getBlock: GetBlock = (cid) => reader.getBlock(cid).catch(explainMissing)
+  const maxPieceBytes = chooseShardBytes(rooms, wish.shardBytes)
+  const earlier = await readEarlierShards(isSharded ? record.pin : wish.previous, getBlock)
+  const cut = await cutDag(root, { locate: (cids) => members.locate(cids, options), getBlock, maxPieceBytes, earlier })
+
+  // A pin keeps its shards. Their holders find the blocks that have come back.
+  if (isSharded) return { bytes: sizeOf(cut), holders: [] }
+
+  if (!wantsShards(wish)) {
+    const lackingBytes = (peerId: PeerId): number =>
+      sumBytes(cut.pieces.filter((each) => !each.holders.includes(peerId)))
+    const canGrow = ({ peerId, roomBytes }: Room): boolean =>
+      wish.previous?.allocations.includes(peerId) === true && lackingBytes(peerId) <= roomBytes
+    const related = [...new Set([...(whole?.holders ?? []), ...rooms.filter(canGrow).map(({ peerId }) => peerId)])]
+
+    const fitting = (await plan(sizeOf(cut), related)).holders.toSorted((a, b) => lackingBytes(a) - lackingBytes(b))
+    if (fitting.length > 0) return await keepWhole(context, root, fitting, options)
+  }
+  return await keepShards(context, cut, { maxPieceBytes, earlier, rooms }, options)
+}
+
+/** @param askedBytes - 0 or undefined: choose it by the size of the machines. */
+export function chooseShardBytes(rooms: readonly Room[], askedBytes = 0): number {
+  const fittingBytes = sum(rooms, ({ capacityBytes }) => capacityBytes) / Math.max(1, rooms.length) / SHARDS_PER_MEMBER
+  return Math.max(SHARD_BYTES.min, Math.min(askedBytes || SHARD_BYTES.max, fittingBytes))
+}
+
+/** Stores each list on a member that has its pieces, and the top on the member with the most room. */
+export async function keepShards(
+  { members }: PoolContext,
+  cut: Cut,
+  {
+    maxPieceBytes,
+    earlier = new Map(),
+    rooms,
+  }: Pick<CutOptions, 'maxPieceBytes'> & Pick<Plan, 'rooms'> & { readonly earlier?: EarlierShards },
+  options: UploadOptions,
+): Promise<Placement> {
+  const below = packShards(cut.pieces, maxPieceBytes, earlier)
+  const [roomiest] = rooms.toSorted((a, b) => b.roomBytes - a.roomBytes)
+  const shards = [{ ...packTop(cut, below), holders: [roomiest?.peerId ?? members.self] }, ...below]
+
+  // One after the other, so that a failure leaves no call that would protect blocks after the end of the upload.
+  for (const [peerId, own] of Map.groupBy(shards, ({ holders }) => holders[0])) {
+    const [roots, blocks] = [own.map(({ cid }) => cid), own.flatMap((shard) => shard.blocks)]
+    if (peerId !== undefined) await members.hold(peerId, roots, blocks, options)
+  }
+
+  return { bytes: sizeOf(cut), holders: [], shards: shards.map(({ cid, bytes, holders }) => ({ cid, bytes, holders })) }
+}
+
+/** A block counts once for each piece that has it. */
+export function sizeOf({ pieces, top }: Cut): number {
+  return sumBytes(pieces) + sum(top, ({ bytes }) => bytes.length)
+}
+
+/** The first holder gathers what it lacks. */
+async function keepWhole(
+  { members }: PoolContext,
+  root: CID,
+  holders: readonly PeerId[],
+  options: UploadOptions,
+): Promise<Placement> {
+  await members.hold(holders[0] ?? members.self, [root], [], options)
+
+  const [whole] = await members.locate([root], options)
+  if (whole === undefined) throw new IncompleteDagError('the peer that has the content no longer responds; try again')
+  return { bytes: whole.bytes, holders }
+}
+
+/** Leaves out a shard whose list is lost. Its pieces get new shards. */
+async function readEarlierShards(pin: Pin | undefined, getBlock: GetBlock): Promise<EarlierShards> {
+  const lists = await Promise.all(
+    (pin?.shards ?? []).slice(1).map((cid) => readShardList(cid, getBlock).catch(() => [])),
+  )
+  return new Map(lists.flat().flatMap((list) => list.pieces.map((cid) => [dagKey(cid), list])))
+}
+
+function explainMissing(cause: unknown): never {
+  if (!(cause instanceof NotStoredError)) throw cause
+  throw new IncompleteDagError(
+    `the content is incomplete: ${cause.message}. The other blocks are stored but not pinned; add the missing blocks with the same root`,
+  )
+}

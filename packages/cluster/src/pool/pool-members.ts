@@ -1,0 +1,248 @@
+/** Both sides of the calls in `calls.ts`. */
+import { type Block, carHeader, carSection } from '@pinset/dag'
+import {
+  type AbortOptions,
+  type BulkRpc,
+  type Consensus,
+  type ImportStats,
+  type Logger,
+  NoLeaderError,
+  type PeerId,
+  type Rpc,
+  type Startable,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { setTimeout as delay } from 'node:timers/promises'
+
+import type { Allocator } from '../allocator/allocator.ts'
+import type { MemberReports } from '../members/member-reports.ts'
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { type ImportComponents, importEntries } from '../pins/import-entries.ts'
+import {
+  END_UPLOAD,
+  MEASURE,
+  PLAN,
+  type Plan,
+  type PlanRequest,
+  READ,
+  STORE,
+  type StoreRequest,
+  type UploadEnd,
+} from './calls.ts'
+import type { Piece } from './cut-dag.ts'
+import type { PoolContent } from './pool-content.ts'
+
+export interface PoolComponents extends ImportComponents {
+  readonly consensus: Consensus
+  readonly allocator: Pick<Allocator, 'plan'>
+  readonly reports: Pick<MemberReports, 'get'>
+  readonly watch: Pick<IpfsWatch, 'storage'>
+  readonly content: PoolContent
+  readonly rpc: Rpc
+  readonly bulk: BulkRpc
+  readonly logger: Logger
+}
+
+export interface UploadOptions extends AbortOptions {
+  /** The same for all requests of one upload. */
+  readonly uploadId: string
+  /** See `ImportOptions.isFeature`. */
+  readonly isFeature?: boolean
+}
+
+/** The protection of the roots of one upload. */
+interface Held {
+  readonly protections: AsyncDisposable[]
+  readonly timer: NodeJS.Timeout
+}
+
+/** If the sender does not end its upload in this time, the blocks keep only their usual leases. */
+const ABANDONED_MS = 600_000
+/** A new leader needs about a second for the reports of the members. */
+const PLAN_ATTEMPTS = 20
+const PLAN_PAUSE_MS = 250
+
+export class PoolMembers implements Startable {
+  readonly self: PeerId
+  readonly #components: PoolComponents
+  readonly #held = new Map<string, Held>()
+  readonly #ends: (() => void)[] = []
+
+  constructor(components: PoolComponents, self: PeerId) {
+    this.#components = components
+    this.self = self
+  }
+
+  async start(): Promise<void> {
+    const { bulk, ipfs, rpc } = this.#components
+    this.#ends.push(
+      rpc.handle(PLAN, async (request) => this.#planAsLeader(request)),
+      rpc.handle(MEASURE, async (cids, { signal }) => {
+        const pins = cids.map((cid) => ({ cid, mode: 'recursive' }) as const)
+        return (await ipfs.sizes(pins, { signal })).map((bytes) => bytes ?? null)
+      }),
+      rpc.handle(END_UPLOAD, (end, { signal }) => this.#endHere(end, signal)),
+      bulk.handleUpload(STORE, (request, car, { signal }) => this.#storeHere(request, car, { signal })),
+      bulk.handleDownload(READ, ({ cids, unchecked }, { signal }) =>
+        ipfs.blocks(cids, { offline: true, unchecked, signal }),
+      ),
+    )
+  }
+
+  async stop(): Promise<void> {
+    for (const end of this.#ends.splice(0)) end()
+    await Promise.all([...this.#held.keys()].map((uploadId) => this.#release(uploadId)))
+  }
+
+  /** @throws {NoLeaderError} when no leader has responded for some seconds. */
+  async plan(request: PlanRequest, { signal }: AbortOptions): Promise<Plan> {
+    const { consensus, rpc } = this.#components
+
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await rpc.call(consensus.leader() ?? this.self, PLAN, request, { signal })
+      } catch (cause) {
+        if (attempt === PLAN_ATTEMPTS) {
+          throw new NoLeaderError('no leader says which peers have room; see `pinset cluster status`', { cause })
+        }
+        await delay(PLAN_PAUSE_MS, undefined, { signal })
+      }
+    }
+  }
+
+  /** See `CutOptions.locate`. A member that does not respond has nothing. */
+  async locate(cids: readonly CID[], { signal }: AbortOptions): Promise<readonly (Piece | undefined)[]> {
+    const { content, rpc } = this.#components
+    const members = [this.self, ...content.listOthers()].sort()
+    // Version 1 is quicker to write as text.
+    const asked = cids.map((cid) => cid.toV1())
+    const responses = await Promise.all(
+      members.map((peerId) => rpc.call(peerId, MEASURE, asked, { signal }).catch(() => [])),
+    )
+    signal?.throwIfAborted()
+
+    return cids.map((cid, at) => {
+      const sizes = responses.map((response) => response[at] ?? undefined)
+      const bytes = sizes.find((size) => size !== undefined)
+      return bytes === undefined
+        ? undefined
+        : { cid, bytes, holders: members.filter((_, member) => sizes[member] !== undefined) }
+    })
+  }
+
+  /** Stores CAR sections on another member, as a part of an upload. */
+  async store(
+    peerId: PeerId,
+    sections: AsyncIterable<Uint8Array>,
+    { signal, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes'>,
+  ): Promise<ImportStats> {
+    return await this.#components.bulk.upload(
+      peerId,
+      STORE,
+      { ...request, hasRoots: false, isFeature: false },
+      toCar([], sections),
+      { signal },
+    )
+  }
+
+  /**
+   * Stores these blocks on a member. It then has the whole DAGs of the roots, and protects them until `endUpload`.
+   *
+   * @throws {IncompleteDagError} when no member has one of their blocks.
+   */
+  async hold(
+    peerId: PeerId,
+    roots: readonly CID[],
+    blocks: readonly Block[],
+    { uploadId, isFeature = false, signal }: UploadOptions,
+  ): Promise<void> {
+    const request = { uploadId, hasRoots: true, isFeature, expectedBytes: 0 }
+    // The receiver may reuse the memory of a section, and a list goes to several members.
+    const car = toCar(
+      roots,
+      blocks.map((block) => Buffer.concat(carSection(block))),
+    )
+
+    if (peerId === this.self) await this.#storeHere(request, car, { signal })
+    else await this.#components.bulk.upload(peerId, STORE, request, car, { signal })
+  }
+
+  /** Call this after the pins of an upload, or instead of them. Never rejects. */
+  async endUpload(uploadId: string, { isCovered }: Pick<UploadEnd, 'isCovered'>): Promise<void> {
+    const { consensus, content, rpc } = this.#components
+    const end = { uploadId, isCovered, minRevision: consensus.position().revision }
+    await Promise.allSettled([this.self, ...content.listOthers()].map((peerId) => rpc.call(peerId, END_UPLOAD, end)))
+  }
+
+  #planAsLeader({ copies, ...request }: PlanRequest): Plan {
+    const { allocator, reports } = this.#components
+    const { holders = [], candidates } = allocator.plan({ ...request, min: copies, max: copies, present: [] })
+
+    const rooms = candidates.flatMap(({ peerId, problem, freeBytes, capacityBytes }) => {
+      if (problem !== null || freeBytes === null || capacityBytes === undefined) return []
+      const usedBytes = reports.get(peerId).response?.storage?.usedBytes ?? 0
+      return { peerId, usedBytes, roomBytes: Math.floor(freeBytes), capacityBytes: Math.floor(capacityBytes) }
+    })
+    return { holders, rooms }
+  }
+
+  async #storeHere(
+    { uploadId, hasRoots, isFeature, expectedBytes }: StoreRequest,
+    content: AsyncIterable<Uint8Array>,
+    { signal }: AbortOptions,
+  ): Promise<ImportStats> {
+    let stats = { blocks: 0, blockBytes: 0 }
+
+    await Array.fromAsync(
+      importEntries(this.#components, [{ path: '', content }], {
+        format: 'car',
+        expectedBytes,
+        isFeature,
+        // Only the sender knows whether its pins cover the parts.
+        uploadId: hasRoots ? undefined : uploadId,
+        onProtected: (protection) => this.#protect(uploadId, protection),
+        onImported(imported) {
+          stats = imported
+        },
+        signal,
+      }),
+    )
+    return stats
+  }
+
+  #protect(uploadId: string, protection: AsyncDisposable): void {
+    const held = this.#held.get(uploadId) ?? {
+      protections: [],
+      timer: setTimeout(() => void this.#release(uploadId), ABANDONED_MS).unref(),
+    }
+
+    held.protections.push(protection)
+    held.timer.refresh()
+    this.#held.set(uploadId, held)
+  }
+
+  async #endHere({ uploadId, isCovered, minRevision }: UploadEnd, signal: AbortSignal): Promise<null> {
+    const { consensus, privateContent } = this.#components
+    await consensus.find([], { minRevision, signal })
+
+    if (isCovered) privateContent.announcer?.endUpload(uploadId)
+    await this.#release(uploadId)
+    return null
+  }
+
+  async #release(uploadId: string): Promise<void> {
+    const { protections = [], timer } = this.#held.get(uploadId) ?? {}
+    this.#held.delete(uploadId)
+    clearTimeout(timer)
+
+    await Promise.all(protections.map((protection) => protection[Symbol.asyncDispose]()))
+  }
+}
+
+async function* toCar(
+  roots: readonly CID[],
+  sections: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  yield carHeader(roots)
+  yield* sections
+}

@@ -1,0 +1,68 @@
+/** The disks of all members as one store. See docs/decisions/shards.md. */
+import type {
+  AbortOptions,
+  AddedEntry,
+  AddSource,
+  ImportOptions,
+  PeerId,
+  Placement,
+  Startable,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
+
+import { importEntries } from '../pins/import-entries.ts'
+import { OversizedPins } from './oversized-pins.ts'
+import { placeContent, type PoolContext, type Wish } from './place-content.ts'
+import { type PoolComponents, PoolMembers } from './pool-members.ts'
+import { PooledUpload } from './pooled-upload.ts'
+
+/** Passes uploads on to their holders, and shards pins. Start it after the pin tracker, and stop it before. */
+export class Pool implements Startable {
+  readonly #context: PoolContext
+  readonly #oversized: OversizedPins
+  #unsubscribe = (): void => {}
+
+  constructor(components: PoolComponents, self: PeerId) {
+    this.#context = { ...components, members: new PoolMembers(components, self) }
+    this.#oversized = new OversizedPins(this.#context)
+  }
+
+  async start(): Promise<void> {
+    await this.#context.members.start()
+    await this.#oversized.start()
+    this.#unsubscribe = this.#context.tracker.onNoSpace((pin) => this.#oversized.add(pin))
+  }
+
+  async stop(): Promise<void> {
+    this.#unsubscribe()
+    await this.#oversized.stop()
+    await this.#context.members.stop()
+  }
+
+  /** See `Cluster.createImportStream`. */
+  importEntries(entries: AddSource, options: ImportOptions = {}): AsyncGenerator<AddedEntry> {
+    const route = options.pin && new PooledUpload(this.#context, options)
+    return importEntries(this.#context, entries, options, route)
+  }
+
+  /**
+   * Protects content that the members have together, while `pin` writes its pin.
+   *
+   * @throws {IncompleteDagError} when no running member has one of its blocks.
+   */
+  async withPlacement<Result>(
+    root: CID,
+    wish: Wish,
+    pin: (placement: Placement) => Promise<Result>,
+    { signal }: AbortOptions,
+  ): Promise<Result> {
+    const uploadId = randomUUID()
+
+    try {
+      return await pin(await placeContent(this.#context, root, wish, { uploadId, signal }))
+    } finally {
+      await this.#context.members.endUpload(uploadId, { isCovered: false })
+    }
+  }
+}

@@ -1,0 +1,54 @@
+/** Chooses the peers for all shards of a pin, on the leader and before the log. */
+import type { PeerId, PinRecord } from '@pinset/interface'
+import type { PrepareContext } from '@pinset/replica'
+
+import { type LoggedRequest, shardToRequest } from '../codec/pin-codec.ts'
+import type { Allocate } from './complete-pin.ts'
+import { PINS } from './pin-table.ts'
+
+interface ShardedRequest {
+  /** With its final replication factors. */
+  readonly request: LoggedRequest
+  /** The present pin of its CID. If this pin has shards, it keeps them. */
+  readonly record: PinRecord | undefined
+  /** The shards of the command, with their holders. */
+  readonly given: readonly LoggedRequest[] | undefined
+}
+
+/** @throws {RefusedError} when too few peers can hold a shard. */
+export async function allocateShards(
+  { request, record, given = [] }: ShardedRequest,
+  context: PrepareContext,
+  allocate: Allocate,
+): Promise<readonly LoggedRequest[]> {
+  const listed = record?.pin.shards?.map((cid) => shardToRequest({ cid, bytes: 0, holders: [] })) ?? given
+  const rows = await context.get(
+    PINS,
+    listed.map(({ cid }) => cid.bytes),
+  )
+  const shards = listed.map((shard, at) => {
+    const { bytes = shard.bytes, allocations } = rows[at] ?? shard
+    return { ...shard, bytes, allocations }
+  })
+
+  const min = Math.max(request.replicationFactorMin, record?.pin.replicationFactorMin ?? -1)
+  const max = Math.max(request.replicationFactorMax, record?.pin.replicationFactorMax ?? -1)
+  if (max === -1) return shards.map((shard) => ({ ...shard, allocations: [] }))
+
+  // A change of other options must work while peers are lost.
+  const isPlaced = (at: number): boolean => (rows[at]?.allocations.length ?? 0) >= min
+
+  // All first copies get their space before any second copy, so that no shard has to leave the peer that has it.
+  const first = shards.map(({ cid, bytes, allocations: holders }, at): readonly PeerId[] => {
+    if (at === 0 || rows[at] !== undefined || holders.length !== 1) return holders
+    return allocate({ cid, bytes, min: 1, max: 1, userAllocations: holders, related: holders, present: [] })
+  })
+
+  return shards.map((shard, at) => {
+    if (at === 0) return { ...shard, allocations: [] }
+    if (isPlaced(at)) return shard
+
+    const { cid, bytes } = shard
+    return { ...shard, allocations: allocate({ cid, bytes, min, max, userAllocations: [], present: first[at] ?? [] }) }
+  })
+}

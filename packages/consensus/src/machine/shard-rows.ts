@@ -1,0 +1,80 @@
+/**
+ * Computes the rows of shards.
+ *
+ * Invariant: a shard has one request for each root that lists it, with the visibility and the replication factors of
+ * this root. All peers keep the first shard, which is the top.
+ */
+import { DEFAULT_PIN_OPTIONS, type Pin, SHARD_OWNER, type StoredRequest } from '@pinset/interface'
+import { cidText } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { encodeRequest, type LoggedRequest } from '../codec/pin-codec.ts'
+import { type PinRow, withoutRequests, withRequest } from './pin-row.ts'
+
+export interface ShardChange {
+  readonly cid: CID
+  readonly row: PinRow | undefined
+  /** Undefined: no request is left. */
+  readonly next: Omit<PinRow, 'modifiedIndex'> | undefined
+}
+
+/** The root before and after a command. */
+interface RootChange {
+  readonly before: Pin | undefined
+  readonly after: Pin | undefined
+  /**
+   * The sizes and allocations that the leader has put into the command. Undefined: the command writes no request. Then
+   * the origins of the shards stay, because nothing could refuse a row that grows too large.
+   */
+  readonly placed: readonly LoggedRequest[] | undefined
+  /** An upload may bring blocks that were lost, so it counts as a change of each shard. */
+  readonly isUpload: boolean
+}
+
+/** The shards that have to change together with their root. */
+export function planShardChanges(
+  { before, after, placed, isUpload }: RootChange,
+  getRow: (cid: CID) => PinRow | undefined,
+): readonly ShardChange[] {
+  const root = after?.shards === undefined ? before : after
+  if (root?.shards === undefined) return []
+
+  const rootName = cidText(root.cid)
+  return root.shards.flatMap((cid, at): ShardChange | [] => {
+    const row = getRow(cid)
+    const present = row?.requests.find(({ owner, name }) => owner === SHARD_OWNER && name === rootName)
+    if (root !== after) return row && present ? { cid, row, next: withoutRequests(row, [present]) } : []
+
+    const { origins } = placed === undefined ? (present ?? root) : root
+    const request = { ...createRequest(root, cid, { isTop: at === 0 }), origins }
+    const isSame = present !== undefined && Buffer.compare(encodeRequest(present), encodeRequest(request)) === 0
+    if (isSame && !isUpload) return []
+
+    // The allocations in the command may be older than those of the row.
+    const hasPeers = (row?.allocations.length ?? 0) >= Math.max(1, request.replicationFactorMin)
+    const place = !hasPeers && placed?.[at]?.cid.equals(cid) === true ? placed[at] : row
+    return { cid, row, next: withRequest(row, request, present, place ?? { allocations: [] }) }
+  })
+}
+
+/** Whether the shard would have fewer peers than one of its roots needs. */
+export function lacksPeers({ next }: ShardChange): boolean {
+  if (next === undefined || next.allocations.length === 0) return false
+  return next.requests.some(({ replicationFactorMin }) => replicationFactorMin > next.allocations.length)
+}
+
+function createRequest(root: Pin, cid: CID, { isTop }: { readonly isTop: boolean }): StoredRequest {
+  return {
+    ...DEFAULT_PIN_OPTIONS,
+    cid,
+    owner: SHARD_OWNER,
+    name: cidText(root.cid),
+    replicationFactorMin: isTop ? -1 : root.replicationFactorMin,
+    replicationFactorMax: isTop ? -1 : root.replicationFactorMax,
+    // Only the root gets a decision.
+    visibility: root.visibility === 'undecided' ? 'private' : root.visibility,
+    createdMs: 1,
+    version: 0,
+    isPartial: false,
+  }
+}

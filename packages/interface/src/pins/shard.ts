@@ -1,0 +1,40 @@
+/** A pin that fits on too few machines is kept as _shards_, which are ordinary pins. See docs/decisions/shards.md. */
+import type { CID } from 'multiformats/cid'
+
+import type { PeerId } from '../peer.ts'
+
+/** The owner of the requests for shards. The name of each request is the CID of its root. */
+export const SHARD_OWNER = 'pinset:shard'
+
+/** The limit for the shards of one pin, with its top. */
+export const MAX_SHARDS = 256
+
+/** A shard that is about to be pinned. */
+export interface Shard {
+  readonly cid: CID
+  readonly bytes: number
+  /** The members that have all its blocks. Empty: it comes from outside of the cluster. */
+  readonly holders: readonly PeerId[]
+}
+
+/** Where the members have some content that is about to be pinned. */
+export interface Placement {
+  /** For `PinRequest.bytes`. */
+  readonly bytes: number
+  /** For `PinRequest.holders`. */
+  readonly holders: readonly PeerId[]
+  /** For `PinWriteOptions.shards`. */
+  readonly shards?: readonly Shard[] | undefined
+}
+
+/** The state of all shards of a pin, without its top. */
+export interface ShardCounts {
+  readonly total: number
+  /** The shards that have all their copies. */
+  readonly complete: number
+  /** The shards of which no peer that responds has a copy, and their size. */
+  readonly missing: number
+  readonly missingBytes: number
+  /** Some of the files and folders in these shards. Only a request for a single CID gets them. */
+  readonly missingPaths?: readonly string[] | undefined
+}
