@@ -49,7 +49,7 @@ export const DEFAULT_LIMITS = {
   nonMemberConnections: 128,
   /** Peers that are not members and whose addresses are kept, to respond to them or call them again. */
   rememberedPeers: 1_000,
-  /** Tunnels from the IPFS node of one member to that of another member. One is enough. */
+  /** Tunnels from the IPFS node of one member to that of another member. One is enough. Bulk calls count apart. */
   tunnelsPerPair: 8,
   /** Longest time to open a tunnel, and so the lifetime of a ticket. */
   tunnelSetUpMs: 15_000,

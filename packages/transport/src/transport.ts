@@ -10,6 +10,7 @@
 import {
   type Admission,
   type Advise,
+  type BulkRpc,
   type ConnectionReport,
   type Dialer,
   type Logger,
@@ -24,6 +25,7 @@ import {
 import { invariant, type RaftTransport, type RaftTransportHandler } from '@pinset/raft'
 import { randomUUID } from 'node:crypto'
 
+import { BulkCalls } from './bulk/bulk-calls.ts'
 import type { StreamedMessage } from './codec/raft-codec.ts'
 import { ConnectionManager } from './connections/connection-manager.ts'
 import type { AddressBook, TransportContext } from './connections/direct-dialer.ts'
@@ -74,6 +76,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
   readonly signer: Signer
   readonly tunnels: Tunnels
+  readonly bulk: BulkRpc
 
   readonly #connections: ConnectionManager
   readonly #context: ProtocolContext
@@ -126,6 +129,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       onGone: (peer, error) => this.#calls.endQuickCalls(peer, error),
     })
     this.tunnels = new Tunnels(this.#context, this)
+    this.bulk = new BulkCalls(this.#context, this)
 
     // Streams belong to one connection, so they have to move with it.
     this.#connections.onChange((peer, connection) => {

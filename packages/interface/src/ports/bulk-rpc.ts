@@ -15,6 +15,8 @@ interface BulkCall {
 /**
  * Like `Rpc`, but with a stream of any length, and with backpressure. The bytes are encrypted and pass a tunnel, so
  * Raft never waits behind them. A stream that breaks off throws; it never looks complete. A peer cannot call itself.
+ *
+ * `method.timeoutMs` limits the wait for each chunk of a download, and for the response after the end of an upload.
  */
 export interface BulkRpc {
   /** @throws the error of the handler or of `chunks`, and the same errors as `Rpc.call`. */

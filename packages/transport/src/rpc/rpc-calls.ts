@@ -167,7 +167,7 @@ export class RpcCalls {
   }
 }
 
-function encodeRequest<Req, Res>(method: RpcMethod<Req, Res>, request: Req, maxBytes: number): Uint8Array {
+export function encodeRequest<Req, Res>(method: RpcMethod<Req, Res>, request: Req, maxBytes: number): Uint8Array {
   const body = method.request.encode(request)
   if (body.byteLength <= maxBytes) return body
 
@@ -176,7 +176,7 @@ function encodeRequest<Req, Res>(method: RpcMethod<Req, Res>, request: Req, maxB
   )
 }
 
-function decodeResponse<Req, Res>(peer: PeerId, method: RpcMethod<Req, Res>, body: Uint8Array): Res {
+export function decodeResponse<Req, Res>(peer: PeerId, method: RpcMethod<Req, Res>, body: Uint8Array): Res {
   try {
     return method.response.decode(body)
   } catch (err) {

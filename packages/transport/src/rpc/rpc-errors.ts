@@ -11,7 +11,7 @@ export class RemoteError extends Error {
   }
 }
 
-export const UNKNOWN_METHOD = 'ERR_UNKNOWN_METHOD'
+const UNKNOWN_METHOD = 'ERR_UNKNOWN_METHOD'
 const HANDLER_FAILED = 'ERR_HANDLER_FAILED'
 
 /** An error as it is sent. */
@@ -19,6 +19,10 @@ interface RpcFailure {
   readonly code: string
   readonly message: string
   readonly diagnosis?: Diagnosis | undefined
+}
+
+export function unknownMethod(name: string): RemoteError {
+  return new RemoteError(`the peer is still starting, or its release does not know ${name}`, UNKNOWN_METHOD)
 }
 
 /** Keeps the code only if the caller knows this class of errors. */

@@ -22,7 +22,7 @@ import { ENVELOPE_BYTES } from '../limits.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
-import { errorToFailure, RemoteError, UNKNOWN_METHOD } from './rpc-errors.ts'
+import { errorToFailure, RemoteError, unknownMethod } from './rpc-errors.ts'
 
 interface Served {
   readonly policy: RpcMethod<unknown, unknown>['policy']
@@ -183,7 +183,7 @@ export class RpcServer {
   #method(name: string): Served {
     const method = this.#methods.get(name)
     if (method !== undefined) return method
-    throw new RemoteError(`the peer is still starting, or its release does not know ${name}`, UNKNOWN_METHOD)
+    throw unknownMethod(name)
   }
 
   /** @throws {NotAdmittedError} when the caller is not a member of this cluster. */
@@ -198,7 +198,7 @@ export class RpcServer {
   }
 }
 
-function decodeBody<Req, Res>(method: RpcMethod<Req, Res>, body: Uint8Array): Req {
+export function decodeBody<Req, Res>(method: RpcMethod<Req, Res>, body: Uint8Array): Req {
   try {
     return method.request.decode(body)
   } catch (err) {

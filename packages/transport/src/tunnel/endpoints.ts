@@ -2,7 +2,7 @@
 import type { MultiaddrText } from '@pinset/interface'
 import { type Endpoint as AnyEndpoint, multiaddrToEndpoint } from '@pinset/libp2p'
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
 export type Endpoint = Pick<AnyEndpoint, 'host' | 'port' | 'family'>
 
@@ -59,6 +59,28 @@ export async function connectTo(endpoint: Endpoint, signal: AbortSignal): Promis
   } catch (err) {
     socket.destroy()
     throw err
+  }
+}
+
+/**
+ * The two ends of a new loopback connection. The first one is paused. Another process could connect in between, so the
+ * user must authenticate the other side.
+ */
+export async function createSocketPair(signal: AbortSignal): Promise<[Socket, Socket]> {
+  const host = '127.0.0.1'
+  const server = createServer({ pauseOnConnect: true })
+  server.maxConnections = 1
+  await once(server.listen(0, host), 'listening')
+
+  const socket = connect({ host, port: (server.address() as AddressInfo).port, noDelay: true }).on('error', () => {})
+  try {
+    const [[accepted]] = await Promise.all([once(server, 'connection', { signal }), once(socket, 'connect')])
+    return [accepted as Socket, socket]
+  } catch (err) {
+    socket.destroy()
+    throw err
+  } finally {
+    server.close()
   }
 }
 

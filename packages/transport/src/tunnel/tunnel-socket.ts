@@ -14,7 +14,7 @@ const READ_BYTES = 256 * 1024
 const QUIET_READ_BYTES = 4 * 1024
 const QUIET_AFTER_MS = 5_000
 
-/** `node`: to or from the IPFS node of this peer. `network`: to or from another member. */
+/** `node`: to or from the IPFS node of this peer, or the peer itself. `network`: to or from another member. */
 export type Side = 'node' | 'network'
 
 export class TunnelSocket {

@@ -5,10 +5,15 @@ import type { Socket } from 'node:net'
 import { type Side, TunnelSocket } from './tunnel-socket.ts'
 import type { Uplink } from './uplink.ts'
 
-export interface TunnelInit {
+export interface TunnelEnds {
   /** The member whose IPFS node has dialled. */
   readonly from: PeerId
   readonly to: PeerId
+  /** The tunnel connects the two peers themselves, instead of their IPFS nodes. */
+  readonly endsAtPeer?: true | undefined
+}
+
+export interface TunnelInit extends TunnelEnds {
   /** The members at the other ends of the two sockets. */
   readonly neighbours: readonly PeerId[]
   /** Time limit until both sockets are there. */
@@ -42,8 +47,8 @@ export class Tunnel {
     return this.#joinedMs === null ? 0 : performance.now() - this.#joinedMs
   }
 
-  connects(from: PeerId, to: PeerId): boolean {
-    return this.#init.from === from && this.#init.to === to
+  connects({ from, to, endsAtPeer }: TunnelEnds): boolean {
+    return this.#init.from === from && this.#init.to === to && this.#init.endsAtPeer === endsAtPeer
   }
 
   /** The members on which the tunnel depends. */

@@ -23,8 +23,8 @@ import * as z from 'zod'
 import type { Route } from '../network/network.ts'
 import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from '../network/tickets.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
-import { connectTo, connectToFirst, endpointOf, nodeEndpoints } from './endpoints.ts'
-import { Tunnel } from './tunnel.ts'
+import { connectTo, connectToFirst, createSocketPair, endpointOf, nodeEndpoints } from './endpoints.ts'
+import { Tunnel, type TunnelEnds } from './tunnel.ts'
 import { Uplink } from './uplink.ts'
 
 /** The IPFS node of this peer, at which tunnels end. */
@@ -40,11 +40,23 @@ interface TunnelTransport extends Pick<Rpc, 'call' | 'handle'> {
   onRouteChange(listener: (peer: PeerId) => void): void
 }
 
+/** One end of a tunnel between two peers. */
+interface PeerTunnel {
+  readonly socket: Socket
+  /** Aborted when the tunnel ends. A socket that does not read would not notice it. */
+  readonly signal: AbortSignal
+}
+
+/** Takes a tunnel that ends at this peer. A relay could lie about `from`. */
+type PeerExit = (tunnel: PeerTunnel, from: PeerId) => void
+
 const openRequest = z.object({
   /** The member whose IPFS node has dialled. */
   from: field.peerId,
   /** The member whose IPFS node is dialled. If it is not the receiver, the receiver is the relay. */
   to: field.peerId,
+  /** See `TunnelEnds`. */
+  endsAtPeer: z.literal(true).optional(),
   /** The TCP connection begins with `TUNNEL_PREFIX` and these random bytes. */
   ticket: field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES }),
   /** The caller connects after the response. Otherwise the receiver connects before it responds. */
@@ -71,6 +83,7 @@ export class Tunnels {
   readonly #entrances = new Map<PeerId, { readonly server: Server; readonly address: Promise<MultiaddrText> }>()
   readonly #listeners: ((member: PeerId) => void)[] = []
   #exit: TunnelExit | null = null
+  #peerExit: PeerExit = ({ socket }) => socket.destroy()
 
   constructor(context: ProtocolContext, transport: TunnelTransport) {
     this.#context = context
@@ -90,7 +103,24 @@ export class Tunnels {
     this.#exit = exit
   }
 
-  /** Calls the listener when a working tunnel between this peer and a member has ended. */
+  /** Sets the receiver of the tunnels that other members open with `connectToPeer`. */
+  setPeerExit(exit: PeerExit): void {
+    this.#peerExit = exit
+  }
+
+  /** Opens a tunnel that ends at the member itself. It is neither encrypted nor authenticated. */
+  async connectToPeer(to: PeerId): Promise<PeerTunnel> {
+    const [entered, socket] = await createSocketPair(this.#context.stopping)
+    try {
+      const { signal } = await this.#open(entered, { from: this.#self, to, endsAtPeer: true })
+      return { socket, signal }
+    } catch (err) {
+      socket.destroy()
+      throw err
+    }
+  }
+
+  /** Calls the listener when a working tunnel between the IPFS nodes of this peer and a member has ended. */
   onClose(listener: (member: PeerId) => void): void {
     this.#listeners.push(listener)
   }
@@ -140,30 +170,42 @@ export class Tunnels {
 
   /** The IPFS node of this peer has dialled the entrance to a member. */
   async #enter(socket: Socket, to: PeerId): Promise<void> {
+    try {
+      await this.#open(socket, { from: this.#self, to })
+    } catch (err) {
+      this.#context.logger.debug('A tunnel could not be opened', { peer: to, err })
+    }
+  }
+
+  async #open(socket: Socket, ends: TunnelEnds): Promise<Tunnel> {
+    const { to } = ends
     let tunnel: Tunnel | undefined
     socket.on('error', () => {}) // 'close' follows
 
     try {
       const route = this.#transport.route(to)
       const next = route?.kind === 'relayed' ? route.relay : to
-      tunnel = this.#create(this.#self, to, [next])
+      tunnel = this.#create(ends, [next])
       tunnel.add(socket, 'node')
-      await this.#requestLeg(tunnel, next, { from: this.#self, to })
+      await this.#requestLeg(tunnel, next, ends)
+      return tunnel
     } catch (err) {
-      this.#context.logger.debug('A tunnel could not be opened', { peer: to, err })
       socket.destroy()
       tunnel?.abort(err)
+      throw err
     }
   }
 
   /** A member asks this peer to be the end of a tunnel, or its relay. */
-  async #serve({ from, to, ticket, callerConnects }: OpenRequest, caller: PeerId): Promise<null> {
+  async #serve({ ticket, callerConnects, ...ends }: OpenRequest, caller: PeerId): Promise<null> {
+    const { from, to, endsAtPeer } = ends
     const isRelay = to !== this.#self
     if (isRelay && from !== caller) throw new InvalidRequestError('a tunnel has at most one relay')
 
-    const tunnel = this.#create(from, to, [caller])
+    const tunnel = this.#create(ends, [caller])
     try {
-      if (isRelay) await this.#requestLeg(tunnel, to, { from, to })
+      if (isRelay) await this.#requestLeg(tunnel, to, ends)
+      else if (endsAtPeer) tunnel.add(await this.#connectToSelf(from, tunnel.signal), 'node')
       else tunnel.add(await this.#connectToNode(tunnel.signal), 'node')
 
       if (callerConnects) this.#expectLeg(tunnel, ticket)
@@ -179,7 +221,7 @@ export class Tunnels {
    * The side that has opened the libp2p connection also opens the leg, to the same address. So a leg passes every
    * router and firewall that the connection passes.
    */
-  async #requestLeg(tunnel: Tunnel, next: PeerId, ends: Pick<OpenRequest, 'from' | 'to'>): Promise<void> {
+  async #requestLeg(tunnel: Tunnel, next: PeerId, ends: TunnelEnds): Promise<void> {
     const route = this.#transport.route(next)
     if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct connection to ${next}`)
 
@@ -209,22 +251,29 @@ export class Tunnels {
     return await connectToFirst(nodeEndpoints(await this.#exit.addresses({ signal }), this.#exit.host), signal)
   }
 
-  #create(from: PeerId, to: PeerId, neighbours: readonly PeerId[]): Tunnel {
+  async #connectToSelf(from: PeerId, signal: AbortSignal): Promise<Socket> {
+    const [entered, socket] = await createSocketPair(signal)
+    this.#peerExit({ socket, signal }, from)
+    return entered
+  }
+
+  #create(ends: TunnelEnds, neighbours: readonly PeerId[]): Tunnel {
+    const { from, to, endsAtPeer } = ends
     const { tunnelsPerPair, tunnelSetUpMs: setUpMs, tunnelIdleMs: idleTimeoutMs } = this.#context.limits
     for (const peer of [from, to, ...neighbours]) this.#admit(peer)
-    if ([...this.#tunnels].filter((other) => other.connects(from, to)).length >= tunnelsPerPair) {
+    if ([...this.#tunnels].filter((other) => other.connects(ends)).length >= tunnelsPerPair) {
       throw new OverloadedError(`there are ${tunnelsPerPair} tunnels from ${from} to ${to} already`)
     }
 
     const onEnd = (): void => {
       this.#tunnels.delete(tunnel)
       const isRelay = from !== this.#self && to !== this.#self
-      if (isRelay || tunnel.ageMs < GOOD_TUNNEL_MS) return
+      if (isRelay || endsAtPeer || tunnel.ageMs < GOOD_TUNNEL_MS) return
 
       for (const listener of this.#listeners) listener(from === this.#self ? to : from)
     }
 
-    const tunnel = new Tunnel({ from, to, neighbours, setUpMs, idleTimeoutMs, uplink: this.#uplink, onEnd })
+    const tunnel = new Tunnel({ ...ends, neighbours, setUpMs, idleTimeoutMs, uplink: this.#uplink, onEnd })
     this.#tunnels.add(tunnel)
     return tunnel
   }
