@@ -13,7 +13,7 @@ import type { CID } from 'multiformats/cid'
 import { findNewest } from './read-name.ts'
 import type { VersionComponents } from './request-store.ts'
 
-type Components = Pick<VersionComponents, 'ipfs'>
+type Components = Pick<VersionComponents, 'content'>
 
 /** A broken IPFS node delays a pin by CID for at most this time. */
 const READ_TIMEOUT_MS = 5000
@@ -49,7 +49,7 @@ export async function checkNotEmpty(
  * @throws {RefusedError} when an empty pin would become the newest version of a public name.
  */
 export async function checkListNotEmpty(
-  components: Pick<VersionComponents, 'consensus' | 'ipfs'>,
+  components: Pick<VersionComponents, 'consensus' | 'content'>,
   pins: readonly PinRequest[],
   { names = [], signal }: NameConditions & AbortOptions = {},
 ): Promise<void> {
@@ -74,7 +74,7 @@ function isNextEmpty(
   return isUpload === true ? isStoredDagEmpty(components, cid, signal) : isKnownToBeEmpty(components, cid, signal)
 }
 
-/** False also if this peer cannot read the content now. */
+/** False also if no member can send the content now. */
 async function isKnownToBeEmpty(components: Components, cid: CID, signal?: AbortSignal): Promise<boolean> {
   const timeout = AbortSignal.timeout(READ_TIMEOUT_MS)
   try {
@@ -85,7 +85,7 @@ async function isKnownToBeEmpty(components: Components, cid: CID, signal?: Abort
   }
 }
 
-async function isStoredDagEmpty({ ipfs }: Components, cid: CID, signal?: AbortSignal): Promise<boolean> {
-  using reader = await ipfs.open(cid, { offline: true, signal })
+async function isStoredDagEmpty({ content }: Components, cid: CID, signal?: AbortSignal): Promise<boolean> {
+  using reader = await content.openStored(cid, { signal })
   return await isEmptyDag(reader.getBlock, cid)
 }

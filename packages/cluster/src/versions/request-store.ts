@@ -2,7 +2,8 @@
 import {
   type Committed,
   type Consensus,
-  type IpfsContent,
+  type AbortOptions,
+  type DagReader,
   type Logger,
   NotFoundError,
   type PinOutcome,
@@ -23,7 +24,7 @@ interface RecordOptions extends PinWriteOptions {
 
 export interface VersionComponents {
   readonly consensus: Pick<Consensus, 'find' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
-  readonly ipfs: Pick<IpfsContent, 'open'>
+  readonly content: { openStored(root: CID, options: AbortOptions): Promise<DagReader> }
   readonly privateContent: { isOnNoMember(cid: CID): boolean }
   /** Checks the options of a request, and writes it to the log. */
   readonly record: (request: PinRequest, options: RecordOptions) => Promise<Committed<PinOutcome>>
