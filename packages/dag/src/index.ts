@@ -28,4 +28,5 @@ export {
 } from './hashes.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, declaredSizes, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
+export { hashToFraction, SAMPLE_BLOCKS, sampleDag } from './sample-dag.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'
