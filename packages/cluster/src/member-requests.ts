@@ -1,4 +1,5 @@
 /** Answers the requests of other members. */
+import { sampleDag } from '@pinset/dag'
 import type { AbortOptions } from '@pinset/interface'
 import { FETCHING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -24,6 +25,7 @@ import {
   REBALANCE,
   RECOVER,
   RETRY,
+  SAMPLE,
   SIZES,
   STATUS,
   TRANSFER,
@@ -68,6 +70,10 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(VERIFY, (cids, { signal }) => tracker.verify(cids, signal)),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
+    rpc.handle(SAMPLE, async (cid, { signal }) => {
+      using reader = await ipfs.open(cid, { offline: true, signal })
+      return await sampleDag(cid, reader.getBlock).catch(() => null)
+    }),
     rpc.handle(TRANSFER, (to) => consensus.transferLeadership(to)),
   ]
 }

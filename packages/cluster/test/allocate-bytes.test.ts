@@ -1,10 +1,10 @@
-import { type PeerId, silentLogger } from '@pinset/interface'
+import { type PeerId, type RebalancePlan, silentLogger } from '@pinset/interface'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
-import { INFO } from '../src/rpc/methods.ts'
+import { INFO, SAMPLE } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { startConsensus } from './solo-consensus.ts'
@@ -19,16 +19,21 @@ interface Disk {
   free: number
   used?: number
   queued?: number
+  reclaimable?: number
+  tags?: Record<string, string>
 }
 
 async function leaderOf(disks: Readonly<Record<string, Disk>>) {
   const [clock, consensus, rpc] = [new VirtualClock(), await startConsensus(), new FakeRpc()]
+  const samples = new Map<string, number[]>()
   for (const [name, disk] of Object.entries(disks)) {
     consensus.members.push(memberOf(name))
     rpc.respond(idOf(name), INFO, () => {
-      const { free, used = 0, queued = 0 } = disk
-      return toResponse({ storage: { usedBytes: used * GB, freeBytes: free * GB }, queuedBytes: queued * GB })
+      const { free, used = 0, queued = 0, reclaimable = 0, tags = {} } = disk
+      const storage = { usedBytes: used * GB, freeBytes: free * GB, reclaimableBytes: reclaimable * GB }
+      return toResponse({ storage, queuedBytes: queued * GB, tags })
     })
+    rpc.respond(idOf(name), SAMPLE, (cid) => samples.get(cid.toString()) ?? null)
   }
   const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
     repinAfterMs: 60_000,
@@ -52,6 +57,28 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
         .map(nameOf)
         .join()
     },
+    /** Writes versions of a name. With `areAlike`, they share all their blocks. */
+    async put(pins: number, size: number, on: string, { name = '', owner = '', areAlike = true } = {}): Promise<void> {
+      for (let n = 0; n < pins; n++) {
+        const pin = pinOf(`${count++}`, { name, bytes: size * GB, allocations: on.split(',').map(idOf) })
+        samples.set(pin.cid.toString(), [areAlike ? 0 : count])
+        await consensus.put({ ...pin, owner })
+      }
+    },
+    /** The number of pins, by their peers. */
+    async placements(name?: string): Promise<Record<string, number>> {
+      const pins = (await consensus.allPins()).filter((pin) => name === undefined || pin.name === name)
+      return tally(pins.map(({ allocations }) => allocations.map(nameOf).join()))
+    },
+    async rebalance(): Promise<RebalancePlan> {
+      const moving = allocator.rebalance(false, signal)
+      await this.pass(3)
+      return await moving
+    },
+    freeOf(name: string): number {
+      const { candidates } = allocator.plan({ cid: cidOf(''), min: 1, max: 1, userAllocations: [], present: [] })
+      return (candidates.find((each) => each.name === name)?.freeBytes ?? NaN) / GB
+    },
     async pass(seconds: number): Promise<void> {
       for (let second = 0; second < seconds; second++) {
         clock.advance(1000)
@@ -72,10 +99,68 @@ describe('Allocator: pins of known size', () => {
     expect(leader.place(1, { min: 2, max: 3 })).toBe('a,b,small')
   })
 
-  it('reaches the minimum with a peer that may have the blocks, and refuses a pin that is larger than the disks', async () => {
+  it('refuses a new pin that fits on too few peers, unless they may have its blocks', async () => {
     const leader = await leaderOf({ a: { free: 900 }, b: { free: 100, used: 600 }, tiny: { free: 50 } })
-    expect(leader.place(600, { min: 2, max: 3 })).toBe('a,b')
+    expect(() => leader.place(600, { min: 2, max: 3 })).toThrow('b: it has room for 100 GB, and the pin has 600 GB')
+    expect(leader.place(600, { min: 2, max: 3, related: ['b'] })).toBe('a,b')
     expect(() => leader.place(800, { min: 2, max: 2 })).toThrow('b: it can store only 700 GB, and the pin has 800 GB')
+  })
+
+  it('accepts other pins while a peer fetches versions that fit only because they share blocks', async () => {
+    const leader = await leaderOf({ a: { free: 400, used: 600, queued: 3 * 600 } })
+    expect(leader.place(1)).toBe('a')
+    expect(() => leader.place(500)).toThrow('a: it has room for 400 GB')
+  })
+
+  it('plans without reserving', async () => {
+    const leader = await leaderOf({ a: { free: 100 } })
+    const request = { cid: cidOf('x'), min: 1, max: 1, userAllocations: [], present: [] }
+    expect(leader.allocator.plan({ ...request, bytes: 100 * GB }).holders).toEqual([idOf('a')])
+    expect(leader.allocator.plan({ ...request, bytes: 101 * GB }).holders).toBeUndefined()
+    expect(leader.freeOf('a')).toBe(100)
+  })
+
+  it.each([10, 0.25])('fills unequal disks to the same share with pins of %d GB, and ignores garbage', async (size) => {
+    const leader = await leaderOf({
+      a: { free: 0, used: 400, reclaimable: 400 },
+      b: { free: 300 },
+      c: { free: 120, used: 80 },
+      d: { free: 100 },
+    })
+    for (let n = 0; n < 210 / size; n++) leader.place(size, { min: 2, max: 2 })
+    for (const [name, capacity] of Object.entries({ a: 400, b: 300, c: 200, d: 100 })) {
+      expect(Math.abs(leader.freeOf(name) / capacity - 0.5)).toBeLessThan(0.02)
+    }
+  })
+
+  it('counts a pin once while it is reserved, queued and stored', async () => {
+    const a: Disk = { free: 100 }
+    const leader = await leaderOf({ a })
+    leader.place(30)
+    await leader.pass(2)
+    leader.place(10)
+    for (const report of [{ queued: 30 }, { queued: 10, used: 30, free: 70 }, { queued: 0, used: 40, free: 60 }]) {
+      Object.assign(a, report)
+      await leader.pass(4)
+      expect(leader.freeOf('a')).toBe(60)
+    }
+  })
+
+  it('finds room for two copies of 400 shards that fill 85 % of the disks', async () => {
+    const sizes = Object.entries({ a: 80, b: 120, c: 200, d: 250, e: 290 })
+    const leader = await leaderOf(Object.fromEntries(sizes.map(([name, free]) => [name, { free }])))
+    const firstCopies = Array.from({ length: 400 }, () => idOf(leader.place(1)))
+    for (const [at, peerId] of firstCopies.entries()) {
+      leader.allocator.allocate({
+        cid: cidOf(`${at}`),
+        min: 2,
+        max: 2,
+        userAllocations: [],
+        present: [peerId],
+        bytes: GB,
+      })
+    }
+    for (const [name, capacity] of sizes) expect(leader.freeOf(name) / capacity).toBeCloseTo(0.15, 1)
   })
 
   it('spreads a burst by size, before any peer has reported it', async () => {
@@ -115,10 +200,67 @@ describe('Allocator: pins of known size', () => {
   })
 
   it('says in a plan how many sizes are unknown', async () => {
-    const leader = await leaderOf({ full: { free: 0, used: 100 }, added: { free: 100 } })
+    const leader = await leaderOf({ full: { free: 0, used: 10 }, added: { free: 100 } })
     const onFull = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [idOf('full')] }
     await leader.consensus.put(pinOf('known', { ...onFull, bytes: 7 }))
     await leader.consensus.put(pinOf('unknown', onFull))
     expect(await leader.allocator.rebalance(true, signal)).toMatchObject({ copies: 2, bytes: 7, unknownSizes: 1 })
+  })
+})
+
+describe('Allocator: moves', () => {
+  it('takes only the surplus from a full disk, and nothing when the reports change afterwards', async () => {
+    const disks = { full: { free: 0, used: 100 }, added: { free: 300, used: 0 } }
+    const leader = await leaderOf(disks)
+    await leader.put(100, 1, 'full')
+    await leader.rebalance()
+    expect(await leader.placements()).toEqual({ full: 25, added: 75 })
+    expect(await leader.rebalance()).toMatchObject({ pins: 0 })
+
+    Object.assign(disks.full, { free: 73, used: 25 })
+    Object.assign(disks.added, { free: 230, used: 75 })
+    await leader.pass(10)
+    expect(await leader.rebalance()).toMatchObject({ pins: 0 })
+  })
+
+  it('gives a peer no more than it has room for', async () => {
+    const leader = await leaderOf({ a: { free: 100, used: 100 }, shared: { free: 135, used: 865 } })
+    await leader.put(10, 10, 'a')
+    await leader.rebalance()
+    expect(await leader.placements()).toEqual({ a: 7, shared: 3 })
+  })
+
+  it.each(['site', 'rack'])('separates copies with the same %s, also at the cost of the balance', async (tag) => {
+    const here = { free: 900, tags: { [tag]: 'here' } }
+    const leader = await leaderOf({ a: here, b: here, c: { free: 100, tags: { [tag]: 'there' } } })
+    await leader.put(6, 10, 'a,b')
+    await leader.rebalance()
+    expect(await leader.placements()).toEqual({ 'a,c': 3, 'b,c': 3 })
+    expect(await leader.rebalance()).toMatchObject({ pins: 0 })
+  })
+
+  it('brings versions together again, and counts them once', async () => {
+    const leader = await leaderOf({ a: { free: 30, used: 10 }, b: { free: 20, used: 20 } })
+    await leader.put(8, 10, 'a', { name: 'site' })
+    await leader.put(2, 10, 'b', { name: 'site' })
+    await leader.put(1, 10, 'b')
+    expect(await leader.rebalance()).toMatchObject({ pins: 2 })
+    expect(await leader.placements('site')).toEqual({ a: 10 })
+  })
+
+  it.each([{ areAlike: false }, { owner: 'pinset:shard' }])('spreads pins of one name with %j', async (options) => {
+    const leader = await leaderOf({ a: { free: 100 }, b: { free: 200 } })
+    await leader.put(24, 10, 'removed', { name: 'label', ...options })
+    await leader.pass(3)
+    expect(await leader.placements()).toEqual({ a: 8, b: 16 })
+  })
+
+  it('gives all versions of a name to the same peer in a repair, and reserves their blocks once', async () => {
+    const leader = await leaderOf({ a: { free: 100 }, b: { free: 25 }, c: { free: 25 } })
+    const names = ['one', 'two', 'three', 'four']
+    for (const name of names) await leader.put(5, 10, 'a,removed', { name })
+    await leader.pass(3)
+    for (const name of names) expect(Object.values(await leader.placements(name))).toEqual([5])
+    expect([leader.freeOf('b'), leader.freeOf('c')]).toEqual([5, 5])
   })
 })

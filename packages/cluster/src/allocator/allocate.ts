@@ -3,6 +3,7 @@
  * arguments, and not on their order.
  */
 import type { AllocationRequest } from '@pinset/consensus'
+import { hashToFraction } from '@pinset/dag'
 import { type PeerId, RefusedError } from '@pinset/interface'
 import { bytesText, countNodes, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -15,12 +16,16 @@ export interface Candidate {
   readonly ipfsPeerId?: string | undefined
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
-  /**
-   * Without the bytes that the peer still has to fetch. Null: not known yet. The average of the others is used then.
-   */
+  /** The capacity without `loadBytes`, at least 0. Null: not known yet. The average of the others is used then. */
   readonly freeBytes: number | null
   /** The used and the free space together. Missing: not known. */
   readonly capacityBytes?: number | undefined
+  /** The pinned bytes, and those that the peer still has to fetch. May exceed the capacity. Missing: not known. */
+  readonly loadBytes?: number | undefined
+  /** The capacity without the pinned bytes. Missing: not known. */
+  readonly roomBytes?: number | undefined
+  /** `problem` says only that the peer has no space left. */
+  readonly isFull?: boolean | undefined
   /** Why this peer cannot get new pins now, for people, such as `no response for 3 min`. Null: it can. */
   readonly problem: string | null
   /**
@@ -32,14 +37,17 @@ export interface Candidate {
 
 /** A pin that needs more than this share of the free space is too large to be placed by chance. */
 const LARGE_SHARE = 0.01
+/** A disk that is fuller by this share of its capacity has e times less chance to get a small pin. */
+const SHARE_STEP = 0.005
+
 /**
  * Returns `min` to `max` peers, sorted by peer id. 1 ≤ `min` ≤ `max`.
  *
  * Peers are added only if the current allocations have fewer than `min` copies, or if the user has named them. A
  * current allocation is dropped only if there are more than `max`. `preferences` says which peers are chosen.
  *
- * A peer without room for the pin is chosen only to reach `min`, because it may have most of the blocks from other
- * pins. A peer whose whole space is too small is never chosen.
+ * A new pin needs peers that have room for it, or are named or related. An existing pin may get other peers too, but
+ * only to reach `min`: they may have most of its blocks from other pins.
  *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
  */
@@ -60,9 +68,22 @@ export function hasRoom({ freeBytes }: Pick<Candidate, 'freeBytes'>, pin: Pick<A
   return (pin.bytes ?? 0) <= (freeBytes ?? Infinity)
 }
 
-function problemOf({ problem, capacityBytes = Infinity }: Candidate, { bytes = 0 }: AllocationRequest): string | null {
-  if (problem !== null || bytes <= capacityBytes) return problem
-  return `it can store only ${bytesText(capacityBytes)}, and the pin has ${bytesText(bytes)}`
+/** The average of the known values. */
+export function averageOf(values: readonly (number | null | undefined)[]): number | undefined {
+  const known = values.filter((value) => typeof value === 'number')
+  return known.length === 0 ? undefined : known.reduce((sum, value) => sum + value, 0) / known.length
+}
+
+function problemOf(candidate: Candidate, request: AllocationRequest): string | null {
+  const { problem, freeBytes, roomBytes = 0, loadBytes = 0, capacityBytes = Infinity } = candidate
+  const { bytes = 0, present } = request
+  if (problem !== null) return problem
+  if (bytes > capacityBytes) return `it can store only ${bytesText(capacityBytes)}, and the pin has ${bytesText(bytes)}`
+  if (present.length > 0 || mayFit(candidate, request)) return null
+
+  // Each version that a peer still fetches counts in full. So a load above the capacity proves no lack of room.
+  const leftBytes = loadBytes > capacityBytes ? roomBytes : (freeBytes ?? 0)
+  return bytes <= leftBytes ? null : `it has room for ${bytesText(leftBytes)}, and the pin has ${bytesText(bytes)}`
 }
 
 function mayStay({ problem, isLost }: Candidate): boolean {
@@ -115,29 +136,36 @@ function isBefore(a: readonly number[], b: readonly number[]): boolean {
 }
 
 /**
- * Weighted rendezvous hashing: the chance of a peer to have the highest score for a CID is proportional to its free
- * space. If a peer joins or leaves, the scores of the others stay the same. For a large pin, only the free space
- * counts.
+ * The disk that is the least full with this pin has the highest score.
+ *
+ * Small pins are also spread by rendezvous hashing, weighted by capacity, so that all peers share the work of a burst.
+ * A pin of unknown size reserves no space, so its chance for a peer is only proportional to the free space.
  */
-function score({ cid, bytes = 0 }: AllocationRequest, fit: readonly Candidate[]): Map<Candidate, number> {
-  const known = fit.flatMap(({ freeBytes }) => freeBytes ?? [])
-  const average = known.length === 0 ? 1 : known.reduce((sum, freeBytes) => sum + freeBytes, 0) / known.length
-  const isLarge = known.length > 0 && bytes > average * LARGE_SHARE
-  const draw = ({ peerId }: Candidate): number => (isLarge ? 1 : -Math.log(fractionOf(cid, peerId)))
-  return new Map(fit.map((each) => [each, (each.freeBytes ?? average) / draw(each)]))
+function score({ cid, bytes }: AllocationRequest, fit: readonly Candidate[]): Map<Candidate, number> {
+  const draw = ({ peerId }: Candidate): number => -Math.log(fractionOf(cid, peerId))
+  const usualFree = averageOf(fit.map(({ freeBytes }) => freeBytes)) ?? 1
+  const usualCapacity = averageOf(fit.map(({ capacityBytes }) => capacityBytes))
+  if (bytes === undefined || usualCapacity === undefined) {
+    return new Map(fit.map((each) => [each, (each.freeBytes ?? usualFree) / draw(each)]))
+  }
+
+  const isLarge = bytes > usualFree * LARGE_SHARE
+  return new Map(
+    fit.map((each) => {
+      const capacityBytes = Math.max(1, each.capacityBytes ?? usualCapacity)
+      const { loadBytes = capacityBytes - (each.freeBytes ?? usualFree) } = each
+      const chance = isLarge ? 0 : SHARE_STEP * Math.log(capacityBytes / draw(each))
+      return [each, chance - (loadBytes + bytes) / capacityBytes]
+    }),
+  )
 }
 
-/**
- * A hash of both ids, between 0 and 1. FNV-1a and the last step of MurmurHash3, because SHA-256 takes ten times as
- * long.
- */
+/** A hash of both ids, between 0 and 1. FNV-1a, because SHA-256 takes ten times as long. */
 function fractionOf({ bytes }: CID, peerId: PeerId): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193)
   for (let at = 0; at < peerId.length; at++) hash = Math.imul(hash ^ peerId.charCodeAt(at), 0x01000193)
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
-  return (((hash ^ (hash >>> 16)) >>> 0) + 0.5) / 2 ** 32
+  return hashToFraction(hash)
 }
 
 function tooFewPeers(request: AllocationRequest, candidates: readonly Candidate[]): RefusedError {

@@ -28,8 +28,9 @@ import { Worker } from '@pinset/resources'
 import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate, hasRoom } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
-import { type Move, reallocate, Rebalancer } from './rebalance.ts'
+import { Rebalancer } from './rebalance.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
+import { type FindGroup, type VersionGroup, VersionGroups } from './version-groups.ts'
 
 export interface AllocatorComponents extends CandidatesComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logUpdates'>
@@ -84,6 +85,17 @@ interface LostPeer {
   readonly pins: number
 }
 
+/** How the next allocation of a pin differs from the usual one. */
+interface Move {
+  readonly group: VersionGroup | undefined
+  readonly avoided?: readonly PeerId[]
+  /** The allocations that a rebalance has chosen. */
+  readonly planned?: readonly PeerId[]
+}
+
+/** Null: the pin stays. */
+type FindMove = (record: PinRecord) => Move | null
+
 interface MoveResult {
   /** How many pins could not be reallocated. */
   readonly failures: number
@@ -104,6 +116,7 @@ export class Allocator {
   readonly #components: AllocatorComponents
   readonly #repinAfterMs: number
   readonly #members: Candidates
+  readonly #groups: VersionGroups
   /** Peers that leave, and until when this is valid. */
   readonly #leaving = new Map<PeerId, number>()
   /** Since when the successor of each replaced peer has been expected. */
@@ -120,12 +133,15 @@ export class Allocator {
     this.#components = components
     this.#repinAfterMs = repinAfterMs
     this.#stuck = new StuckPins(components)
+    this.#groups = new VersionGroups(components)
     this.#members = new Candidates(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
   }
 
   /** Chooses the allocations of a pin, for consensus. */
   allocate(asked: AllocationRequest): readonly PeerId[] {
-    return this.#allocate(asked, null)
+    const peers = allocate(this.#requestOf(asked), this.#recentCandidates())
+    this.#reserve(peers, asked.present, asked.bytes)
+    return peers
   }
 
   /** Says what `allocate` would choose now, and from which members. Reserves nothing. */
@@ -182,37 +198,81 @@ export class Allocator {
    * @throws {RefusedError} when some pins could not be moved.
    */
   async rebalance(dryRun: boolean, signal: AbortSignal): Promise<RebalancePlan> {
-    const { clock, consensus } = this.#components
+    const { clock } = this.#components
     while (!this.#members.isReady) {
       if (this.#leadership === null) throw new NoLeaderError('the leader has changed; try again in a moment')
       await delay(clock, RECENT_MS, signal)
     }
-    const stuck = await this.#survey(signal)
-    const candidates = this.#candidates()
-    const avoidedOf = (pin: Pin): readonly PeerId[] => this.#avoided(pin, stuck.get(cidKey(pin.cid)))
-    const plan = await new Rebalancer(candidates, avoidedOf).plan(consensus, signal)
+
+    const groupOf = await this.#groups.findAll({ members: this.#reachablePeers(), signal })
+    const { rebalancer, revision } = await this.#createRebalancer(groupOf, signal)
+    const plan = await rebalancer.plan(signal)
     if (!dryRun && plan.pins > 0) {
-      const rebalancer = new Rebalancer(candidates, avoidedOf)
-      const { failures, problem } = await this.#moveWhileLeading((pin) =>
-        signal.aborted ? null : rebalancer.next(pin),
-      )
+      const { failures, problem } = await this.#moveWhileLeading((record) => {
+        const group = groupOf(record)
+        const planned = rebalancer.allocationsOf(record.pin, group)
+        // A changed pin may have other factors now. All versions in a group have the same ones.
+        const isOutdated = group === undefined && record.modifiedIndex > revision
+        return planned === undefined || isOutdated || signal.aborted ? null : { group, planned }
+      })
       signal.throwIfAborted()
       if (failures > 0) throw new RefusedError(`${countText(failures, 'pin')} could not be moved: ${problem}`)
     }
     return plan
   }
 
+  async #createRebalancer(
+    groupOf: FindGroup,
+    signal: AbortSignal,
+  ): Promise<{ rebalancer: Rebalancer; revision: number }> {
+    const stuck = await this.#survey(signal)
+    const rebalancer = new Rebalancer(this.#candidates())
+    await using view = await this.#components.consensus.state({ signal })
+    for await (const records of view.pages({ signal })) {
+      for (const record of records) {
+        const { pin } = record
+        const avoided = this.#avoided(pin, stuck.size === 0 ? [] : stuck.get(cidKey(pin.cid)))
+        const userAllocations = this.#withSuccessors(pin.userAllocations)
+        rebalancer.add({ ...pin, userAllocations }, groupOf(record), avoided)
+      }
+    }
+    return { rebalancer, revision: view.revision }
+  }
+
+  /** The first version that moves finds and reserves the room for its group. The other versions follow it. */
+  #reallocate(pin: Pin, { group, avoided = [], planned }: Move): readonly PeerId[] {
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
+    const candidates = this.#recentCandidates().filter(({ peerId }) => !avoided.includes(peerId))
+    const spare = candidates.filter(({ peerId, problem }) => problem === null && !present.includes(peerId))
+    if (planned?.some((peer) => !present.includes(peer) && !spare.some(({ peerId }) => peerId === peer)) === true) {
+      throw new RefusedError('a peer has failed or become full during the rebalance; run it again')
+    }
+
+    // The size of a group is only an estimate, so it must not prevent a repair.
+    const kept = candidates.filter(({ peerId, isLost }) => !isLost && present.includes(peerId))
+    const fitsWhole = group !== undefined && kept.length + spare.filter((each) => hasRoom(each, group)).length >= min
+    const { bytes } = fitsWhole ? group : pin
+    const related = group && [...group.holders]
+    const request = this.#requestOf({ cid, min, max, userAllocations, present, related, bytes })
+    const peers = planned ?? allocate(request, candidates)
+
+    this.#reserve(peers, related ?? present, (group ?? pin).bytes)
+    for (const peerId of peers) group?.holders.add(peerId)
+    return peers
+  }
+
   /** The next pin does not get the space that this one needs. */
-  #allocate(asked: AllocationRequest, move: Move | null): readonly PeerId[] {
-    const request = this.#requestOf(asked)
-    const candidates = this.#recentCandidates()
-    const peers = move === null ? allocate(request, candidates) : reallocate(request, candidates, move)
-    if (request.bytes === undefined) return peers
+  #reserve(peers: readonly PeerId[], holders: readonly PeerId[], bytes: number | undefined): void {
+    if (bytes === undefined) return
     for (const peerId of peers) {
-      if (!asked.present.includes(peerId)) this.#members.reserve(peerId, request.bytes)
+      if (!holders.includes(peerId)) this.#members.reserve(peerId, bytes)
     }
     this.#recent = NO_CANDIDATES
-    return peers
+  }
+
+  #reachablePeers(): readonly PeerId[] {
+    const nowMs = this.#components.clock.nowMs()
+    return this.#members.list(nowMs).flatMap(({ peerId }) => (this.#members.goneMs(peerId, nowMs) === 0 ? peerId : []))
   }
 
   #requestOf(asked: AllocationRequest): AllocationRequest {
@@ -295,11 +355,13 @@ export class Allocator {
     if (last && clock.nowMs() < last.againMs && (last.failures === 0 || healthy.length <= last.healthy)) return
     if (last?.stalemate?.situation === situation && clock.nowMs() < last.stalemate.untilMs) return
 
+    const groupOf = await this.#groups.findAll({ members: this.#reachablePeers(), heldBy: peerId, signal })
     let hasSpare = false
-    const moveOf = (pin: Pin): Move | null => {
+    const moveOf: FindMove = (record) => {
+      const { pin } = record
       if (!leaves && !this.#lacksCopies(pin)) return null
       hasSpare ||= healthy.some((member) => !pin.allocations.includes(member))
-      return {}
+      return { group: groupOf(record) }
     }
     const result = await this.#movePins(peerId, moveOf, signal)
 
@@ -310,7 +372,7 @@ export class Allocator {
   }
 
   /** The writes use the signal of the leadership. With any other signal, they would be forwarded to the next leader. */
-  async #moveWhileLeading(moveOf: (pin: Pin) => Move | null): Promise<MoveResult> {
+  async #moveWhileLeading(moveOf: FindMove): Promise<MoveResult> {
     const leadership = this.#leadership
     try {
       if (leadership !== null) {
@@ -327,7 +389,7 @@ export class Allocator {
   async #replaceStuckPeers(signal: AbortSignal): Promise<void> {
     const stuckPins = [...(await this.#survey(signal)).values()]
     const candidates = this.#candidates()
-    let moved = 0
+    const avoidedByRecord = new Map<PinRecord, readonly PeerId[]>()
     for (const stuck of stuckPins) {
       const due = stuck.find(({ stuckMs }) => stuckMs >= this.#repinAfterMs)
       if (due === undefined) continue
@@ -337,7 +399,16 @@ export class Allocator {
         problem === null && !avoided.includes(peerId) && !pin.allocations.includes(peerId)
       const stuckPeers = stuck.map(({ peerId }) => peerId)
       if (!this.#lacksCopies(pin, stuckPeers) || !candidates.some(isFresh)) continue
-      if ((await this.#move(due.record, { avoided }, signal)) === '') moved += 1
+      avoidedByRecord.set(due.record, avoided)
+    }
+
+    const groupOf = await this.#groups.findAmong([...avoidedByRecord.keys()], {
+      members: this.#reachablePeers(),
+      signal,
+    })
+    let moved = 0
+    for (const [record, avoided] of avoidedByRecord) {
+      if ((await this.#move(record, { avoided, group: groupOf(record) }, signal)) === '') moved += 1
     }
     const { logger } = this.#components
     if (moved > 0) logger.info('Pins were reallocated, because their peers could not complete them', { pins: moved })
@@ -372,9 +443,8 @@ export class Allocator {
    * Reallocates some pins.
    *
    * @param peerId - only pins of this peer. Null: all pins.
-   * @param moveOf - returns null if the pin stays.
    */
-  async #movePins(peerId: PeerId | null, moveOf: (pin: Pin) => Move | null, signal: AbortSignal): Promise<MoveResult> {
+  async #movePins(peerId: PeerId | null, moveOf: FindMove, signal: AbortSignal): Promise<MoveResult> {
     const { clock, consensus, logger } = this.#components
     this.#recent = NO_CANDIDATES // An older list may still contain the lost peer.
     let problem = ''
@@ -384,7 +454,7 @@ export class Allocator {
     for await (const { records } of pinsetPages(consensus, { select, pagePins: PAGE_PINS, signal })) {
       const sinceMs = clock.nowMs()
       const moves = records.flatMap((record) => {
-        const move = moveOf(record.pin)
+        const move = moveOf(record)
         return move === null ? [] : this.#move(record, move, signal)
       })
       const failed = (await Promise.all(moves)).filter((failure) => failure !== '')
@@ -411,10 +481,9 @@ export class Allocator {
    * former member. The other former members stay in the allocations, so that the pin is found again when a peer joins.
    */
   #choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem: string } {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
+    const { replicationFactorMax: max, allocations: present } = pin
     try {
-      const request = { cid, min, max, userAllocations, present, bytes: pin.bytes }
-      return { allocations: max === -1 ? [] : this.#allocate(request, move), problem: '' }
+      return { allocations: max === -1 ? [] : this.#reallocate(pin, move), problem: '' }
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error
       const members = this.#recentCandidates()

@@ -1,6 +1,6 @@
 /** Runs on the leader: knows at any time which members can hold pins, from their reports. */
 import type { Consensus, IpfsStorage, Logger, PeerId, PinStatus } from '@pinset/interface'
-import { countNodes } from '@pinset/model'
+import { countNodes, spaceOf } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
@@ -11,6 +11,8 @@ import type { Candidate } from './allocate.ts'
 const RETRY_MS = 1_000
 /** A new leader waits this long for the first response of a member. */
 const FIRST_ANSWER_MS = 1_000
+/** After this time, a member has learned of a pin, and has measured its node again. See `IpfsWatch`. */
+const RESERVE_MS = 6_000
 
 const MIN_FREE_BYTES = 100_000_000
 const MIN_FREE_SHARE = 0.01
@@ -26,8 +28,18 @@ export interface CandidatesComponents {
 interface Followed {
   /** Earlier responses and failures do not count, because this peer may have been cut off before it led. */
   readonly sinceMs: number
-  /** Bytes that this leader has allocated to the member, by the second from which its reports know them. */
-  readonly reserved: Map<number, number>
+  /** The oldest first. */
+  readonly reservations: Reservation[]
+}
+
+/** Bytes that this leader has allocated to a member between two of its reports. */
+interface Reservation {
+  /** The time and the load of the earlier report, which cannot contain these bytes. */
+  readonly askedMs: number
+  readonly baseBytes: number
+  bytes: number
+  /** Reports from this time on contain these bytes. */
+  untilMs: number
 }
 
 export class Candidates {
@@ -52,7 +64,7 @@ export class Candidates {
     const worker = new Worker({ task: 'ask the members for their space', clock, logger }, async () => {
       for (const member of consensus.peers().membership.members) {
         const { peerId } = member
-        if (!followed.has(peerId)) followed.set(peerId, { sinceMs: clock.nowMs(), reserved: new Map() })
+        if (!followed.has(peerId)) followed.set(peerId, { sinceMs: clock.nowMs(), reservations: [] })
         const { response, failures = 0 } = this.#report(peerId) ?? {}
         void reports.refresh(member, failures > 0 ? RETRY_MS : response ? this.#maxIdleMs / 3 : 0, { signal })
       }
@@ -79,9 +91,17 @@ export class Candidates {
    * them.
    */
   reserve(peerId: PeerId, bytes: number): void {
-    const reserved = this.#followed.get(peerId)?.reserved
-    const second = Math.ceil((this.#components.clock.nowMs() + this.#maxIdleMs / 3) / 1000)
-    reserved?.set(second, (reserved.get(second) ?? 0) + bytes)
+    const { clock, reports } = this.#components
+    const report = reports.get(peerId)
+    const reservations = this.#reservations(peerId, report)
+    const untilMs = clock.nowMs() + RESERVE_MS
+    const last = reservations.at(-1)
+    if (last?.askedMs === report.askedMs) {
+      last.bytes += bytes
+      last.untilMs = untilMs
+    } else {
+      reservations.push({ askedMs: report.askedMs, baseBytes: loadOf(report), bytes, untilMs })
+    }
   }
 
   /** The number of copies that these members can have together. */
@@ -103,6 +123,7 @@ export class Candidates {
       const { peerId, name, site } = member
       const report = this.#report(peerId)
       const problem = report === undefined ? null : this.#problemOf(report, nowMs)
+      const lackOfSpace = lackOfSpaceText(report?.response?.storage)
       return {
         peerId,
         name,
@@ -111,7 +132,8 @@ export class Candidates {
         tags: { ...report?.response?.tags, ...(site !== '' && { site }) },
         ...this.#space(peerId, report),
         // Otherwise its pins would move each time it is switched off.
-        problem: problem ?? (member.mayBeAway ? 'it may be away for long' : null),
+        problem: problem ?? (member.mayBeAway ? 'it may be away for long' : lackOfSpace),
+        isFull: problem === null && !member.mayBeAway && lackOfSpace !== null,
       }
     })
   }
@@ -150,31 +172,45 @@ export class Candidates {
   #problemOf(report: Report, nowMs: number): string | null {
     const { response, respondedMs } = report
     if (this.#isSilent(report, nowMs)) return `no answer for ${ageText(nowMs - respondedMs)}`
-    if (response === null) return null
-    if (response.ipfs === null) return 'its IPFS node does not answer'
-    const { storage } = response
-    if (storage === null || !isFull(storage)) return null
-    return storage.limit === undefined ? 'its disk is full' : `it has reached ${storage.limit}`
+    return response?.ipfs === null ? 'its IPFS node does not answer' : null
   }
 
-  #space(peerId: PeerId, report: Report | undefined): Pick<Candidate, 'freeBytes' | 'capacityBytes'> {
-    const reserved = this.#followed.get(peerId)?.reserved ?? new Map<number, number>()
-    for (const second of reserved.keys()) {
-      if (second * 1000 <= (report?.askedMs ?? 0)) reserved.delete(second)
-    }
+  #space(
+    peerId: PeerId,
+    report: Report | undefined,
+  ): Pick<Candidate, 'freeBytes' | 'capacityBytes' | 'loadBytes' | 'roomBytes'> {
     if (!report?.response?.storage) return { freeBytes: null }
-    const { storage, queuedBytes } = report.response
-    const comingBytes = [...reserved.values()].reduce((sum, bytes) => sum + bytes, queuedBytes)
-    return {
-      freeBytes: Math.max(0, storage.freeBytes - comingBytes),
-      capacityBytes: storage.usedBytes + storage.freeBytes,
-    }
+
+    // Reserved bytes are added only to reports from before their reservation, so they never count twice.
+    const expectedBytes = this.#reservations(peerId, report).reduce(
+      (sum, { baseBytes, bytes }) => Math.max(sum, baseBytes) + bytes,
+      0,
+    )
+    const loadBytes = Math.max(expectedBytes, loadOf(report))
+    const { capacityBytes, roomBytes } = spaceOf(report.response.storage)
+    return { freeBytes: Math.max(0, capacityBytes - loadBytes), capacityBytes, loadBytes, roomBytes }
+  }
+
+  /** Drops the reservations that this report contains. */
+  #reservations(peerId: PeerId, { askedMs }: Report): Reservation[] {
+    const reservations = this.#followed.get(peerId)?.reservations ?? []
+    while ((reservations[0]?.untilMs ?? Infinity) <= askedMs) reservations.shift()
+    return reservations
   }
 }
 
-/** The free space of a disk includes the reserve that content must not use. */
-function isFull({ usedBytes, freeBytes, limit }: IpfsStorage): boolean {
-  return freeBytes < Math.max(limit === undefined ? MIN_FREE_BYTES : 1, MIN_FREE_SHARE * (usedBytes + freeBytes))
+function loadOf({ response }: Report): number {
+  return response?.storage ? spaceOf(response.storage).pinnedBytes + response.queuedBytes : 0
+}
+
+/** Null unless the node is full. The free space of a disk includes the reserve that content must not use. */
+function lackOfSpaceText(storage: IpfsStorage | null | undefined): string | null {
+  if (!storage) return null
+
+  const { limit } = storage
+  const { roomBytes, capacityBytes } = spaceOf(storage)
+  if (roomBytes >= Math.max(limit === undefined ? MIN_FREE_BYTES : 1, MIN_FREE_SHARE * capacityBytes)) return null
+  return limit === undefined ? 'its disk is full' : `it has reached ${limit}`
 }
 
 /** `45 s`, `3 min`, `5 h` */

@@ -1,93 +1,300 @@
-/** Compares the current allocations of all pins with new ones. Pins differ, for example, after a peer was added. */
-import type { AllocationRequest } from '@pinset/consensus'
-import { type Consensus, type PeerId, type Pin, type RebalancePlan, RefusedError } from '@pinset/interface'
+/**
+ * Plans the moves that fill all disks to the same share.
+ *
+ * The load of a peer is computed from the allocations, and not from its reports. So it is the same before and after the
+ * content has moved, and a second plan is empty. Reports only limit what a peer can get.
+ */
+import { type PeerId, type Pin, type RebalancePlan, RefusedError } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
+import { pause } from '@pinset/resources'
 
-import { allocate, type Candidate, hasRoom } from './allocate.ts'
+import { allocate, averageOf, type Candidate } from './allocate.ts'
+import type { VersionGroup } from './version-groups.ts'
 
-/** How the next allocation of a pin differs from the usual one. */
-export interface Move {
-  readonly avoided?: readonly PeerId[]
-  /** The current allocations do not matter. Only these peers are chosen, and they count with this free space. */
-  readonly afresh?: ReadonlyMap<PeerId, number | null>
+/** A move must leave its target emptier than its source was, by this part of the source's share. */
+const MIN_GAIN = 0.01
+/** Balancing begins only if some move gains this much, because the capacity of a disk changes all the time. */
+const START_GAIN = 0.05
+/** Balancing leaves this part of a disk free. A node may store more than the pinset knows. */
+const SPARE_SHARE = 0.1
+const UNITS_PER_PAUSE = 1024
+
+interface Disk {
+  readonly candidate: Candidate
+  readonly position: number
+  readonly capacityBytes: number
+  /** By the position of the other disk. See `closenessOf`. */
+  readonly closeness: readonly number[]
+  loadBytes: number
+  /** Bytes that leave become free only after the hand-over, so they make no room for other pins. */
+  freeBytes: number
 }
 
-/** Does the same as `allocate`, for a pin that the cluster moves. */
-export function reallocate(request: AllocationRequest, all: readonly Candidate[], move: Move): readonly PeerId[] {
-  const { afresh, avoided = [] } = move
-  const allowed = all.filter(({ peerId }) => !avoided.includes(peerId))
-  if (afresh === undefined) return allocate(request, allowed)
-  const healthy = allowed.flatMap((candidate) => {
-    const freeBytes = afresh.get(candidate.peerId)
-    return candidate.problem !== null || freeBytes === undefined ? [] : { ...candidate, freeBytes }
-  })
-  return allocate({ ...request, present: [] }, healthy)
+/** The options and the current allocations of a unit. Single pins share equal objects, to save memory. */
+interface Origin {
+  readonly pin: Pin
+  readonly avoided: Set<PeerId>
+  /** The number of pins, by their joined allocations. */
+  readonly placements: Map<string, number>
+  /** The number of pins on each peer. */
+  readonly pinsOn: Map<PeerId, number>
+  pins: number
+  holders: readonly Disk[]
 }
 
-/** Decides about one pin after the other. Each decision counts the bytes of the earlier ones. */
+/** What moves as a whole: a pin, or a group of versions. */
+interface Unit {
+  readonly key: string | VersionGroup
+  readonly origin: Origin
+  readonly bytes: number | undefined
+  holders: readonly Disk[]
+}
+
+interface Limits {
+  readonly gain: number
+  /** Neither disk may cross this share. */
+  readonly level?: number
+}
+
+/** Call `add` for each pin, and then `plan` once. */
 export class Rebalancer {
-  readonly #candidates: readonly Candidate[]
-  readonly #avoidedOf: (pin: Pin) => readonly PeerId[]
-  readonly #comingBytes = new Map<PeerId, number>()
-  /** They become free only after the hand-over, so they make no room for other pins. */
-  readonly #leavingBytes = new Map<PeerId, number>()
+  readonly #disks: readonly Disk[]
+  readonly #units: Unit[] = []
+  readonly #origins = new Map<string | VersionGroup, Origin>()
+  /** Origins whose holders are known to follow the rules of `allocate`. */
+  readonly #correct = new Set<Origin>()
+  readonly #moves = new Map<Unit['key'], readonly PeerId[]>()
+  /** The assumed size of a pin that has none. */
+  #usualBytes = 1
 
-  constructor(candidates: readonly Candidate[], avoidedOf: (pin: Pin) => readonly PeerId[]) {
-    this.#candidates = candidates
-    this.#avoidedOf = avoidedOf
+  constructor(candidates: readonly Candidate[]) {
+    const usable = candidates.filter(({ problem, isFull, isLost }) => problem === null || (isFull === true && !isLost))
+    const usualCapacity = averageOf(usable.map(({ capacityBytes }) => capacityBytes)) ?? 1
+    this.#disks = usable.map((candidate, position) => ({
+      candidate,
+      position,
+      capacityBytes: Math.max(1, candidate.capacityBytes ?? usualCapacity),
+      closeness: usable.map((other) => closenessOf(candidate, other)),
+      loadBytes: 0,
+      freeBytes: candidate.problem === null ? (candidate.freeBytes ?? Infinity) : 0,
+    }))
   }
 
-  /** Null if the pin stays. */
-  next(pin: Pin): (Move & { readonly added: readonly PeerId[]; readonly removed: readonly PeerId[] }) | null {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations, bytes } = pin
-    if (allocations.length === 0) return null
-    const move = { avoided: this.#avoidedOf(pin), afresh: this.#spaceFor(pin) }
-    let next: readonly PeerId[]
+  /** @param avoided - peers that must not hold this pin. */
+  add(pin: Pin, group?: VersionGroup, avoided: readonly PeerId[] = []): void {
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations } = pin
+    const originKey = group ?? [min, max, userAllocations, allocations, avoided].join('/')
+    const known = this.#origins.get(originKey)
+    const origin = known ?? { pin, avoided: new Set(), placements: new Map(), pinsOn: new Map(), pins: 0, holders: [] }
+    if (known === undefined || group !== undefined) {
+      this.#origins.set(originKey, origin)
+      this.#addToOrigin(origin, allocations, avoided)
+    }
+    if (known !== undefined && group !== undefined) return
+
+    const { bytes } = group ?? pin
+    if (allocations.length > 0) {
+      this.#units.push({ key: group ?? cidKey(cid), origin, bytes, holders: origin.holders })
+    } else if (max === -1) {
+      for (const disk of this.#disks) disk.loadBytes += bytes ?? 0
+    }
+  }
+
+  async plan(signal?: AbortSignal): Promise<RebalancePlan> {
+    this.#usualBytes = averageOf(this.#units.map(({ bytes }) => bytes)) ?? 1
+    await visit(this.#units, signal, (unit) => {
+      unit.holders = unit.origin.holders
+      for (const disk of unit.holders) this.#count(unit, disk, 1)
+    })
+
+    // Large units come first, so that small ones can fill the gaps. A full sort would block the thread.
+    const bySize = Array.from({ length: 64 }, (): Unit[] => [])
+    await visit(this.#units, signal, (unit) => {
+      if (this.#applyRules(unit)) bySize[Math.floor(Math.log2(this.#bytesOf(unit)))]?.push(unit)
+    })
+    const movable = bySize.toReversed().flat()
+    await this.#balance(movable, signal)
+    return await this.#recordMoves(movable, signal)
+  }
+
+  /** The planned allocations. Undefined: the pin stays. */
+  allocationsOf({ cid, allocations }: Pin, group?: VersionGroup): readonly PeerId[] | undefined {
+    const planned = this.#moves.get(group ?? cidKey(cid))
+    return planned === undefined || planned.join() === allocations.toSorted().join() ? undefined : planned
+  }
+
+  #addToOrigin(origin: Origin, allocations: readonly PeerId[], avoided: readonly PeerId[]): void {
+    origin.pins += 1
+    addTo(origin.placements, allocations.toSorted().join(), 1)
+    for (const peerId of allocations) addTo(origin.pinsOn, peerId, 1)
+    for (const peerId of avoided) origin.avoided.add(peerId)
+    origin.holders = this.#disks.filter(({ candidate }) => origin.pinsOn.has(candidate.peerId))
+  }
+
+  /**
+   * Gives the unit its number of copies and the peers that the user has named. Keeps as many holders as possible.
+   *
+   * @returns false if too few peers can hold the unit. Then it stays as it is.
+   */
+  #applyRules(unit: Unit): boolean {
+    const { origin, holders } = unit
+    if (this.#correct.has(origin)) return true
+
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = origin.pin
+    const allowed = this.#disks.filter(({ candidate }) => !origin.avoided.has(candidate.peerId))
+    const fitting = allowed.filter((disk) => this.#hasRoom(unit, disk, 0))
+    const candidates = fitting.map(({ candidate, loadBytes }) => ({ ...candidate, problem: null, loadBytes }))
+    const mostComplete = holders
+      .filter((disk) => fitting.includes(disk))
+      .sort((a, b) => lackingShare(origin, a) - lackingShare(origin, b))
+    const related = peerIdsOf(mostComplete.slice(0, max))
+
     try {
-      next = reallocate({ cid, min, max, userAllocations, present: allocations, bytes }, this.#candidates, move)
+      const chosen = allocate({ cid, min, max, userAllocations, present: [], related, bytes: 0 }, candidates)
+      const next = fitting.filter(({ candidate }) => chosen.includes(candidate.peerId))
+      if (chosen.join() !== peerIdsOf(holders).join()) this.#assign(unit, next)
+      else if (fitting.length === allowed.length) this.#correct.add(origin)
+      return true
     } catch (error) {
-      if (error instanceof RefusedError) return null
+      if (error instanceof RefusedError) return false
       throw error
     }
-    const added = next.filter((peerId) => !allocations.includes(peerId))
-    const removed = allocations.filter((peerId) => !next.includes(peerId))
-    addTo(this.#comingBytes, added, bytes ?? 0)
-    addTo(this.#leavingBytes, removed, bytes ?? 0)
-    return added.length + removed.length === 0 ? null : { ...move, added, removed }
   }
 
-  async plan(consensus: Pick<Consensus, 'state'>, signal: AbortSignal): Promise<RebalancePlan> {
-    await using view = await consensus.state({ signal })
-    const changes = new Map<PeerId, number>()
+  /** Ends, because each move either separates copies, or lowers the higher share of its two disks. */
+  async #balance(units: readonly Unit[], signal: AbortSignal | undefined): Promise<void> {
+    let isUneven = false
+    await visit(units, signal, (unit) => {
+      isUneven ||= this.#findBetterHolders(unit, { gain: START_GAIN }) !== undefined
+    })
+    if (!isUneven) return
+
+    const improve = async (limits: Limits): Promise<boolean> => {
+      let hasMoved = false
+      await visit(units, signal, (unit) => {
+        const holders = this.#findBetterHolders(unit, limits)
+        if (holders === undefined) return
+        this.#assign(unit, holders)
+        hasMoved = true
+      })
+      return hasMoved
+    }
+
+    // Moves toward the average come first. Otherwise a disk would give more than its surplus, and be filled again.
+    const total = (key: 'loadBytes' | 'capacityBytes'): number => this.#disks.reduce((sum, disk) => sum + disk[key], 0)
+    await improve({ gain: MIN_GAIN, level: total('loadBytes') / total('capacityBytes') })
+    while (await improve({ gain: MIN_GAIN }));
+  }
+
+  /** Replaces one holder, the fullest if possible. */
+  #findBetterHolders(unit: Unit, limits: Limits): readonly Disk[] | undefined {
+    for (const source of unit.holders.toSorted((a, b) => shareOf(b, 0) - shareOf(a, 0))) {
+      if (unit.origin.pin.userAllocations.includes(source.candidate.peerId)) continue
+      const target = this.#findTarget(unit, source, limits)
+      if (target !== undefined) return unit.holders.map((disk) => (disk === source ? target : disk))
+    }
+    return undefined
+  }
+
+  /** The disk that is farthest from the other copies, and then the emptiest. Undefined: none is better. */
+  #findTarget(unit: Unit, source: Disk, { gain, level }: Limits): Disk | undefined {
+    const bytes = this.#bytesOf(unit)
+    if (level !== undefined && shareOf(source, -bytes) < level) return undefined
+
+    const closenessToOthers = ({ closeness }: Disk): number =>
+      unit.holders.reduce((sum, other) => (other === source ? sum : sum + (closeness[other.position] ?? 0)), 0)
+    let target: Disk | undefined
+    let bestCloseness = closenessToOthers(source)
+    let bestShare = Math.min(shareOf(source, 0) * (1 - gain), level ?? Infinity)
+    for (const disk of this.#disks) {
+      const closeness = closenessToOthers(disk)
+      const share = shareOf(disk, bytes)
+      const isBetter = closeness === bestCloseness ? share < bestShare : closeness < bestCloseness
+      if (!isBetter || unit.holders.includes(disk)) continue
+      if (unit.origin.avoided.has(disk.candidate.peerId) || !this.#hasRoom(unit, disk, SPARE_SHARE)) continue
+      target = disk
+      bestCloseness = closeness
+      bestShare = share
+    }
+    return target
+  }
+
+  #hasRoom(unit: Unit, disk: Disk, spareShare: number): boolean {
+    const neededBytes = this.#bytesOf(unit) * lackingShare(unit.origin, disk)
+    const leftBytes = unit.holders.includes(disk) ? disk.freeBytes : disk.freeBytes - neededBytes
+    return neededBytes === 0 || leftBytes >= spareShare * disk.capacityBytes
+  }
+
+  #assign(unit: Unit, holders: readonly Disk[]): void {
+    for (const disk of unit.holders) this.#count(unit, disk, -1)
+    for (const disk of holders) this.#count(unit, disk, 1)
+    unit.holders = holders
+  }
+
+  #count(unit: Unit, disk: Disk, sign: 1 | -1): void {
+    const bytes = sign * this.#bytesOf(unit)
+    disk.loadBytes += bytes
+    disk.freeBytes -= bytes * lackingShare(unit.origin, disk)
+  }
+
+  #bytesOf({ bytes = this.#usualBytes }: Unit): number {
+    return Math.max(1, Math.round(bytes))
+  }
+
+  async #recordMoves(units: readonly Unit[], signal: AbortSignal | undefined): Promise<RebalancePlan> {
     const plan = { pins: 0, copies: 0, bytes: 0, unknownSizes: 0 }
-    for await (const { pin } of view.pins({ signal })) {
-      const move = this.next(pin)
-      if (move === null) continue
-      const { added, removed } = move
-      plan.pins += 1
-      plan.copies += added.length
-      if (pin.bytes === undefined) plan.unknownSizes += added.length
-      else plan.bytes += pin.bytes * added.length
-      addTo(changes, added, 1)
-      addTo(changes, removed, -1)
-    }
-    return { ...plan, changes: [...changes].map(([peerId, pins]) => ({ peerId, pins })) }
-  }
+    const changes = new Map<PeerId, number>()
+    await visit(units, signal, ({ key, origin, bytes, holders }) => {
+      const allocations = peerIdsOf(holders)
+      const pins = origin.pins - (origin.placements.get(allocations.join()) ?? 0)
+      if (pins === 0) return
 
-  /** The peers that have the pin or room for it, and their free space without it. */
-  #spaceFor(pin: Pin): ReadonlyMap<PeerId, number | null> {
-    const space = new Map<PeerId, number | null>()
-    for (const { peerId, freeBytes: before } of this.#candidates) {
-      const freeBytes = before === null ? null : Math.max(0, before - (this.#comingBytes.get(peerId) ?? 0))
-      const isHolder = pin.allocations.includes(peerId)
-      if (!isHolder && !hasRoom({ freeBytes }, pin)) continue
-      // With one more byte, a holder wins a tie.
-      const ownBytes = isHolder && pin.bytes !== undefined ? pin.bytes + 1 : 0
-      space.set(peerId, freeBytes === null ? null : freeBytes + ownBytes + (this.#leavingBytes.get(peerId) ?? 0))
-    }
-    return space
+      this.#moves.set(key, allocations)
+      const copies = allocations.reduce((sum, peerId) => sum + origin.pins - (origin.pinsOn.get(peerId) ?? 0), 0)
+      plan.pins += pins
+      plan.copies += copies
+      if (bytes === undefined) plan.unknownSizes += copies
+      else plan.bytes += Math.round((bytes * copies) / origin.pins)
+      for (const peerId of allocations) addTo(changes, peerId, origin.pins)
+      for (const [peerId, held] of origin.pinsOn) addTo(changes, peerId, -held)
+    })
+    return { ...plan, changes: [...changes].flatMap(([peerId, pins]) => (pins === 0 ? [] : { peerId, pins })) }
   }
 }
 
-function addTo(sums: Map<PeerId, number>, peers: readonly PeerId[], amount: number): void {
-  for (const peerId of peers) sums.set(peerId, (sums.get(peerId) ?? 0) + amount)
+/** How likely two peers fail together. As in `allocate`, the IPFS node counts most, then the site, then other tags. */
+function closenessOf(a: Candidate, b: Candidate): number {
+  const sameTags = Object.keys(a.tags).filter((tag) => a.tags[tag] === b.tags[tag])
+  const isSameNode = a.ipfsPeerId !== undefined && a.ipfsPeerId === b.ipfsPeerId
+  return Number(isSameNode) * 1e6 + Number(sameTags.includes('site')) * 1e4 + sameTags.length
+}
+
+function shareOf({ loadBytes, capacityBytes }: Disk, addedBytes: number): number {
+  return (loadBytes + addedBytes) / capacityBytes
+}
+
+/** The part of the pins that this disk would have to fetch. */
+function lackingShare({ pins, pinsOn }: Origin, { candidate }: Disk): number {
+  return 1 - (pinsOn.get(candidate.peerId) ?? 0) / pins
+}
+
+function peerIdsOf(disks: readonly Disk[]): readonly PeerId[] {
+  return disks.map(({ candidate }) => candidate.peerId).sort()
+}
+
+/** Shares the thread with consensus. */
+async function visit(
+  units: readonly Unit[],
+  signal: AbortSignal | undefined,
+  step: (unit: Unit) => void,
+): Promise<void> {
+  for (let at = 0; at < units.length; at += UNITS_PER_PAUSE) {
+    if (at > 0) await pause()
+    signal?.throwIfAborted()
+    for (const unit of units.slice(at, at + UNITS_PER_PAUSE)) step(unit)
+  }
+}
+
+function addTo<Key>(sums: Map<Key, number>, key: Key, amount: number): void {
+  sums.set(key, (sums.get(key) ?? 0) + amount)
 }

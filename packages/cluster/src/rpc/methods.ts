@@ -1,4 +1,5 @@
 /** Calls between members that do not belong to consensus. A newer version may send further words. */
+import { SAMPLE_BLOCKS } from '@pinset/dag'
 import {
   BLOCK_LIST_LIMITS,
   type Copy,
@@ -227,6 +228,11 @@ const plan = z.object({ pins: count, copies: count, bytes: count, unknownSizes: 
 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
 export const REBALANCE = declareCall('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, ONE_DAY)
+
+/** See `sampleDag`. Null: the member cannot read this content from its own disk. */
+export const SAMPLE = declareCall('allocation.sample', cid, list(count, SAMPLE_BLOCKS).nullable(), {
+  timeoutMs: 15_000,
+})
 
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */
 export const TRANSFER = declareCall('cluster.transfer', peerId.nullable(), peerId.nullable(), { timeoutMs: 30_000 })
