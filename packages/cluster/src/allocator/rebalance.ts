@@ -95,7 +95,7 @@ export class Rebalancer {
     const { bytes } = group ?? pin
     if (allocations.length > 0) {
       this.#units.push({ key: group ?? cidKey(cid), origin, bytes, holders: origin.holders })
-    } else if (max === -1) {
+    } else if (max === -1 && pin.shards === undefined) {
       for (const disk of this.#disks) disk.loadBytes += bytes ?? 0
     }
   }

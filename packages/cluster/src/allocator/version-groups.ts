@@ -4,7 +4,7 @@
  * A name proves nothing, because it may be a label for unrelated pins. So the members send samples of the content.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import type { Consensus, PeerId, PinRecord, Rpc, StoredRequest } from '@pinset/interface'
+import {type Consensus,type PeerId,type PinRecord,type Rpc,type StoredRequest, SHARD_OWNER } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -12,8 +12,6 @@ import type { CID } from 'multiformats/cid'
 import { SAMPLE, splitList } from '../rpc/methods.ts'
 import { averageOf } from './allocate.ts'
 
-/** The shards of a pin have the same name, but must be spread. */
-const SHARD_OWNER = 'pinset:shard'
 /** Limits the memory. The versions of further names count as single pins. */
 const MAX_NAMES = 50_000
 /** Only the newest versions of the largest names are sampled. */
@@ -212,6 +210,7 @@ function versionOf(
   return { key: [min, max, allocations.length === 0, userAllocations.toSorted(), nameKey(request)].join('/'), request }
 }
 
+/** The shards of a pin have the same name, but must be spread. */
 function isVersion({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): boolean {
   return name !== '' && owner !== SHARD_OWNER
 }
