@@ -1,6 +1,4 @@
-import type { Logger } from '@pinset/interface'
-
-import type { IpfsNode } from '../../packages/ipfs-node/src/node.ts'
+import type { IpfsNode, NodeComponents } from '../../packages/ipfs-node/src/node.ts'
 import { serve } from '../../packages/ipfs-node/src/serve.ts'
 import type { NodeSettings } from '../../packages/ipfs-node/src/settings.ts'
 import type { BuiltInNode } from '../../packages/peer/src/start-ipfs.ts'
@@ -9,13 +7,13 @@ import type { BuiltInNode } from '../../packages/peer/src/start-ipfs.ts'
 export class InProcessNode implements BuiltInNode {
   /** `start` throws instead, so that the test fails. */
   readonly startError = undefined
-  readonly #logger: Logger
+  readonly #components: NodeComponents
   readonly #settings: NodeSettings
   #starting: Promise<IpfsNode> | undefined
   #running: IpfsNode | undefined
 
-  constructor(components: { readonly logger: Logger }, settings: NodeSettings) {
-    this.#logger = components.logger
+  constructor(components: NodeComponents, settings: NodeSettings) {
+    this.#components = components
     this.#settings = settings
   }
 
@@ -28,7 +26,7 @@ export class InProcessNode implements BuiltInNode {
   }
 
   async start(): Promise<void> {
-    this.#starting = serve({ logger: this.#logger }, this.#settings)
+    this.#starting = serve(this.#components, this.#settings)
     this.#running = await this.#starting
   }
 

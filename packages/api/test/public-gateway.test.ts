@@ -1,15 +1,18 @@
 /** The HTTP side of the public gateway. `test/end-to-end/public-gateway.test.ts` shows which content is public. */
 import * as dagPb from '@ipld/dag-pb'
 import { IpfsError, NoLeaderError, NotFoundError, silentLogger } from '@pinset/interface'
+import type { RateLimit } from '@pinset/resources'
+import { createBuilder } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { get, type IncomingMessage } from 'node:http'
+import { get, type IncomingMessage, ServerResponse } from 'node:http'
 import { connect } from 'node:net'
 import { text as readText } from 'node:stream/consumers'
-import { setImmediate } from 'node:timers/promises'
-import { describe, expect, it } from 'vitest'
+import { setImmediate, setTimeout as delay } from 'node:timers/promises'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { send, until } from '../../../test/peers/index.ts'
 import { fail, hang, override, recordCalls } from '../../../test/peers/overrides.ts'
@@ -19,12 +22,12 @@ import { createGateway } from '../src/index.ts'
 const shared = await shareCluster()
 const { cluster } = shared
 
-async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
+async function startGateway(init: Parameters<typeof createGateway>[1] = {}, uploadLimit?: RateLimit) {
   const { content } = cluster
   const sites = new Map<string, { readonly cid: CID }>()
   const findWebsite = (name: string) => (sites.has(name) ? { name, resolve: async () => sites.get(name) } : undefined)
   const gateway = createGateway(
-    { content, findWebsite, signedUrls: cluster, logger: silentLogger },
+    { content, findWebsite, signedUrls: cluster, uploadLimit, logger: silentLogger },
     { port: 0, stopGraceMs: 50, hosts: ['Files.example'], ...init },
   )
   const { url } = await gateway.start()
@@ -38,6 +41,35 @@ async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
   const publish = (domain: string, cid: CID): unknown => sites.set(domain, { cid })
   return { url, blocks, add, publish, [Symbol.asyncDispose]: () => gateway.stop() }
 }
+
+describe('the public gateway with an upload limit', () => {
+  it('sends the headers at once, and does not take a waiting visitor for a slow reader', async () => {
+    const allowed = Promise.withResolvers<void>()
+    const acquire = (): Promise<void> => allowed.promise.then(() => delay(100))
+    await using gateway = await startGateway({ slowReaderMs: 20 }, { turnBytes: 5000, acquire })
+    const bytes = randomBytes(12_000)
+
+    const response = await fetch(`${gateway.url}/ipfs/${(await gateway.add(bytes)).toString()}`)
+    allowed.resolve()
+    expect(bytes.equals(await response.bytes())).toBe(true)
+  })
+
+  it('still closes the connection of a visitor who reads nothing', async () => {
+    await using gateway = await startGateway({ slowReaderMs: 50 }, { turnBytes: 5000, acquire: () => setImmediate() })
+    const builder = createBuilder({}, (block) => shared.storeBlocks([block]))
+    const { cid } = await builder.file([Buffer.alloc(16 << 20)])
+    const destroy = vi.spyOn(ServerResponse.prototype, 'destroy')
+    const socket = connect(Number(new URL(gateway.url).port), '127.0.0.1').on('error', () => {})
+    onTestFinished(() => {
+      destroy.mockRestore()
+      socket.destroy()
+    })
+
+    socket.write(`GET /ipfs/${cid.toString()} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`)
+    await until(() => destroy.mock.calls.length > 0)
+    expect(destroy).toHaveBeenCalled()
+  })
+})
 
 describe('createGateway()', () => {
   it('never lets two pages share an origin, and chooses content only by the header Host', async () => {

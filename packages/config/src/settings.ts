@@ -107,7 +107,7 @@ export const CONFIG = z.strictObject({
     }),
     uploadBytesPerSecond: setting(integer(100_000, 10_000_000_000), {
       about:
-        'This peer sends content to other peers at most this fast, including content that it relays. 125000 is 1 Mbit/s.',
+        'This peer sends content at most this fast: to members, other IPFS nodes and visitors of the public gateway together. 125000 is 1 Mbit/s.',
       default: undefined,
       example: '500000',
     }),

@@ -1,6 +1,6 @@
 /** Runs the IPFS node as a separate process, and restarts the process if it ends. */
 import type { Logger, Startable } from '@pinset/interface'
-import { waitBriefly } from '@pinset/resources'
+import { type RateLimit, waitBriefly } from '@pinset/resources'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -8,6 +8,7 @@ import type { Readable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
+import { grantTurns } from './parent-limit.ts'
 import type { NodeSettings } from './settings.ts'
 
 /**
@@ -29,6 +30,7 @@ const SOURCE_FLAGS = ['-C', 'pinset-source']
 
 export class IpfsNodeProcess implements Startable {
   readonly #logger: Logger
+  readonly #uploadLimit: RateLimit | undefined
   readonly #stopped = new AbortController()
   readonly #settings: NodeSettings
   #child: ChildProcess | undefined
@@ -38,8 +40,12 @@ export class IpfsNodeProcess implements Startable {
   /** Resolves when the process has ended and will not restart. */
   #running: Promise<void> = Promise.resolve()
 
-  constructor(components: { readonly logger: Logger }, settings: NodeSettings) {
+  constructor(
+    components: { readonly logger: Logger; readonly uploadLimit?: RateLimit | undefined },
+    settings: NodeSettings,
+  ) {
     this.#logger = components.logger
+    this.#uploadLimit = components.uploadLimit
     this.#settings = settings
   }
 
@@ -105,7 +111,9 @@ export class IpfsNodeProcess implements Startable {
       '--disable-warning=ExperimentalWarning', // of node:sqlite in Node.js 22
       ...(isSource ? SOURCE_FLAGS : []),
     ]
-    const child = spawn(process.execPath, [...flags, main, JSON.stringify(this.#settings)], {
+    const limit = this.#uploadLimit
+    const args = [JSON.stringify(this.#settings), ...(limit === undefined ? [] : [`${limit.turnBytes}`])]
+    const child = spawn(process.execPath, [...flags, main, ...args], {
       // The node ends when its standard input closes, so it never runs longer than this process.
       stdio: ['pipe', 'pipe', 'pipe'],
       // With this, Ctrl-C in a terminal does not reach the node. This process stops the node when all other parts have
@@ -122,9 +130,11 @@ export class IpfsNodeProcess implements Startable {
     this.#child = child
     child.stdin.on('error', () => {})
     forward(child.stderr, this.#logger)
-    createInterface({ input: child.stdout }).once('line', (line) => {
+    const lines = createInterface({ input: child.stdout })
+    lines.once('line', (line) => {
       this.#startError = line.startsWith('{"error"') ? (JSON.parse(line) as { error: string }).error : undefined
       if (this.#startError === undefined) this.#listenerPid = child.pid
+      if (limit !== undefined) grantTurns(limit, lines, child.stdin)
       onStart()
     })
     await once(child, 'close')

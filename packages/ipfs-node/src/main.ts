@@ -1,5 +1,6 @@
 /**
- * The process of the IPFS node: `node main.js SETTINGS`, with `NodeSettings` as JSON.
+ * The process of the IPFS node: `node main.js SETTINGS [TURN_BYTES]`, with `NodeSettings` as JSON. With `TURN_BYTES`,
+ * it uses the upload limit of its parent.
  *
  * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line.
  * It ends on SIGTERM and SIGINT, and when its standard input closes, which happens when its parent ends.
@@ -8,6 +9,7 @@ import { type LogFields, type Logger, toError } from '@pinset/interface'
 import { tuneIpfsNodeHeap } from '@pinset/resources'
 import { stderr, stdin, stdout } from 'node:process'
 
+import { ParentLimit } from './parent-limit.ts'
 import { serve } from './serve.ts'
 import { parseSettings } from './settings.ts'
 
@@ -49,7 +51,9 @@ const onBroken = (err: unknown): void => {
 }
 
 try {
-  const node = await serve({ logger, onBroken }, parseSettings(process.argv[2]))
+  const [settings, turnBytes] = process.argv.slice(2)
+  const uploadLimit = turnBytes === undefined ? undefined : new ParentLimit(Number(turnBytes))
+  const node = await serve({ logger, uploadLimit, onBroken }, parseSettings(settings))
   let isClosing = false
   const stop = (): void => {
     if (isClosing) return
@@ -64,6 +68,7 @@ try {
   stdin.on('end', stop).on('close', stop).on('error', stop).resume()
   stdout.on('error', stop)
   stdout.write(`${JSON.stringify({ id: node.libp2p.peerId.toString() })}\n`)
+  uploadLimit?.connect(stdin, stdout)
 } catch (err) {
   logger.error('The IPFS node cannot start', { err })
   stdout.write(`${JSON.stringify({ error: messageOf(toError(err)) })}\n`)

@@ -12,6 +12,7 @@ import { ping } from '@libp2p/ping'
 import { isPrivate as isPrivateAddress } from '@libp2p/utils'
 import type { Logger } from '@pinset/interface'
 import { createNode, type Endpoint, textToMultiaddr } from '@pinset/libp2p'
+import { FairQueue, type RateLimit } from '@pinset/resources'
 import { readFileSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -61,12 +62,14 @@ const MAX_STREAM_BYTES = new Map([['/ipfs/id/1.0.0', 17 << 10]])
 
 export interface NodeComponents {
   readonly logger: Logger
+  /** For blocks that go to outsiders. */
+  readonly uploadLimit?: RateLimit | undefined
   /** Called when the index or the directory of the blocks is damaged or gone. Close the node and open it again. */
   readonly onBroken?: (err: unknown) => void
 }
 
 export async function openNode(components: NodeComponents, settings: Omit<NodeSettings, 'api'>): Promise<IpfsNode> {
-  const { logger, onBroken } = components
+  const { logger, uploadLimit, onBroken } = components
   const { directory, listen, routing: servers = [], dht = [], announcePins = false, maxBytes, marker } = settings
   const closers: (() => unknown)[] = []
   const close = async (): Promise<void> => {
@@ -121,7 +124,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       },
     })
     const bitswap: Bitswap = new Bitswap(
-      { libp2p, store, access, logger },
+      { libp2p, store, access, outsiderQueue: uploadLimit && new FairQueue(uploadLimit), logger },
       { search: (cid, signal) => routing.search(cid, signal) },
     )
     const { gateways } = bitswap

@@ -45,6 +45,30 @@ describe('the IPFS node process', () => {
     expect(await new TestNode(directory).id()).toMatch(/^12D3/u)
   })
 
+  it('asks the upload limit of its parent for the blocks that it sends to an outsider @long', async () => {
+    const directory = await nodes.directory()
+    let countedBytes = 0
+    const uploadLimit = {
+      turnBytes: 5000,
+      acquire: async (bytes: number) => {
+        countedBytes += bytes
+      },
+    }
+    const running = new IpfsNodeProcess(
+      { logger: silentLogger, uploadLimit },
+      { directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: socketIn(directory) },
+    )
+    processes.push(running)
+    await running.start()
+
+    const [node, outsider] = [new TestNode(directory), await nodes.start()]
+    const content = Buffer.from(bytesOf(600_000, 1))
+    const cid = await node.add(content)
+    await outsider.connect(node)
+    expect((await outsider.cat(cid)).equals(content)).toBe(true)
+    expect(countedBytes / content.length).toBeCloseTo(1, 1)
+  })
+
   // Like a named pipe of Windows, an abstract socket of Linux is no file.
   it.runIf(process.platform === 'linux')('stores and sends content on a socket that is no file', async () => {
     const [directory, api] = [await nodes.directory(), `\0pinset-${randomUUID()}`]

@@ -7,7 +7,7 @@ import type { Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
 import { type Clock, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
 import type { LevelEnvironment } from '@pinset/storage'
-import { createTransport, type Transport } from '@pinset/transport'
+import { createTransport, type Transport, type UploadLimit } from '@pinset/transport'
 
 import { EXTENSIONS } from './extensions.ts'
 import { planJoining } from './joining.ts'
@@ -18,6 +18,7 @@ import { VERSION } from './version.ts'
 interface CoreComponents {
   /** Has the databases. */
   readonly environment: LevelEnvironment
+  readonly uploadLimit: UploadLimit | undefined
   /** Chooses the peers for a pin, on the leader. */
   readonly allocate: Allocate
   /** Called when this peer may create the cluster. */
@@ -49,7 +50,7 @@ export interface CoreStartOptions {
  * @param owned - gets each part that has to be stopped.
  */
 export async function createCore(
-  { environment, allocate, onMayCreateCluster }: CoreComponents,
+  { environment, uploadLimit, allocate, onMayCreateCluster }: CoreComponents,
   options: PeerOptions,
   owned: Owned,
 ): Promise<Core> {
@@ -70,7 +71,7 @@ export async function createCore(
       announce: joining.announce,
       mdns: config.cluster.mdns ? mdns : undefined,
       addressBook,
-      limits: { tunnelBytesPerSecond: config.cluster.uploadBytesPerSecond ?? Infinity },
+      limits: { upload: uploadLimit },
       electionTimeoutMs,
       release: VERSION,
       advise,

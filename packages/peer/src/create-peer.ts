@@ -20,6 +20,7 @@ import { parseDuration } from '@pinset/model'
 import type { Owned } from '@pinset/replica/internal'
 import { Features } from '@pinset/sharing'
 import { LevelEnvironment } from '@pinset/storage'
+import { UploadLimit } from '@pinset/transport'
 
 import { createInvitations } from './auth/invitations.ts'
 import { RemovalMarker } from './auth/removal-marker.ts'
@@ -46,6 +47,8 @@ export interface Peer {
   readonly ipfs: IpfsRpc | undefined
   /** What everybody may read. */
   readonly publicContent: Pick<PublicContent, 'open'>
+  /** Shared by the tunnels, the built-in node and the public gateway. */
+  readonly uploadLimit: UploadLimit | undefined
   /** Whoever starts the public gateway sets its URL here, for `PeerInfo.gateway`. */
   readonly gateway: { url?: string }
   /** See `ClusterUsers.pageToken`. */
@@ -76,10 +79,18 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
     logger,
   })
 
+  const { uploadBytesPerSecond } = config.cluster
+  const uploadLimit = uploadBytesPerSecond === undefined ? undefined : new UploadLimit(uploadBytesPerSecond)
+
   // The IPFS node is another process, so it can start at the same time as the core.
-  const startingIpfs = startIpfsNode(options, owned)
+  const startingIpfs = startIpfsNode({ ...options, uploadLimit }, owned)
   const core: Core = await createCore(
-    { environment, allocate: (pin) => allocator.allocate(pin), onMayCreateCluster: () => ended.resolve('founds') },
+    {
+      environment,
+      uploadLimit,
+      allocate: (pin) => allocator.allocate(pin),
+      onMayCreateCluster: () => ended.resolve('founds'),
+    },
     options,
     owned,
   )
@@ -134,6 +145,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
     pageToken,
     ipfs: content.ipfs instanceof KuboConnector ? content.ipfs : undefined,
     publicContent: content.publicContent,
+    uploadLimit,
     addresses: transport.listenAddresses(),
     ended: ended.promise,
     whileLeading: (leaderTask) => consensus.whileLeading(leaderTask),

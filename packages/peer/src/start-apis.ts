@@ -126,6 +126,7 @@ async function startGateway(options: StartOptions): Promise<string> {
     signedUrls: peer.cluster,
     findWebsite: (header: string) => features.findWebsite(header),
     routing: features.routing,
+    uploadLimit: peer.uploadLimit,
     logger,
     onResponse,
   }

@@ -4,6 +4,7 @@ import type { Logger, Startable } from '@pinset/interface'
 import type { NodeSettings } from '@pinset/ipfs-node'
 import { parseBytes, parseDuration } from '@pinset/model'
 import type { Owned } from '@pinset/replica/internal'
+import type { RateLimit } from '@pinset/resources'
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -23,7 +24,10 @@ export interface BuiltInNode extends Startable {
   readonly isListening: boolean
 }
 
-export type CreateIpfsNode = (components: { readonly logger: Logger }, settings: NodeSettings) => BuiltInNode
+export type CreateIpfsNode = (
+  components: { readonly logger: Logger; readonly uploadLimit?: RateLimit | undefined },
+  settings: NodeSettings,
+) => BuiltInNode
 
 export interface StartedIpfs {
   /** A URL, or a local socket. */
@@ -40,18 +44,19 @@ export async function startIpfsNode(
     readonly directory: DataDirectory
     readonly config: Config
     readonly logger: Logger
+    readonly uploadLimit?: RateLimit | undefined
     readonly createIpfsNode: CreateIpfsNode
   },
   owned: Owned,
 ): Promise<StartedIpfs> {
-  const { directory, config, logger, createIpfsNode } = options
+  const { directory, config, logger, uploadLimit, createIpfsNode } = options
   const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter, storageMax } = config.ipfs
   const maxBytes = storageMax === undefined ? undefined : parseBytes(storageMax)
   if (ownNode !== undefined) return { api: ownNode, maxBytes }
 
   const api = chooseSocket(directory.ipfs, owned)
   const node = createIpfsNode(
-    { logger },
+    { logger, uploadLimit },
     {
       directory: directory.ipfs,
       marker: directory.ipfsMarker,

@@ -4,6 +4,7 @@
  * @module `@pinset/resources`
  */
 export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release, share } from './buffers.ts'
+export { FairQueue, type RateLimit } from './fair-queue.ts'
 export { FrameReader } from './frame-reader.ts'
 export { tuneIpfsNodeHeap, tunePeerHeap } from './heap.ts'
 export { isSliceOver, pause, takeTurn } from './pacer.ts'

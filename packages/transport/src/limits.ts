@@ -1,3 +1,5 @@
+import type { UploadLimit } from './upload-limit.ts'
+
 /** The limits of the transport. They count where `TransportInit.limits` has none. */
 export const DEFAULT_LIMITS = {
   /** Longest frame before the handshake has succeeded. */
@@ -56,7 +58,7 @@ export const DEFAULT_LIMITS = {
   /** A tunnel is closed after this time without a byte. IPFS nodes ping every 30 s. */
   tunnelIdleMs: 120_000,
   /** What all tunnels together may send to other members, with relayed bytes. */
-  tunnelBytesPerSecond: Infinity,
+  upload: undefined as UploadLimit | undefined,
 }
 
 export type TransportLimits = Readonly<typeof DEFAULT_LIMITS>

@@ -14,6 +14,7 @@ import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
 import { Leg } from '../src/tunnel/leg.ts'
 import { OPEN_TUNNEL } from '../src/tunnel/tunnels.ts'
 import { Uplink } from '../src/tunnel/uplink.ts'
+import { UploadLimit } from '../src/upload-limit.ts'
 import { addressOf, Lab, type LabPeer, type PeerInit } from './conformance/lab.ts'
 import { createFirewall } from './firewall.ts'
 import { createLibp2pAdapter } from './libp2p-adapter.ts'
@@ -211,7 +212,7 @@ describe('tunnels', () => {
     await connection(office, server)
     await startNode(office)
     const socket = present(server, await ticketFor(home, server, office))
-    const leg = new Leg(socket, new Uplink(Infinity, new ProtocolTraffic()))
+    const leg = new Leg(socket, new Uplink(undefined, new ProtocolTraffic()))
     const bytes = randomBytes(16 << 20)
     const received = new PassThrough()
     let count = 0
@@ -228,7 +229,7 @@ describe('tunnels', () => {
   })
 
   it('share the rate limit of their peer', async () => {
-    const [home, server] = await pair({ limits: { tunnelBytesPerSecond: 400_000 } })
+    const [home, server] = await pair({ limits: { upload: new UploadLimit(400_000) } })
     const arrived: Promise<Buffer>[] = []
     await startNode(server, (socket) => arrived.push(buffer(socket)))
     const bytes = randomBytes(120_000)

@@ -14,6 +14,7 @@ import {
   type OpenOptions,
 } from '@pinset/interface'
 import { checkNotOnHold } from '@pinset/model'
+import { FairQueue, type RateLimit } from '@pinset/resources'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
 
@@ -55,6 +56,8 @@ export interface GatewayComponents extends Omit<ApiComponents, 'cluster'>, Pick<
   readonly routing?: PublicRouting
   /** Read its content only for signed URLs, because it has private content too. */
   readonly signedUrls: SignedUrlCluster
+  /** For the content in all responses. */
+  readonly uploadLimit?: RateLimit | undefined
 }
 
 export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeapBytes'> {
@@ -72,14 +75,14 @@ const METHODS = ['GET', 'HEAD', 'OPTIONS']
 export function createGateway(components: GatewayComponents, { hosts = [], ...init }: GatewayInit = {}): Api {
   const settings = { ...DEFAULTS, ...init }
   const options = { ...settings, ...components }
-  const { logger } = components
+  const { logger, uploadLimit } = components
   const subdomainHosts = ['localhost', ...hosts.map((host) => host.toLowerCase())]
   const policy = { isPublic: true, maxHeapBytes: init.maxHeapBytes, denylist: components.denylist }
   const downloads = new DownloadLimit(settings.maxConcurrentFiles)
   // Visitors must not fill the log.
   const debug: Logger['debug'] = (...line) => logger.debug(...line)
   const quiet: Logger = { debug, info: debug, warn: debug, error: debug }
-  const sending = { logger: quiet, heartbeatMs: settings.heartbeatMs }
+  const sending = { logger: quiet, heartbeatMs: settings.heartbeatMs, queue: uploadLimit && new FairQueue(uploadLimit) }
   const handleError = (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
     const [status, message] = visitorError(error)
     const level = status === 500 ? 'error' : 'debug'

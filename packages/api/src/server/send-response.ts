@@ -14,10 +14,10 @@
  *   response begins.
  */
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
-import { LARGE_BYTES, release, takeTurn, waitBriefly } from '@pinset/resources'
+import { type FairQueue, LARGE_BYTES, release, takeTurn, waitBriefly } from '@pinset/resources'
 import type { FastifyReply } from 'fastify'
 import { addAbortListener } from 'node:events'
-import { PassThrough } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 
 import { type ApiResponse, Page } from '../endpoint.ts'
 import { effectOf, toFailure } from '../failure.ts'
@@ -28,6 +28,8 @@ interface SendInit {
   readonly logger: Logger
   /** A response with a heartbeat waits this long for its first item. */
   readonly heartbeatMs: number
+  /** Limits the rate of the kinds `buffer` and `bytes`. */
+  readonly queue?: FairQueue | undefined
 }
 
 type ResponseOf<Kind> = Extract<ApiResponse, { readonly kind: Kind }>
@@ -54,6 +56,7 @@ export function sendResponse(reply: FastifyReply, response: ApiResponse, init: S
     case 'empty':
       return setHead(reply, response, 204).send()
     case 'buffer':
+      if (init.queue !== undefined) return sendBytes(reply, bufferToStream(response), init)
       setHead(reply, response)
       return response.bytes
     case 'lines':
@@ -215,6 +218,11 @@ function sendHeartbeats(reply: FastifyReply, body: ResponseStream, text: string,
   reply.onClose(() => clearInterval(timer))
 }
 
+function bufferToStream({ status, headers, bytes }: ResponseOf<'buffer'>): ResponseOf<'bytes'> {
+  const chunks = Readable.from([bytes])
+  return { kind: 'bytes', status, headers: { ...headers, 'content-length': `${bytes.length}` }, chunks }
+}
+
 async function sendBytes(
   reply: FastifyReply,
   { chunks, headers = {}, status = 200, trailers }: ResponseOf<'bytes'>,
@@ -242,7 +250,8 @@ async function sendBytes(
     bytes += chunk.length
     if (bytes > Number(size ?? Infinity)) throw new RangeError(`the content is longer than ${size} bytes`)
     await piped
-    if (chunk.length < LARGE_BYTES && !reply.raw.writableNeedDrain) reply.raw.write(Buffer.from(chunk))
+    if (init.queue !== undefined) await writeInSlices(reply, chunk, init.queue)
+    else if (chunk.length < LARGE_BYTES && !reply.raw.writableNeedDrain) reply.raw.write(Buffer.from(chunk))
     else await writeAndRelease(reply, chunk)
   }
   const send = async (): Promise<void> => {
@@ -260,6 +269,20 @@ async function sendBytes(
     reply.raw.destroy()
   })
   return body
+}
+
+/** No time limit runs while a slice waits for its turn. */
+async function writeInSlices(reply: FastifyReply, chunk: Uint8Array, queue: FairQueue): Promise<void> {
+  // The headers end the deadline for finding the content.
+  if (!reply.raw.headersSent) reply.raw.flushHeaders()
+
+  for await (const [start, end] of queue.slices(chunk.length, reply.request.abortController.signal)) {
+    const slice = Buffer.from(chunk.subarray(start, end))
+    // Only a full buffer starts the time limit of a slow reader, so do not wait before it is full.
+    if (reply.raw.writableNeedDrain) await writeAndRelease(reply, slice)
+    else reply.raw.write(slice)
+  }
+  release(chunk)
 }
 
 /** Resolves when the system has taken the chunk, or the connection is closed. */

@@ -6,6 +6,7 @@
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { checkHash, findEmptyBlock, multihashKey, multihashOf } from '@pinset/dag'
 import { type Logger, toError } from '@pinset/interface'
+import type { FairQueue } from '@pinset/resources'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 
@@ -38,6 +39,7 @@ export interface BitswapComponents {
   readonly libp2p: Libp2p
   readonly store: BlockStore
   readonly access: Access
+  readonly outsiderQueue?: FairQueue | undefined
   readonly logger: Logger
 }
 

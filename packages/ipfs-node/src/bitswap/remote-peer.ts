@@ -10,6 +10,7 @@
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { type Logger, toError } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
+import type { FairQueue } from '@pinset/resources'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 import { Uint8ArrayList } from 'uint8arraylist'
@@ -29,6 +30,8 @@ const MAX_READS = 8
 const MAX_QUEUED_BYTES = 4 << 20
 /** Limit of block bytes in one message. Other nodes accept 4 MiB, and a block has at most 2 MiB. */
 const MAX_MESSAGE_BYTES = 1 << 20
+/** The same under an upload limit. The receiver can use a block only when its whole message has arrived. */
+const MAX_LIMITED_MESSAGE_BYTES = 64 << 10
 const MAX_PRESENCES = 4096
 const MAX_REQUESTS = 4096
 const MAX_MISSING = 1024
@@ -58,6 +61,8 @@ export interface RemotePeerComponents {
   readonly libp2p: Libp2p
   readonly store: Pick<BlockStore, 'get' | 'size'>
   readonly access: Pick<Access, 'isMember' | 'isPublic'>
+  /** Undefined without an upload limit. */
+  readonly outsiderQueue?: FairQueue | undefined
   readonly logger: Logger
 }
 
@@ -174,6 +179,12 @@ export class RemotePeer {
     this.#missing.clear()
   }
 
+  /** Members are behind tunnels, which count their bytes already. */
+  get #uploadQueue(): FairQueue | undefined {
+    const { access, outsiderQueue } = this.#components
+    return outsiderQueue === undefined || access.isMember(this.id.toString()) ? undefined : outsiderQueue
+  }
+
   #mayGet(cid: CID): boolean {
     const { access } = this.#components
     return access.isMember(this.id.toString()) || access.isPublic(cid)
@@ -237,7 +248,7 @@ export class RemotePeer {
   async #sendAll(): Promise<void> {
     try {
       for (let message = this.#take(); message !== undefined; message = this.#take()) {
-        await this.#write(lengthPrefixed.encode.single(encodeMessage(message)))
+        await this.#write(message)
         this.#serve()
       }
     } catch (err) {
@@ -257,10 +268,11 @@ export class RemotePeer {
     for (const [key] of entries) this.#entries.delete(key)
     const presences = this.#presences
     this.#presences = []
+    const maxBytes = this.#uploadQueue === undefined ? MAX_MESSAGE_BYTES : MAX_LIMITED_MESSAGE_BYTES
     let bytes = 0
     let count = 0
     for (const { data } of this.#blocks) {
-      if (count > 0 && bytes + data.byteLength > MAX_MESSAGE_BYTES) break
+      if (count > 0 && bytes + data.byteLength > maxBytes) break
       bytes += data.byteLength
       count += 1
     }
@@ -270,7 +282,7 @@ export class RemotePeer {
     return { wantList, blocks, presences }
   }
 
-  async #write(frame: Parameters<Stream['send']>[0]): Promise<void> {
+  async #write(message: BitswapMessage): Promise<void> {
     const limit = (ms: number): AbortSignal =>
       AbortSignal.any([this.#closed.signal, this.#replaced.signal, AbortSignal.timeout(ms)])
     while (this.#stream?.status !== 'open') {
@@ -285,8 +297,18 @@ export class RemotePeer {
         if (connection === this.#connection) throw err
       }
     }
+
     const stream = this.#stream
-    if (!stream.send(frame)) await stream.onDrain({ signal: limit(SEND_TIMEOUT_MS) })
+    const send = async (bytes: Parameters<Stream['send']>[0]): Promise<void> => {
+      if (!stream.send(bytes)) await stream.onDrain({ signal: limit(SEND_TIMEOUT_MS) })
+    }
+
+    const frame = lengthPrefixed.encode.single(encodeMessage(message))
+    const queue = this.#uploadQueue
+    if (queue === undefined || message.blocks.length === 0) return await send(frame)
+    for await (const [start, end] of queue.slices(frame.byteLength, this.#closed.signal)) {
+      await send(frame.sublist(start, end))
+    }
   }
 }
 

@@ -11,6 +11,7 @@
  */
 import type { Writable } from 'node:stream'
 
+import type { UploadLimit } from '../upload-limit.ts'
 import type { Uplink } from './uplink.ts'
 
 const HEADER_BYTES = 4
@@ -151,7 +152,8 @@ export class Leg {
   }
 
   #pump(): void {
-    const { bucket, maxFrameBytes, minWindowBytes } = this.#uplink
+    const { limit, minWindowBytes } = this.#uplink
+    const maxFrameBytes = limit?.turnBytes ?? Infinity
     while (this.#socket.writable && !this.#isWaitingForTokens) {
       const [chunk] = this.#queue
       if (chunk === undefined) {
@@ -163,14 +165,14 @@ export class Leg {
       if (freeBytes <= 0) return
 
       const length = Math.min(chunk.bytes.length, maxFrameBytes, Math.max(MIN_FRAME_BYTES, Math.floor(freeBytes)))
-      if (bucket === undefined) this.#write(chunk, length)
-      else void this.#writeWithTokens(chunk, length, bucket)
+      if (limit === undefined) this.#write(chunk, length)
+      else void this.#writeWithTokens(chunk, length, limit)
     }
   }
 
-  async #writeWithTokens(chunk: Chunk, length: number, bucket: NonNullable<Uplink['bucket']>): Promise<void> {
+  async #writeWithTokens(chunk: Chunk, length: number, limit: UploadLimit): Promise<void> {
     this.#isWaitingForTokens = true
-    await bucket.removeTokens(length)
+    await limit.acquire(length)
     this.#isWaitingForTokens = false
     if (this.#socket.writable) this.#write(chunk, length)
     this.#pump()

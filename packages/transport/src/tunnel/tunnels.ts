@@ -89,7 +89,7 @@ export class Tunnels {
     this.#context = context
     this.#transport = transport
     this.#self = context.localPeer
-    this.#uplink = new Uplink(context.limits.tunnelBytesPerSecond, context.traffic.tunnel)
+    this.#uplink = new Uplink(context.limits.upload, context.traffic.tunnel)
 
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old connection may be dead without a sign, and then so are its tunnels.
