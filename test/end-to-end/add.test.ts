@@ -14,7 +14,7 @@ const cluster = await TestCluster.of(3)
 afterAll(() => cluster[Symbol.asyncDispose]())
 const [first, second, third] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
 
-/** A file of one block. */
+/** A file of one chunk. */
 function write(name: string): { readonly path: string; readonly bytes: Buffer } {
   const file = { path: join(cluster.directory, name), bytes: randomBytes(200_000) }
   writeFileSync(file.path, file.bytes)

@@ -152,7 +152,7 @@ export interface PinResult extends Written {
 export type UnpinResult = Pick<PinResult, 'pin' | 'revision'>
 
 /** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
-export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImported'> {
+export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImported' | 'separateAttributes'> {
   /**
    * Options of the new requests. With a name, the upload must be one file or folder. It is a new version, and inherits
    * the other options.

@@ -26,8 +26,8 @@ export interface Builder {
 }
 
 /**
- * Creates a builder that makes the same CIDs as `ipfs add` of Kubo 0.43 with these options. Equal blocks reach `put`
- * once for each use.
+ * Creates a builder that makes the same CIDs as `ipfs add` of Kubo 0.43 with these options, except with
+ * `separateAttributes`. Equal blocks reach `put` once for each use.
  *
  * @example
  *   const builder = createBuilder({ cidVersion: 1 }, (block) => void blocks.push(block))

@@ -6,6 +6,8 @@ import type { UnixfsNode } from './encode.ts'
 const EMPTY = new Uint8Array()
 /** A node of the trickle layout has this many subtrees of each depth. */
 const TRICKLE_REPEATS = 4
+/** For a smaller file, a second block takes too much time for the space that it may save. CIDs depend on this value. */
+const MIN_SEPARATE_BYTES = 64 << 10
 
 type Attributes = UnixfsNode['attributes']
 
@@ -40,7 +42,10 @@ class FileTree {
 
   /** All leaves have the same depth. The tree gets a new root whenever it is full. */
   async balanced(attributes: Attributes): Promise<Subtree> {
-    let root = await this.#firstLeaf(attributes)
+    const isSeparate = this.#separates(attributes)
+    let root = await this.#firstLeaf(isSeparate ? undefined : attributes)
+    if (isSeparate && this.#isAtEnd()) return await this.#parent([root], attributes)
+
     for (let depth = 1; this.#chunk !== undefined; depth += 1) {
       const children = await this.#fill([root], depth)
       root = await this.#parent(children, this.#isAtEnd() ? attributes : undefined)
@@ -60,6 +65,12 @@ class FileTree {
       }
     }
     return await this.#parent(children, attributes)
+  }
+
+  /** Whether these attributes must stay out of the block of the next chunk. */
+  #separates({ mtimeMs, mode }: Attributes = {}): boolean {
+    if (mtimeMs === undefined && mode === undefined) return false
+    return this.#writer.settings.separateAttributes && (this.#chunk ?? EMPTY).length >= MIN_SEPARATE_BYTES
   }
 
   #isAtEnd(): boolean {

@@ -23,6 +23,7 @@ export interface Settings {
   readonly directorySize: 'links' | 'block'
   readonly preserveMtime: boolean
   readonly preserveMode: boolean
+  readonly separateAttributes: boolean
 }
 
 /** Source: https://specs.ipfs.tech/ipips/ipip-0499/. */
@@ -78,5 +79,6 @@ export function resolveOptions(options: UnixfsOptions): Settings {
   }
   const chunker = parseChunker(options.chunker ?? profile.chunker)
   const limits = { maxFileLinks, maxDirectoryLinks, maxHamtFanout, directorySize: profile.directorySize }
-  return { cidVersion, hash, rawLeaves, chunker, layout, ...limits, preserveMtime, preserveMode }
+  const attributes = { preserveMtime, preserveMode, separateAttributes: options.separateAttributes ?? false }
+  return { cidVersion, hash, rawLeaves, chunker, layout, ...limits, ...attributes }
 }

@@ -48,6 +48,19 @@ describe('createBuilder', () => {
     for (const size of [7, 1000, 2500]) expect(await blocksOf(pieces(size))).toEqual(await blocksOf([content]))
   })
 
+  it.each([
+    [65_535, false],
+    [65_536, true],
+    [262_144, true],
+    [262_145, false],
+  ])('with separateAttributes, gives a dated file of %i bytes another CID: %s', async (bytes, differs) => {
+    const cidWith = async (separateAttributes: boolean): Promise<string> => {
+      const builder = createBuilder({ preserveMtime: true, separateAttributes }, ignore)
+      return (await builder.file([Buffer.alloc(bytes)], { mtimeMs: 1000 })).cid.toString()
+    }
+    expect((await cidWith(true)) !== (await cidWith(false))).toBe(differs)
+  })
+
   it('closes the source when a block cannot be stored', async () => {
     let isClosed = false
     function* endless(): Generator<Uint8Array> {

@@ -170,7 +170,7 @@ function isRoot(entry: AddedEntry, options: AddOptions): boolean {
 
 /** Refuses options that exclude each other. */
 function addOptionsFromQuery(query: QueryOf<(typeof CONTENT)['add']['query']>): AddOptions {
-  const options = chosenUnixfsOptions(query)
+  const options = { ...chosenUnixfsOptions(query), separateAttributes: true }
   resolveOptions(options)
   if (query.format !== 'car') return options
   if (options.wrapWithDirectory === true) {

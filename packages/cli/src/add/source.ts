@@ -250,7 +250,7 @@ export function racyMs({ mtimeMs, ctimeMs }: Stats): number {
   return Math.max(0, changedMs + tickMs - nowMs)
 }
 
-/** Without the usual permissions, because they need no space, and all IPFS nodes then make the same CID. */
+/** Without the usual permissions, because they need no space. */
 export function attributesOf(stats: Stats): FileAttributes {
   if (process.platform === 'win32') return { mtimeMs: stats.mtimeMs } // Windows reports that everybody may write
   const mode = (stats.mode & 0o777) | 0o400

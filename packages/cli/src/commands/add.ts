@@ -340,6 +340,7 @@ function unixfsOptions(flags: AddFlags): UnixfsOptions {
     rawLeaves: flags.rawLeaves,
     preserveMtime: flags.preserve,
     preserveMode: flags.preserve,
+    separateAttributes: true,
     ...(flags.cidVersion === undefined ? {} : { cidVersion: flags.cidVersion === '1' ? 1 : 0 }),
   }
 }

@@ -3,7 +3,7 @@
  *
  * - An entry that cannot be read or written is reported, and the others are saved.
  * - Content that is on the disk already is compared with its hashes, and not fetched. Only `replace` changes it.
- * - A file of several blocks gets its name when it is complete. Until then it is hidden, and the next run continues it.
+ * - A file of several parts gets its name when it is complete. Until then it is hidden, and the next run continues it.
  * - Nothing is written outside of the target: every folder on a path was created or checked here, no folder is ever
  *   replaced, and no file is opened through a link.
  * - Permissions follow the umask. The owner can always read files and change folders.
@@ -281,10 +281,22 @@ class Unpacker {
   }
 
   #writeFile(path: Buffer, node: FileNode): void {
+    const [part] = partsOf(node, 0)
+    // On Windows, the write would follow a link that another entry makes before the part arrives.
+    if (part?.bytes === node.bytes && process.platform !== 'win32') return this.#addOnlyPart(path, node, part)
     if (node.parts.length > 0) return this.#begin(new TargetFile(path, node, 'create'))
     writeSmallFile(path, node)
     this.#advance(node.bytes)
     this.#count(node.bytes, false)
+  }
+
+  /** A small file with its date in a separate block needs no hidden file. */
+  #addOnlyPart(path: Buffer, node: FileNode, part: PlacedPart): void {
+    const run = (block: Uint8Array): void => {
+      const { data, parts } = decodePart(part, block)
+      this.#writeFile(path, { ...node, data, parts })
+    }
+    this.#stack.push({ path, cid: part.cid, bytes: Math.min(part.bytes, 1 << 20), run })
   }
 
   #begin(file: TargetFile): void {

@@ -173,6 +173,13 @@ export interface UnixfsOptions {
    * @default false
    */
   readonly preserveMode?: boolean | undefined
+  /**
+   * Give the date and permissions of a small file a block of their own, so that a change does not store the content
+   * again. Such a file has another CID than in Kubo. The REST API always does this, and the IPFS proxy never.
+   *
+   * @default false
+   */
+  readonly separateAttributes?: boolean | undefined
 }
 
 /** How the entries of an upload become content. */
