@@ -144,7 +144,7 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-size-counts-for-nobody-else',
     file: `${machine}/owner-table.ts`,
-    find: 'const owners = isResized ?',
+    find: 'const owners = isForAll ?',
     replace: 'const owners = false ?',
     harm: 'A size that arrives after its pin counts for no quota.',
   },
@@ -172,8 +172,8 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-quota-forbids-changes',
     file: `${machine}/owner-table.ts`,
-    find: 'needed > 0 && bytes + needed',
-    replace: 'bytes + needed',
+    find: 'needed > 0 && bytes + metadataBytes + needed',
+    replace: 'bytes + metadataBytes + needed',
     harm: 'A user over the quota cannot give a pin an expiry, or let retention remove old versions.',
   },
 ]

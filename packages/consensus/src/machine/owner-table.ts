@@ -23,6 +23,7 @@ const ownerRow = createCodec(
     lastCreatedMs: logField.timeMs,
     settings: field.int(),
     cids: field.int(),
+    metadataBytes: field.int(),
   }),
 )
 type OwnerRow = ValueOf<typeof ownerRow>
@@ -36,9 +37,12 @@ const UNUSED: OwnerRow = Object.freeze({
   lastCreatedMs: 0,
   settings: 0,
   cids: 0,
+  metadataBytes: 0,
 })
 /** How far creation times may run ahead of the leader's clock to stay unique. */
 const MAX_AHEAD_MS = 10_000
+/** So much metadata of each request is free. So content as large as a quota fits with the usual options. */
+const FREE_METADATA_BYTES = 500
 
 /** By owner. The empty owner stands for the administrators. */
 export const OWNERS: Table<OwnerRow> = { name: 'owner', encodeLater: true, ...ownerRow }
@@ -48,8 +52,10 @@ export const OWNERS: Table<OwnerRow> = { name: 'owner', encodeLater: true, ...ow
  * @throws {CorruptError} when the bytes are no row of an owner.
  */
 export function decodeUsage(key: Uint8Array, value: Uint8Array | undefined): OwnerUsage {
-  const { pins, bytes, unknownSizes, maxPins, maxBytes } = value === undefined ? UNUSED : ownerRow.decode(value)
-  return { owner: Buffer.from(key).toString(), pins, bytes, unknownSizes, maxPins, maxBytes }
+  const { pins, bytes, metadataBytes, unknownSizes, maxPins, maxBytes } =
+    value === undefined ? UNUSED : ownerRow.decode(value)
+  const usage = { owner: Buffer.from(key).toString(), pins, bytes, unknownSizes, maxPins, maxBytes }
+  return metadataBytes === 0 ? usage : { ...usage, bytes: addBytes(bytes, metadataBytes), metadataBytes }
 }
 
 export function setQuota(rows: Rows, owner: string, { maxPins, maxBytes }: QuotaChange): void {
@@ -76,14 +82,15 @@ export function findQuotaRefusal(
   before: PinRecord | undefined,
   after: PinRecord,
 ): string | null {
-  const { pins, bytes, maxPins, maxBytes } = readOwner(rows, owner)
+  const { pins, bytes, metadataBytes, maxPins, maxBytes } = readOwner(rows, owner)
   if (maxPins === null && maxBytes === null) return null
   const [old, next] = [ownedBy(before, owner), ownedBy(after, owner)]
   const more = difference(old, next)
   if (maxPins !== null && more.pins > 0 && pins + more.pins > maxPins) return REFUSALS.pinQuota
   // Content of unknown size needs at least one byte.
-  const needed = old?.pin.mode === next?.pin.mode ? more.bytes : Math.max(more.bytes, 1)
-  return maxBytes !== null && needed > 0 && bytes + needed > maxBytes ? REFUSALS.byteQuota : null
+  const contentBytes = old?.pin.mode === next?.pin.mode ? more.bytes : Math.max(more.bytes, 1)
+  const needed = contentBytes + more.metadataBytes
+  return maxBytes !== null && needed > 0 && bytes + metadataBytes + needed > maxBytes ? REFUSALS.byteQuota : null
 }
 
 /** Counts a change of a pin. A new size or new allocations count for all its owners. */
@@ -108,6 +115,7 @@ export function countUsage(
       pins: row.pins + more.pins,
       cids: row.cids + Number(next !== undefined) - Number(old !== undefined),
       bytes: addBytes(row.bytes, more.bytes),
+      metadataBytes: addBytes(row.metadataBytes, more.metadataBytes),
       unknownSizes: row.unknownSizes + more.unknownSizes,
     })
   }
@@ -134,12 +142,25 @@ function isStoredAlike(a: Pin, b: Pin): boolean {
 function difference(
   before: PinRecord | undefined,
   after: PinRecord | undefined,
-): Pick<OwnerRow, 'pins' | 'bytes' | 'unknownSizes'> {
+): Pick<OwnerRow, 'pins' | 'bytes' | 'metadataBytes' | 'unknownSizes'> {
   const unknown = (record: PinRecord | undefined): number =>
     Number(record !== undefined && record.pin.bytes === undefined)
   return {
     pins: (after?.requests.length ?? 0) - (before?.requests.length ?? 0),
     bytes: (after?.pin.bytes ?? 0) - (before?.pin.bytes ?? 0),
+    metadataBytes: countMetadataBytes(after) - countMetadataBytes(before),
     unknownSizes: unknown(after) - unknown(before),
   }
+}
+
+/** Origins count too, because they can be as large. */
+function countMetadataBytes(record: PinRecord | undefined): number {
+  let sum = 0
+  for (const { metadata, origins } of record?.requests ?? []) {
+    let bytes = 0
+    for (const [key, value] of Object.entries(metadata)) bytes += Buffer.byteLength(key) + Buffer.byteLength(value)
+    for (const origin of origins) bytes += Buffer.byteLength(origin)
+    sum += Math.max(0, bytes - FREE_METADATA_BYTES)
+  }
+  return sum
 }

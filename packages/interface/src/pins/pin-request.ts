@@ -176,6 +176,8 @@ export type RequestSelection =
 /** What the requests of one owner use, and may use. */
 export interface OwnerUsage extends SizeSum {
   readonly owner: string
+  /** The part of `bytes` that is large metadata of the requests, and not content. Missing: none. */
+  readonly metadataBytes?: number
   /** The number of requests. */
   readonly pins: number
   /** Null: no limit. */
