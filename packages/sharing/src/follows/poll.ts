@@ -46,6 +46,8 @@ export class Poll {
   readonly signal: AbortSignal
   /** The pins of earlier polls without a verified copy. */
   overdue = 0
+  /** The length of a public list of which no pin fits into the quota. */
+  unfitting = 0
   #seen: Seen
   #skipped = 0
   #firstSkipped: string | undefined
@@ -68,6 +70,8 @@ export class Poll {
     return [
       this.#seen.wentBack && WENT_BACK,
       this.#skipped > 0 && `cannot copy ${countText(this.#skipped, 'pin')}: ${this.#firstSkipped}`,
+      this.unfitting > 0 &&
+        `0 of ${countText(this.unfitting, 'pin')} fit into the quota of the follow; raise its --max-bytes`,
       this.overdue > 0 &&
         `the content of ${countText(this.overdue, 'pin')} has not arrived yet; \`pinset status\` shows why`,
     ].filter((problem) => problem !== false)

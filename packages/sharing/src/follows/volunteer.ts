@@ -49,6 +49,8 @@ interface Plan {
   readonly surplus: Set<string>
   /** The part of `surplus` that the list lacks. Other copies go only for room. */
   readonly unlisted: Set<string>
+  /** See `Poll.unfitting`. */
+  readonly unfitting: number
 }
 
 /** The result of step 1. */
@@ -98,6 +100,7 @@ export class Volunteer {
     const unwanted = lacking.filter(({ cid }) => !plan.unlisted.has(cidText(cid)))
     if (!poll.seen.wentBack) await unpin(poll, unwanted)
     poll.overdue = unknownSizes - lacking.length
+    poll.unfitting = plan.unfitting
   }
 
   /** Asks the source for its list, and sets the time of the next poll. */
@@ -196,7 +199,16 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
   }
 
   const unlisted = new Set(surplus.filter((cid) => !all.has(cid)))
-  return { root, denylist: readDenylist(consensus), share, wanted, surplus: new Set(surplus.toReversed()), unlisted }
+  const unfitting = share?.isEmpty === true ? all.size : 0
+  return {
+    root,
+    denylist: readDenylist(consensus),
+    share,
+    unfitting,
+    wanted,
+    surplus: new Set(surplus.toReversed()),
+    unlisted,
+  }
 }
 
 /** Looks only at the changes of the list. Undefined: the share needs the whole list. */
@@ -204,6 +216,8 @@ async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefine
   const { share, wanted, surplus, unlisted } = plan
   const changes = share === undefined || list.changes.size === 0 ? list.changes : await share.update(list.changes)
   if (changes === undefined) return undefined
+  // Only the whole list tells how many pins do not fit.
+  if (share?.isEmpty === true && list.changes.size > 0) return undefined
 
   for (const [cid, bytes] of changes) {
     const [from, to] = bytes === null ? [wanted, surplus] : [surplus, wanted]
@@ -215,7 +229,7 @@ async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefine
     if (bytes === null && surplus.has(cid)) unlisted.add(cid)
     else unlisted.delete(cid)
   }
-  return { ...plan, root: list.root }
+  return { ...plan, root: list.root, unfitting: share?.isEmpty === true ? plan.unfitting : 0 }
 }
 
 /** The requests outside of the share. The plan forgets those that are gone. */

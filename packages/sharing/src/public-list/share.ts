@@ -40,6 +40,10 @@ export class Share {
     return this.#room
   }
 
+  get isEmpty(): boolean {
+    return this.#chosen.size === 0
+  }
+
   /**
    * Turns changes of the list into changes of the share. The first call needs the whole list.
    *
