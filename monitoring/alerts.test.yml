@@ -43,7 +43,8 @@ tests:
       - { series: 'process_open_fds{job="pinset", instance="alice"}', values: '90x420' }
       - { series: 'process_max_fds{job="pinset", instance="alice"}', values: '1024x420' }
       - { series: 'pinset_ipfs_up{job="pinset", instance="alice"}', values: '1x420' }
-      - { series: 'pinset_ipfs_free_bytes{job="pinset", instance="alice"}', values: '50e9x420' }
+      - { series: 'pinset_ipfs_free_bytes{job="pinset", instance="alice"}', values: '1e9x420' }
+      - { series: 'pinset_ipfs_reclaimable_bytes{job="pinset", instance="alice"}', values: '20e9x420' }
       - { series: 'pinset_ipfs_used_bytes{job="pinset", instance="alice"}', values: '50e9x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="alice", status="pinned"}', values: '0+1x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="alice", status="pinning"}', values: '9x297 0x4 9x119' }
@@ -121,6 +122,7 @@ tests:
       - { series: 'pinset_problem{job="pinset", instance="heidi", feature="follow", subject="docs"}', values: '1x420' }
       - { series: 'pinset_ipfs_free_bytes{job="pinset", instance="ivan"}', values: '1e9x420' }
       - { series: 'pinset_ipfs_used_bytes{job="pinset", instance="ivan"}', values: '99e9x420' }
+      - { series: 'pinset_ipfs_reclaimable_bytes{job="pinset", instance="ivan"}', values: '0x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="ivan", status="pin_error"}', values: '4x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="ivan", status="pin_queued"}', values: '3x420' }
       - { series: 'pinset_copies{job="pinset", instance="ivan", state="damaged"}', values: '1x420' }

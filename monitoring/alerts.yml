@@ -176,7 +176,9 @@ groups:
             names the ports that you have to open.
 
       - alert: PinsetIpfsDiskNearlyFull
-        expr: pinset_ipfs_free_bytes / (pinset_ipfs_free_bytes + pinset_ipfs_used_bytes) < 0.05
+        expr: >-
+          (pinset_ipfs_free_bytes + pinset_ipfs_reclaimable_bytes)
+          / (pinset_ipfs_free_bytes + pinset_ipfs_used_bytes) < 0.05
         for: 15m
         labels:
           severity: warning

@@ -95,7 +95,7 @@ describe.skipIf(!canMount)('a peer whose disk is full', () => {
     await peer.must('add', ...paths.slice(0, 3))
     const refused = await peer.cli('add', join(cluster.directory, 'four'))
     expect(refused.code).toBe(2)
-    expect(refused.stderr).toMatch(/disk of the IPFS node is full. Remove pins/)
+    expect(refused.stderr).toMatch(/disk of the IPFS node (is|would be) full. Remove pins/)
 
     await peer.must('pin', 'rm', 'one', '--wait')
     const added = await peer.must('add', ...paths.slice(1))

@@ -14,7 +14,7 @@ const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
 export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-deletes-shared-blocks',
-    file: `${node}/blockstore/collect-garbage.ts`,
+    file: `${node}/blockstore/measure-leases.ts`,
     find: 'NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)\n  AND ',
     replace: '',
     harm: 'The removal of one version deletes the files that other versions have too.',

@@ -42,8 +42,8 @@ export const uploadMutants: readonly Mutant[] = [
   {
     id: 'content-gc-evicts-for-a-refused-upload',
     file: 'packages/ipfs-node/src/blockstore/collect-garbage.ts',
-    find: 'canFit ? 0 : Infinity',
-    replace: 'canFit ? 0 : 0',
+    find: '!(await this.#canUploadFit())',
+    replace: 'false',
     harm: 'One upload that is too large deletes all removed files.',
     test: { file: FULL_STORE, name: 'cannot fit' },
   },

@@ -242,10 +242,13 @@ describe('a followed list', () => {
     const { '': film } = await home.add('root', 'name=film', { film: randomBytes(4 << 20) })
     const notes = await Promise.all([1, 2, 3].map((n) => home.add('root', `name=${n}`, { 'a/b/c': randomBytes(100) })))
 
+    const { '': draft } = await box.add('root', 'no-pin=true', { draft: randomBytes(1000) })
+
     const problem = await poll({ ...options, source: home.urls.api, token: home.tokens.reader })
 
     expect(problem).toContain(`cannot copy 1 pin: ${film}`)
     expect(problem).toContain(reason)
+    expect(await isStored(draft), 'nothing is deleted for the large pin').toBe(true)
     for (const note of notes) await box.untilPinned(note[''])
     await box.admin.rmFollow(options.name, { removePins: true })
   })
@@ -468,6 +471,15 @@ describe('a poll that copies content', () => {
 })
 
 describe('a volunteer', () => {
+  it('says when no pin fits', async () => {
+    const { follow, point } = await offerName('films')
+    const { block } = await updateList(undefined, new Map([[inline('film'), 20e6]]), offer)
+    await point(`${block.cid.toString()}/pinset-list-v1`)
+
+    expect(await poll({ ...follow, maxBytes: 10e6 })).toContain('0 of 1 pin fit')
+    expect(await poll({ ...follow, maxBytes: 30e6 })).toBe('')
+  })
+
   it('evicts only for room', async () => {
     const { follow, point } = await offerName('maps')
     const cidsOf = (letters: string): string[] => letters.split('').map((letter) => inline(`map ${letter}`))

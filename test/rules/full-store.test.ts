@@ -83,6 +83,37 @@ describe('a full store', () => {
     },
   )
 
+  it('refuses an upload that exceeds the whole store before its first byte, with the sizes', async () => {
+    const { cid, car } = await folderToCar({ note: randomBytes(KB) })
+    const { status, text } = await peer.addCar('bob', 'expected-bytes=3000000', car)
+
+    expect([status, text]).toEqual([507, expect.stringContaining('needs 3.0 MB, but there is room for 1.2 MB')])
+    expect(await peer.admin.has([cid, removed])).toEqual([false, true])
+  })
+
+  it('deletes no upload without a pin for an upload that cannot fit', async () => {
+    const { '': draft } = await peer.add('bob', 'no-pin=true', { draft: randomBytes(100 * KB) })
+    await expect(peer.add('bob', '', { film: randomBytes(1500 * KB) })).rejects.toThrow('needs 1.5 MB')
+
+    expect(await peer.admin.has([draft, removed])).toEqual([true, true])
+  })
+
+  it('takes pinned content again, although it is larger than the room', async () => {
+    const film = randomBytes(1000 * KB)
+    const { '': cid } = await peer.add('bob', 'name=film', { film })
+    await peer.untilPinned(cid)
+
+    expect((await peer.add('bob', 'name=copy', { film }))['']).toBe(cid)
+    await remove(cid)
+  })
+
+  it('shows the removed content as reclaimable, without the blocks that a pin shares', async () => {
+    const du = (): Promise<string> => peer.must(['du', '--by', 'peer'])
+    await expect.poll(du, { timeout: 15_000 }).toMatch(/80\d\S* kB\s+60\d\S* kB\s+(59\d|600)\S* kB/u)
+
+    expect((await peer.admin.id()).storage?.reclaimableBytes).toBeCloseTo(600 * KB, -4)
+  })
+
   it('keeps the parts of an upload until its root comes', async () => {
     const { cid, blocks } = await folderToCar({ film: randomBytes(1100 * KB) })
     for (const block of blocks) await peer.addCar('bob', '', blocksToCar([], [block]))

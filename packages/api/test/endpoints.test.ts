@@ -28,7 +28,11 @@ describe('endpoints/peers.ts', () => {
       ipfs: { id: ipfsId, addresses: [addressOf(ipfsId)], error: '' },
       gateway: shared.peers[0].urls.gateway,
       peername: 'p0',
-      storage: { used_bytes: expect.any(Number), free_bytes: expect.any(Number) },
+      storage: {
+        used_bytes: expect.any(Number),
+        free_bytes: expect.any(Number),
+        reclaimable_bytes: expect.any(Number),
+      },
       tags: { site: 'berlin' },
       pins: {},
       arriving_bytes: 0,

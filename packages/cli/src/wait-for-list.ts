@@ -12,7 +12,7 @@ import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { visible } from './output/format.ts'
 import { fetchedOn, problemsOf } from './views/status-list.ts'
-import { MOST_IDLE_MS } from './wait.ts'
+import { MOST_IDLE_MS, retryFailed } from './wait.ts'
 
 /** The CIDs of a batch are in the URL, and a reverse proxy may limit it to 8 KiB. */
 const BATCH_CHARACTERS = 7500
@@ -188,7 +188,7 @@ class ListWait {
     this.missing.set(key, { name: info.name, copies, bytes, reason, hasFailed, isRetried })
     if (bytes > before.bytes || isRetried !== before.isRetried) this.#changedMs = performance.now()
     // The error may be from an earlier import, and the next attempt some minutes away.
-    if (isRetried !== before.isRetried) await this.#context.client.recover(info.cid, { signal })
+    if (isRetried !== before.isRetried) await retryFailed(this.#context, info, signal)
     return undefined
   }
 

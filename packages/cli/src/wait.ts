@@ -100,7 +100,7 @@ export async function waitForStatus(
       if (progress.done >= progress.wanted) return { info, summary: `${label}: ${progress.text}` }
       if (retries && info.peers.some(({ status, error }) => status !== 'cluster_error' && error !== '')) {
         retries = false
-        await client.recover(cid, { signal })
+        await retryFailed(context, info, signal)
       }
       check?.(info, progress)
       if (context.progress.isShown || waitedMs >= nextLineMs) {
@@ -302,4 +302,14 @@ function whatStays(context: Context, label: string, { target }: Pick<WaitOptions
   return target === 'pinned'
     ? `it stays in the pinset, and the peers go on; see ${commandText('status', context.options.owner, label)}`
     : 'it is out of the pinset, and the peers go on'
+}
+
+/** `recover` also fetches a pin that looks too large, which may cost removed content. Only a person decides that. */
+export async function retryFailed(
+  { client }: Context,
+  { cid, peers }: GlobalPinInfo,
+  signal: AbortSignal,
+): Promise<void> {
+  if (peers.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')) await client.retry([cid], { signal })
+  else await client.recover(cid, { signal })
 }

@@ -165,7 +165,7 @@ describe('commands/peers.ts', () => {
     const print = async (...argv: string[]): Promise<string> =>
       (await pinset(argv)).stdout
         .replaceAll(/tcp\/\d+/gu, 'tcp/PORT')
-        .replaceAll(/[\d.]+ \w?B (?=used|free)/gu, 'SIZE ')
+        .replaceAll(/[\d.]+ \w?B (?=pinned|reclaimable|free)/gu, 'SIZE ')
     const block = (index: number): string =>
       [
         `${PEERS[index]} | p${index} | Sees 2 other peers`,
@@ -173,7 +173,7 @@ describe('commands/peers.ts', () => {
         `    - /ip4/127.0.0.1/tcp/PORT/p2p/${PEERS[index]}`,
         `  > IPFS: ${nodes[index]}`,
         `    - /ip4/127.0.0.1/tcp/PORT/p2p/${nodes[index]}`,
-        '  > Storage: SIZE used, SIZE free',
+        '  > Storage: SIZE pinned, SIZE reclaimable, SIZE free',
         '  > Tags: site=berlin',
         `  > Build: ${cluster.version()}`,
         '',

@@ -72,7 +72,7 @@ function delayUnpins(): void {
 
 describe.each<[string, () => Promise<unknown>]>([
   ['on request', () => tracker.guardCollection((options) => node.ipfs.collectGarbage(options), signal)],
-  ['that the node wants', () => must(node.running).garbage.freeUpSpace(Infinity)],
+  ['that the node wants', () => must(node.running).garbage.freeUpSpace(Number.MAX_SAFE_INTEGER, 1)],
 ])('a garbage collection %s', (_, collect) => {
   it('keeps the stored content of pins that wait, also if they have moved meanwhile', async () => {
     const [garbage, waiting, moved] = [leaf(), leaf(), leaf()]

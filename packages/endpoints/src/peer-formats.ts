@@ -25,7 +25,14 @@ const PEER_FIELDS = renamed(
     /** Addition: true if the IPFS node keeps nothing private, as a Kubo does. Otherwise missing. */
     serves_everybody: optional(z.boolean()),
     /** Addition: the storage of the IPFS node. */
-    storage: optional(renamed({ used_bytes: integer, free_bytes: integer })),
+    storage: optional(
+      renamed({
+        used_bytes: integer,
+        free_bytes: integer,
+        reclaimable_bytes: optional(integer),
+        limit: optional(text),
+      }),
+    ),
     /** Addition: properties of this peer. */
     tags: omitEmpty(textRecord, {}),
     /** Addition: the URL of the public gateway. Missing if it is off. */

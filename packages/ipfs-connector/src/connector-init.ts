@@ -3,7 +3,7 @@ export interface ConnectorInit {
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
   /**
-   * The setting `ipfs.storageMax`. The built-in node has to get it, too.
+   * The setting `ipfs.storageMax`. Only for a Kubo: the built-in node gets it by itself.
    *
    * @default no limit
    */

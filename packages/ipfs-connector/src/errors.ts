@@ -1,12 +1,5 @@
 /** The errors and advice that both adapters give. */
-import {
-  CHECK_THE_CID,
-  IncompleteDagError,
-  IpfsError,
-  isErrorCode,
-  NoSpaceError,
-  StoppedError,
-} from '@pinset/interface'
+import { CHECK_THE_CID, IncompleteDagError, IpfsError, isErrorCode, StoppedError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 
 export const NOT_FOUND = `Maybe no IPFS node that can be reached has it. ${CHECK_THE_CID}`
@@ -62,8 +55,4 @@ export function isConnectionError(error: unknown): error is NodeJS.ErrnoExceptio
 /** Names a limit for people. */
 export function limitText(bytes: number, setting = 'the setting ipfs.storageMax'): string {
   return `the storage limit of ${bytesText(bytes)} (${setting})`
-}
-
-export function diskFull(): NoSpaceError {
-  return new NoSpaceError('The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.')
 }

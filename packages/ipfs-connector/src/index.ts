@@ -4,6 +4,6 @@ export type { CallMessage, CallName, CallProgress, CallRequest, CallResult, Node
 export { FrameSocket, malformedFrame } from './built-in/frame-socket.ts'
 export { type FileRange, RangeReader } from './built-in/range-reader.ts'
 export { readDeclaredBytes } from './content/node-content.ts'
-export { diskFull, incompleteDag } from './errors.ts'
+export { incompleteDag, limitText } from './errors.ts'
 export { KuboConnector, type KuboConnectorInit } from './kubo/kubo-connector.ts'
 export { KuboDeniedError } from './kubo/rpc-client.ts'

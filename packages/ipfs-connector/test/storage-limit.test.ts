@@ -5,7 +5,7 @@ import { StorageLimit } from '../src/kubo/storage-limit.ts'
 
 it('removes a pin that Kubo has finished when the limit stops the check of its blocks', async () => {
   let isPinned = false
-  const limit = new StorageLimit(async () => ({ usedBytes: 0, freeBytes: isPinned ? 0 : 1000 }))
+  const limit = new StorageLimit(async () => ({ usedBytes: 0, freeBytes: isPinned ? 0 : 1000, limit: 'its limit' }))
   const pinning = limit.pin({
     async run(signal) {
       isPinned = true
@@ -17,7 +17,8 @@ it('removes a pin that Kubo has finished when the limit stops the check of its b
     undo: async () => {
       isPinned = false
     },
-    declaredBytes: async () => 0,
+    hasFirstBlock: async () => true,
+    findRefusal: async () => undefined,
   })
   await expect(pinning).rejects.toThrow(/would exceed/u)
   expect(isPinned).toBe(false)

@@ -134,6 +134,51 @@ describe('a write that does not fit', () => {
   })
 })
 
+describe('the reclaimable bytes', () => {
+  /** In kB, without the bytes of roots and headers. */
+  async function report(): Promise<number> {
+    skippedMs += MINUTE_MS
+    const { reclaimableBytes = 0 } = await node.store.reportStorage()
+    return 10 * Math.floor(reclaimableBytes / (10 * KB))
+  }
+
+  it('follow pins and unpins, and count a shared block once, also after a restart', async () => {
+    await start()
+    const shared = createLeaf()
+    const [first, second] = [await pin(createDag(20 * KB, [shared])), createDag(40 * KB, [shared])]
+    await upload(second.blocks)
+    expect(await report()).toBe(40)
+    await pin(second)
+    expect(await report()).toBe(0)
+    remove(first)
+    expect(await report()).toBe(20)
+    remove(second)
+    await node.close()
+    await start()
+    expect(await report()).toBe(70)
+  })
+
+  it('leave out a running fetch', async () => {
+    await start()
+    const { cid, blocks } = createDag(30 * KB)
+    const fetch = node.store.begin(cid)
+    for (const block of blocks.slice(1)) await fetch.put(block.cid, block.bytes)
+    await fetch.flush()
+    expect(await report()).toBe(0)
+    fetch[Symbol.dispose]()
+    expect(await report()).toBe(20)
+  })
+
+  it('are not counted again while nothing changes', async () => {
+    await start()
+    remove(await pin(createDag(30 * KB)))
+    await report()
+    const all = vi.spyOn(node.store.db, 'all')
+    expect(await report()).toBe(30)
+    expect(all.mock.calls.filter(([sql]) => sql.includes('links'))).toEqual([])
+  })
+})
+
 describe('an almost full disk', () => {
   it('keeps removed content while a young upload without a pin has the space', async () => {
     await start({ maxBytes: 1000 * KB })

@@ -1,6 +1,6 @@
 /** Sums the sizes of pins. The sums by owner and by peer come from counters in the pinset. */
 import type { USAGE } from '@pinset/endpoints'
-import type { Cluster, IndexedRequest, Pin, PinRecord, PinsetView, Usage } from '@pinset/interface'
+import type { Cluster, IndexedRequest, IpfsStorage, Pin, PinRecord, PinsetView, Usage } from '@pinset/interface'
 import { cidText, inBatches, isAllocatedTo, ownedBy } from '@pinset/model'
 
 import type { Call, Handlers } from '../endpoint.ts'
@@ -28,7 +28,7 @@ export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
       } else {
         for (const line of await byPeer(view, cluster, call)) {
           const storage = peers.find(({ id }) => id === line.peerId)?.storage
-          yield storage ? { ...line, diskBytes: storage.usedBytes, freeBytes: storage.freeBytes } : line
+          yield storage ? { ...line, ...describeDisk(storage) } : line
         }
       }
     }
@@ -42,8 +42,8 @@ export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
  */
 async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usage> {
   const unnamed = new Map<string, Sum>()
-  for await (const { owner, pins, bytes, unknownSizes } of view.usages({ signal })) {
-    unnamed.set(owner, { pins, bytes, unknownSizes })
+  for await (const { owner, pins, bytes, metadataBytes = 0, unknownSizes } of view.usages({ signal })) {
+    unnamed.set(owner, { pins, bytes: bytes - metadataBytes, unknownSizes })
   }
 
   let line: (Sum & { readonly name: string; readonly owner: string }) | undefined
@@ -106,6 +106,10 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
     }
   }
   return lines
+}
+
+function describeDisk({ usedBytes, freeBytes, reclaimableBytes }: IpfsStorage): Partial<Usage> {
+  return { diskBytes: usedBytes, freeBytes, ...(reclaimableBytes !== undefined && { reclaimableBytes }) }
 }
 
 function emptySum(): Sum {

@@ -23,11 +23,17 @@ const COLUMNS: Readonly<Record<UsageGroup, readonly Column<Usage>[]>> = {
   peer: [{ title: 'PEER', least: 12, cell: ({ name, peerId = '' }) => name || peerId }, PINS, SIZE],
 }
 const DISK_COLUMNS: readonly Column<Usage>[] = [
-  { title: 'ON DISK', least: 7, cell: ({ diskBytes }) => sizeText(diskBytes) },
+  {
+    title: 'PINNED',
+    least: 7,
+    cell: ({ diskBytes, reclaimableBytes = 0 }) => sizeText(diskBytes && diskBytes - reclaimableBytes),
+  },
+  { title: 'RECLAIMABLE', least: 11, cell: ({ reclaimableBytes }) => sizeText(reclaimableBytes) },
   { title: 'FREE', least: 7, cell: ({ freeBytes }) => sizeText(freeBytes) },
 ]
 
 const SHARED = 'SIZE counts shared blocks once for each CID, and versions share most of their blocks.'
+const DISK = 'PINNED counts each block once, and the garbage of a Kubo. New pins can use RECLAIMABLE and FREE.'
 
 export const DU: Command = {
   description: 'Show how large the pins of each name, owner or peer are',
@@ -48,7 +54,7 @@ async function du(context: Context, { by }: { readonly by: UsageGroup }): Promis
   const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
   await context.printTable(columns, usages)
   if (by === 'peer') {
-    return context.note(seesDisks ? `${SHARED} ON DISK counts each block once, and includes garbage.` : SHARED)
+    return context.note(seesDisks ? `${SHARED} ${DISK}` : SHARED)
   }
   const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)
   const total = sumText({ bytes: sum('bytes'), unknownSizes: sum('unknownSizes') })

@@ -43,7 +43,12 @@ export async function copyPins(
   const { client, progress } = context
   // These CAR files have no roots, and their pins are recorded already.
   const uploadId = randomUUID()
-  const destination: Destination = { ...client, store: async (car) => await client.addCar(car, { uploadId }) }
+  const destination: Destination = {
+    ...client,
+    store: async (car) => await client.addCar(car, { uploadId }),
+    // Not every user may see the disk.
+    storage: async () => (await client.id().catch(() => undefined))?.storage ?? undefined,
+  }
   const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
     progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),
   ).catch((error: unknown) => {

@@ -19,6 +19,7 @@ import {
   numberText,
   obstacleTexts,
   ownerToName,
+  storageText,
 } from '@pinset/model'
 
 type NamedPeer = Parameters<typeof nameOf>[0]
@@ -67,9 +68,7 @@ export function peerText(peer: PeerInfo): string {
     '  > Addresses:',
     ...addressLines(peer.addresses),
     ...ipfs,
-    ...(peer.storage === null
-      ? []
-      : [`  > Storage: ${bytesText(peer.storage.usedBytes)} used, ${bytesText(peer.storage.freeBytes)} free`]),
+    ...(peer.storage === null ? [] : [`  > Storage: ${storageText(peer.storage)}`]),
     ...(Object.keys(peer.tags).length === 0 ? [] : [`  > Tags: ${tagsText(peer.tags)}`]),
     `  > Build: ${peer.version}`,
   )

@@ -12,6 +12,7 @@ import {
   messageOf,
   type Startable,
 } from '@pinset/interface'
+import { spaceOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 
 export interface IpfsWatchInit {
@@ -47,6 +48,8 @@ export type IpfsHealth =
   | { readonly identity: IpfsIdentity; readonly error: '' }
   | { readonly identity: null; readonly error: string }
 
+const SOON_MS = 1_000
+
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
   /** See `IpfsState.routingError`. */
@@ -65,6 +68,7 @@ export class IpfsWatch implements Startable {
   #earlierDamage = 0
   #storage: { readonly value: IpfsStorage; readonly atMs: number } | null = null
   #checking: Promise<IpfsHealth> | null = null
+  #soon: NodeJS.Timeout | undefined
 
   constructor(components: IpfsWatchComponents, init: IpfsWatchInit = {}) {
     this.#components = components
@@ -79,6 +83,7 @@ export class IpfsWatch implements Startable {
 
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the peer is stopping'))
+    clearTimeout(this.#soon)
     await this.#worker.stop()
   }
 
@@ -106,6 +111,20 @@ export class IpfsWatch implements Startable {
   get storage(): IpfsStorage | null {
     const last = this.#storage
     return last === null || performance.now() - last.atMs > this.#init.storageMs ? null : last.value
+  }
+
+  /** See `Space.roomBytes`. Undefined as `storage`. */
+  get roomBytes(): number | undefined {
+    const { storage } = this
+    return storage === null ? undefined : spaceOf(storage).roomBytes
+  }
+
+  /** Checks the node within a second. Call this when its pins have changed. */
+  checkSoon(): void {
+    this.#soon ??= setTimeout(() => {
+      this.#soon = undefined
+      this.#worker.wake()
+    }, SOON_MS).unref()
   }
 
   /** Checks the node now. */

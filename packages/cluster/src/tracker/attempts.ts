@@ -5,6 +5,7 @@
 import {
   type CompleteCopy,
   DOES_NOT_FIT,
+  type ExpectedSize,
   NoSpaceError,
   NotArrivedError,
   type PinProgress,
@@ -15,6 +16,7 @@ import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-
 import { beganIn, type Job, type JobContext } from './jobs.ts'
 import { type Attempt, nothingCame } from './pin-info.ts'
 import type { Fetch } from './quota-guard.ts'
+import { waitForUnpins } from './wanted-roots.ts'
 
 interface Running extends Attempt {
   readonly row: Row
@@ -34,7 +36,7 @@ const SILENT_SLICE_MS = 20_000
 /** With more failed pins, the slots of the queue `silent` are usually busy for hours. */
 const MANY_FAILURES = 1_000
 
-/** The free space must grow by this factor and by these bytes, because it changes a little all the time. */
+/** The room must grow by this factor and by these bytes, because it changes a little all the time. */
 const GROWTH = 1.1
 const GROWTH_BYTES = 1e6
 const MEASURE_MS = 2_000
@@ -48,6 +50,8 @@ export class Attempts {
   onNoSpace: ((pin: Job['pin']) => void) | undefined
   readonly #context: JobContext
   readonly #running = new Map<string, Running>()
+  /** The keys of the rows of `ignoreDeclaredSize`. */
+  readonly #insisted = new Set<string>()
   #pauses = 0
 
   constructor(context: JobContext) {
@@ -84,6 +88,11 @@ export class Attempts {
       const attempt = this.#running.get(key)
       if (beganIn({ queue }) !== 'new' || attempt?.progress === undefined) attempt?.abort.abort(CHANGED)
     }
+  }
+
+  /** Fetches this pin whatever size its blocks declare, until it is complete or has filled the node. */
+  ignoreDeclaredSize({ key }: Row): void {
+    this.#insisted.add(key)
   }
 
   /** Ends all attempts. Their rows stay due. */
@@ -189,15 +198,15 @@ export class Attempts {
     const { jobs, quotas, watch } = this.#context
     const { row, record } = job
     const { signal } = attempt.abort
-    const freeBytes = watch.storage?.freeBytes ?? 0
-    if (freeBytes < row.neededBytes) return { ...jobs.fail(row, row.error, 'ERR_NO_SPACE'), queue: 'found' }
+    const { roomBytes = 0 } = watch
+    if (roomBytes < row.neededBytes) return { ...jobs.fail(row, row.error, 'ERR_NO_SPACE'), queue: 'found' }
     const fetch: Fetch = (fetching, onBytes) => this.#fetch(job, attempt, { onBytes, signal: fetching })
     const wasComplete = row.mode === 'recursive' || row.mode === job.pin.mode || row.damage !== 'none'
     try {
       return jobs.complete(job, await (wasComplete ? fetch(signal, () => {}) : quotas.fetch(record, signal, fetch)))
     } catch (error) {
       if (!signal.aborted) await watch.check()
-      if (error instanceof NoSpaceError) return await this.#afterNoSpace(row, freeBytes, error)
+      if (error instanceof NoSpaceError) return await this.#afterNoSpace(job, roomBytes, error)
       if (error instanceof QuotaExceededError) return { ...jobs.fail(row, error, error.code), queue: 'found' }
       return this.#afterEnd(job, attempt, error)
     }
@@ -208,7 +217,7 @@ export class Attempts {
     attempt: Running,
     { onBytes, signal }: { readonly onBytes: (bytes: number) => void; readonly signal: AbortSignal },
   ): Promise<CompleteCopy> {
-    const { ipfs, jobs, table } = this.#context
+    const { ipfs, jobs, table, watch } = this.#context
     const { row, pin } = job
     let { search } = row
     const onProgress = (progress: PinProgress): void => {
@@ -222,8 +231,14 @@ export class Attempts {
       this.#context.changed.add(row.cid)
       onBytes(progress.bytes)
     }
+
+    const size = this.#findSize(job)
+    // The pins that were just removed may make the room.
+    const isTight = (size?.knownBytes ?? size?.estimatedBytes ?? 0) > (watch.roomBytes ?? Infinity)
+    if (isTight) await waitForUnpins(this.#context, signal)
+
     const { origins, visibility, pinUpdate: oldVersion } = pin
-    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion }], {
+    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion, size }], {
       sources: row.source === '' ? [] : [row.source],
       onProgress,
       onSearch: (found) => {
@@ -231,25 +246,38 @@ export class Attempts {
       },
       signal,
     })
+    if (result instanceof NoSpaceError || !(result instanceof Error)) this.#insisted.delete(row.key)
     if (result === undefined || result instanceof Error) throw result ?? new Error('the IPFS node has sent no result')
     return result
   }
 
+  /** Undefined for a direct pin and for a repair, which need few blocks. */
+  #findSize({ row, pin }: Job): ExpectedSize | undefined {
+    if (pin.mode === 'direct' || row.damage === 'damaged') return undefined
+
+    const hasEstimate = row.sourceBytes > 0 && row.sourceBytes < Number.MAX_SAFE_INTEGER
+    const estimatedBytes = hasEstimate ? row.sourceBytes : undefined
+    return { knownBytes: pin.bytes, estimatedBytes, ignoresDeclared: this.#insisted.has(row.key) }
+  }
+
   /**
-   * A pin that does not fit is fetched again only when the free space has grown, or when a person asks for it. Call
+   * A pin that does not fit is fetched again only when the room has grown, or when a person asks for it. Call
    * this after a health check.
    *
-   * @param freeBytes - the free space before the attempt.
+   * @param roomBytes - the room before the attempt.
    */
-  async #afterNoSpace(row: Row, freeBytes: number, error: NoSpaceError): Promise<RowChange> {
+  async #afterNoSpace({ row, pin }: Job, roomBytes: number, error: NoSpaceError): Promise<RowChange> {
     const { ipfs, jobs, watch } = this.#context
-    const left = watch.storage?.freeBytes ?? 0
+    const left = watch.roomBytes ?? 0
     const signal = AbortSignal.timeout(MEASURE_MS)
     const [declared = Infinity] = await ipfs.stat([row.cid], { signal }).catch(() => [])
 
     // Other pins may have taken the space. But the declared size may be false, so it counts only once.
-    const tooLittle = Math.max(left, row.neededBytes === 0 ? Math.min(freeBytes, declared) : freeBytes)
-    const neededBytes = Math.min(Math.ceil(tooLittle * GROWTH + GROWTH_BYTES), Number.MAX_SAFE_INTEGER)
+    const tooLittle = Math.max(left, row.neededBytes === 0 ? Math.min(roomBytes, declared) : roomBytes)
+    const grownBytes = Math.min(Math.ceil(tooLittle * GROWTH + GROWTH_BYTES), Number.MAX_SAFE_INTEGER)
+    // Room for the known size is worth one more attempt.
+    const { bytes = Infinity } = pin
+    const neededBytes = row.neededBytes < bytes ? Math.min(grownBytes, bytes) : grownBytes
 
     const message = `${DOES_NOT_FIT} ${error.message} \`pinset retry\` tries again at once.`
     return { ...jobs.fail(row, message, error.code), queue: 'found', neededBytes }

@@ -150,7 +150,7 @@ export function createFetcher(
     const waiting = due.filter((job) => !changes.has(job)).toSorted((a, b) => a.row.dueMs - b.row.dueMs)
     const selected = selectFitting(waiting, maxBytes)
     for (const job of selected) changes.set(job, { queue: 'found', turns: 1 })
-    const batch = await selectWithinQuotas(context, selected)
+    const batch = await selectWithinQuotas(context, selectWithinRoom(context, selected))
     const bytes = sumBytes(batch)
 
     const startMs = performance.now()
@@ -171,6 +171,16 @@ export function createFetcher(
   }
 
   return { step, maxBytes: () => maxBytes }
+}
+
+/** The other pins get attempts of their own, which check their sizes exactly. */
+function selectWithinRoom({ watch }: JobContext, batch: readonly Job[]): readonly Job[] {
+  let { roomBytes = Infinity } = watch
+  return batch.filter(({ row }) => {
+    if (row.sourceBytes > roomBytes) return false
+    roomBytes -= row.sourceBytes
+    return true
+  })
 }
 
 /** Reserves the bytes of the pins that have a quota and no size. Leaves out those that may not fit. */

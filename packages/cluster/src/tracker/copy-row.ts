@@ -66,7 +66,7 @@ export interface RowFields extends CompleteCopy {
   /** The reason for the last failure, for people and for programs. Empty and null: no failure. */
   readonly error: string
   readonly errorCode: PinErrorCode | null
-  /** The pin did not fit, so it waits for this much free space. */
+  /** The pin did not fit, so it waits for this much room. */
   readonly neededBytes: number
   /** The IPFS node of a member that has the first block. Empty: none is known. */
   readonly source: string

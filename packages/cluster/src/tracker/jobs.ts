@@ -128,7 +128,12 @@ export class Jobs {
 
   /** Tells the watchers about the result of a step, if it changes the status. */
   reportChange(row: Row, change: RowChange): void {
-    if (changesStatus(row, change)) this.#context.changed.add(row.cid)
+    const { changed, ipfs, watch } = this.#context
+    if (!changesStatus(row, change)) return
+
+    changed.add(row.cid)
+    // A Kubo may need long to measure its repository.
+    if (ipfs.hasIndex) watch.checkSoon()
   }
 
   /** The pin of a job, as the IPFS node needs it. */

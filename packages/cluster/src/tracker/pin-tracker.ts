@@ -309,10 +309,11 @@ export class PinTracker implements Startable {
    * Retries the work for this CID now, or reads and repairs its complete copy. Waits up to two seconds for that check.
    */
   async recover(cid: CID): Promise<void> {
-    const { jobs, table, verifier } = this.#parts
+    const { attempts, jobs, table, verifier } = this.#parts
     const { rows, records } = await this.#find([cid], this.#stopped.signal)
     const [row, record] = [rows[0], records[0]]
 
+    if (row?.errorCode === 'ERR_NO_SPACE') attempts.ignoreDeclaredSize(row)
     if (row?.status !== 'pinned') await table.begin([{ cid, queue: jobs.firstQueue(record) }])
     if (record !== undefined && row !== undefined && row.mode !== null) await verifier.checkNow(record.pin)
   }

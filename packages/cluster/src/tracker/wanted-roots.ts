@@ -6,7 +6,7 @@
  * - it has shards, which protect the blocks themselves,
  * - it is over its quota,
  * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
- * - it does not fit here, and no peer has ever had all of it.
+ * - its download has filled this node, and no peer has ever had all of it.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import {
@@ -127,7 +127,7 @@ export class PinsetRoots implements WantedRoots {
   async #select(all: readonly PinRecord[]): Promise<readonly Pin[]> {
     const records = all.filter(({ pin }) => pin.shards === undefined)
     if (records.length === 0) return []
-    const { quotas, settings, table } = this.#context
+    const { ipfs, quotas, settings, table } = this.#context
     const pins = records.map(({ pin }) => pin)
 
     const rows = await table.find(pins.map(({ cid }) => cid))
@@ -137,8 +137,11 @@ export class PinsetRoots implements WantedRoots {
     const safeElsewhere = await this.#findPinnedByHolders(
       pins.filter((pin) => tooLarge.has(pin) || !settings.isAllocatedHere(pin)),
     )
+    // A pin that was refused before its download keeps its blocks. Only the built-in node tells the difference.
+    const hasFilled = (pin: Pin): boolean =>
+      ipfs.ownCollections === undefined ? tooLarge.has(pin) : this.#tooLarge.has(cidKey(pin.cid.toV1()))
     // A pin gets its size from its first complete copy.
-    const isFailedDownload = (pin: Pin): boolean => tooLarge.has(pin) && pin.bytes === undefined
+    const isFailedDownload = (pin: Pin): boolean => hasFilled(pin) && pin.bytes === undefined
 
     const needed = records.filter(({ pin }) => !safeElsewhere.has(pin) && !isFailedDownload(pin))
     return await quotas.admitStored(needed, this.#admittedParts, this.#signal)

@@ -152,7 +152,7 @@ export class FakeIpfs implements IpfsConnector {
     return {
       identity: await this.id(),
       store,
-      storage: { usedBytes: this.local.size, freeBytes: 0 },
+      storage: { usedBytes: this.local.size, freeBytes: 1e12 },
       isAlone: this.isAlone,
     }
   }

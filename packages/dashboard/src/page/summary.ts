@@ -25,6 +25,7 @@ import {
   type PeerOnNode,
   sharedNodeText,
   silentNames,
+  spaceOf,
 } from '@pinset/model'
 
 import { allOf, byName, fullSentence, homeText, machinesText, oneOf, timeText } from './text.ts'
@@ -202,7 +203,9 @@ function almostFull({ members }: ClusterStatus, peers: Known['peers']): Summary 
 
 /** The alert `PinsetIpfsDiskNearlyFull` in `monitoring/alerts.yml` has the same limit. */
 export function isAlmostFull(storage: IpfsStorage | null): boolean {
-  return storage !== null && storage.freeBytes < 0.05 * (storage.usedBytes + storage.freeBytes)
+  if (storage === null) return false
+  const { roomBytes, capacityBytes } = spaceOf(storage)
+  return roomBytes < 0.05 * capacityBytes
 }
 
 /** What the machines that answer say about their pins. */

@@ -151,6 +151,7 @@ export const USAGE_LINE: Json<Usage> = message('Usage', {
   unknown_sizes: integer,
   max_bytes: optional(integer),
   disk_bytes: optional(integer),
+  reclaimable_bytes: optional(integer),
   free_bytes: optional(integer),
 })
 

@@ -232,7 +232,7 @@ export const CONTENT = {
       ...VERSION_OPTIONS,
       'allow-empty': about('Add the version although it is empty, and the newest one is not', FLAG),
       'expected-bytes': about(
-        'About how many new bytes the upload has; by default `Content-Length`, minus the size of the newest version. If they cannot fit, no removed content is deleted',
+        'About how many new bytes the upload has; by default `Content-Length`, minus the size of the newest version. If they cannot fit, the upload is refused, and nothing is deleted for it',
         number(0, Number.MAX_SAFE_INTEGER),
       ),
       'upload-id': about(

@@ -34,6 +34,8 @@ export interface Usage extends SizeSum {
    * one owner.
    */
   readonly diskBytes?: number
+  /** By peer: the part of `diskBytes` that no pin needs. Missing as `diskBytes`, and for a Kubo. */
+  readonly reclaimableBytes?: number
   /** By peer: what its IPFS node can still store. Missing as `diskBytes`. */
   readonly freeBytes?: number
 }

@@ -210,7 +210,10 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
    * @default true
    */
   readonly emptyDirectories?: boolean | undefined
-  /** About how many new bytes the upload has. If they cannot fit, the built-in node deletes no removed content. */
+  /**
+   * About how many new bytes the upload has. If they exceed the whole store, the upload is refused at once. Otherwise
+   * the node may have some of them, so it refuses only when it would have to delete something in vain.
+   */
   readonly expectedBytes?: number | undefined
   /** Gets the stream of all blocks on its way to the IPFS node, and passes it on. It may throw to end the upload. */
   readonly meter?: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>

@@ -33,6 +33,18 @@ export interface FetchedPin extends PinToMake, Pick<Pin, 'visibility'> {
   readonly origins?: readonly MultiaddrText[] | undefined
   /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. */
   readonly oldVersion?: CID | null | undefined
+  /** With this, the node refuses content that cannot fit before it fetches more than some blocks near the root. */
+  readonly size?: ExpectedSize | undefined
+}
+
+/** What is known about the size of a DAG before its fetch. */
+export interface ExpectedSize {
+  /** The size in the pinset. */
+  readonly knownBytes?: number | undefined
+  /** The estimate of a member. If so many bytes fit, no block has to be read. */
+  readonly estimatedBytes?: number | undefined
+  /** Do not believe the sizes that the blocks declare. */
+  readonly ignoresDeclared?: boolean | undefined
 }
 
 /** The options of `IpfsCopies.fetch`. */

@@ -18,7 +18,7 @@ import { randomUUID } from 'node:crypto'
 import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent, type SourceOptions } from '../content/node-content.ts'
 import { addContent, type Imported, type Upload } from '../content/uploads.ts'
-import { limitText, noCluster, stopped } from '../errors.ts'
+import { noCluster, stopped } from '../errors.ts'
 import { CallClient, type CallClientInit, type CallOptions } from './call-client.ts'
 import type { CallName, CallRequest, CallResult, NodePin, ReadMode } from './calls.ts'
 import { readPacks, settlePackReads } from './pack-reads.ts'
@@ -68,12 +68,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly state: IpfsConnector['state'] = async (options) => {
     const lastIndexAtStart = this.#hasToldStart ? undefined : (await this.#pinset?.unapplied())?.lastIndex
-    const { storage, ...state } = await this.#call('state', { lastIndexAtStart }, options)
+    const state = await this.#call('state', { lastIndexAtStart }, options)
     this.#hasToldStart = true
-
-    const { maxBytes } = this.limits
-    const isLimited = maxBytes <= storage.usedBytes + storage.freeBytes
-    return { ...state, storage: { ...storage, ...(isLimited && { limit: limitText(maxBytes) }) } }
+    return state
   }
 
   /**
@@ -119,7 +116,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly fetch: IpfsConnector['fetch'] = async (wanted, { sources = [], onProgress, onSearch, signal } = {}) => {
     if (this.#owner === '') throw noCluster()
-    const pins = wanted.map((pin) => ({ ...toNodePin(pin), origins: pin.origins }))
+    const pins = wanted.map((pin) => ({ ...toNodePin(pin), origins: pin.origins, size: pin.size }))
     let reportedBlocks = 0
     const report: CallOptions['onProgress'] = ({ searched, blocks = 0, bytes = 0, ...total }) => {
       if (searched !== undefined) onSearch?.(searched)

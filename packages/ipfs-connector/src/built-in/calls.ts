@@ -5,6 +5,7 @@
 import type {
   BlockList,
   CompleteCopy,
+  ExpectedSize,
   Fetched,
   ImportStats,
   IpfsCopy,
@@ -35,6 +36,7 @@ export interface NodePin {
   readonly mayWeaken?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   readonly origins?: readonly MultiaddrText[] | undefined
+  readonly size?: ExpectedSize | undefined
 }
 
 /**

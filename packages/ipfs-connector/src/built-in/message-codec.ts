@@ -5,10 +5,8 @@
  * A CID travels as its bytes, because the text of a CID of version 0 takes longer to write than the rest of a pin.
  */
 import { IpfsError, isErrorCode, tryErrorOfCode } from '@pinset/interface'
-import { cidFromBytes } from '@pinset/model'
+import { cidFromBytes, createNoSpaceError } from '@pinset/model'
 import { CID } from 'multiformats/cid'
-
-import { diskFull } from '../errors.ts'
 
 type Fields = Record<string, unknown>
 
@@ -53,6 +51,6 @@ function unpack(value: unknown): unknown {
 /** Errors of the system and of libraries get one of Pinset's codes. */
 function toTypedError({ code, message }: NodeJS.ErrnoException): { readonly code: string; readonly message: string } {
   if (isErrorCode(code)) return { code, message }
-  if (code === 'ENOSPC' || code === 'EDQUOT') return diskFull()
+  if (code === 'ENOSPC' || code === 'EDQUOT') return createNoSpaceError()
   return new IpfsError(`The IPFS node says: ${message}`)
 }

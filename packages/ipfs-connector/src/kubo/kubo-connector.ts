@@ -2,6 +2,7 @@
  * The adapter for a Kubo, which may also have other users. Kubo has no batches, so most methods make one call of its
  * RPC API for each item.
  */
+import { type DagSpaceComponents, findDagRefusal } from '@pinset/dag'
 import {
   type AbortOptions,
   type CollectGarbageOptions,
@@ -39,12 +40,12 @@ import pLimit from 'p-limit'
 
 import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
-import { addContent } from '../content/uploads.ts'
+import { addContent, type Imported, type Upload } from '../content/uploads.ts'
 import { limitText, NoResponseError, NOT_FOUND, stopped } from '../errors.ts'
 import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
-import { importFromGateways } from './kubo-gateways.ts'
+import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
 import { covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
@@ -240,7 +241,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   // ---- content ----
 
   readonly add: IpfsConnector['add'] = (entries, options) =>
-    addContent((upload) => importToKubo(this.#parts, upload), this.#limit.upload(entries), options)
+    addContent((upload) => this.#import(upload), this.#limit.upload(entries), options)
 
   readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
 
@@ -264,6 +265,20 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       options.onDamaged?.(block)
     }
     return this.#parts.blocks.stream(cids, { ...options, onDamaged })
+  }
+
+  async #import(upload: Upload): Promise<Imported> {
+    if (upload.expectedBytes !== undefined) await this.#limit.admitUpload(upload.expectedBytes)
+    return await importToKubo(this.#parts, upload)
+  }
+
+  async #findRefusal(pin: FetchedPin, signal: AbortSignal): Promise<NoSpaceError | undefined> {
+    const node: DagSpaceComponents = {
+      measure: (bytes) => this.#limit.measure(bytes),
+      has: (cids) => this.has(cids, { signal }),
+      read: (cid) => readAnywhere(this.#parts, this.gateways, { ...pin, cid }, signal),
+    }
+    return pin.size && (await findDagRefusal(node, pin.cid, pin.size))
   }
 
   async #fetchOne(pin: FetchedPin, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {
@@ -294,7 +309,9 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         const [result] = await this.unpin([cid], { signal })
         if (result instanceof Error) throw result
       },
-      declaredBytes: async (running) => (await this.#declaredBytes(cid, running)) ?? 0,
+      expectedBytes: pin.size?.knownBytes ?? pin.size?.estimatedBytes,
+      hasFirstBlock: async (running) => (await this.has([cid], { blocks: true, signal: running })).every(Boolean),
+      findRefusal: (running) => this.#findRefusal(pin, running),
       signal,
     })
   }

@@ -8,12 +8,36 @@ import type { KuboCopiesComponents } from './kubo-copies.ts'
 import type { KuboPinOptions } from './kubo-pins.ts'
 import { importToKubo } from './kubo-uploads.ts'
 
+const READ_MS = 2_000
+
 /** The gateways that may be asked for a pin. */
 export function findGateways({
   origins = [],
   visibility,
 }: Pick<FetchedPin, 'origins' | 'visibility'>): GatewayAddress[] {
   return visibilityOf({ visibility }) === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
+}
+
+/** Gets one block from Kubo, its neighbours or the gateways of a pin. Undefined if it has not come in two seconds. */
+export async function readAnywhere(
+  { blocks }: KuboCopiesComponents,
+  gateways: GatewayClient,
+  pin: Pick<FetchedPin, 'cid' | 'origins' | 'visibility'>,
+  outer: AbortSignal,
+): Promise<Uint8Array | undefined> {
+  const stored = await blocks.read(pin.cid, outer)
+  if (typeof stored !== 'string') return stored
+
+  const ended = new AbortController()
+  const timer = setTimeout(() => ended.abort(), READ_MS)
+  const signal = AbortSignal.any([outer, ended.signal])
+  const block = await Promise.any([
+    blocks.read(pin.cid, signal, { offline: false }),
+    ...findGateways(pin).map((gateway) => gateways.block(gateway, pin.cid, signal)),
+  ]).catch(() => undefined)
+  clearTimeout(timer)
+  ended.abort()
+  return typeof block === 'string' ? undefined : block
 }
 
 /**

@@ -6,14 +6,14 @@
  * `incomplete` if it is not. `repo/gc` and the list of all pins have no end marker and are not checked.
  */
 import { type IpfsResponse, type IpfsCall, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
-import { attempt, hidePassword, readLines } from '@pinset/model'
+import { attempt, createNoSpaceError, hidePassword, readLines } from '@pinset/model'
 import { keepCompleteBodies } from '@pinset/sources'
 import { addAbortListener } from 'node:events'
 import type { Readable } from 'node:stream'
 import { urlToHttpOptions } from 'node:url'
 import type { Dispatcher } from 'undici'
 
-import { diskFull, isConnectionError, silence, stopped, unreachable } from '../errors.ts'
+import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
 import { IdleTimeout } from '../idle-timeout.ts'
 
 /** The idle timeout while Kubo reads whole DAGs, because it sends nothing meanwhile. */
@@ -289,7 +289,7 @@ function toError(message: string): Error {
   if (/is a directory/.test(message)) {
     return new InvalidRequestError('this is a directory; give the path of a file in it')
   }
-  if (/no space left/.test(message)) return diskFull()
+  if (/no space left/.test(message)) return createNoSpaceError()
   return new KuboError(`The IPFS node says: ${message}`)
 }
 

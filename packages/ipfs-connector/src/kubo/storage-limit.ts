@@ -1,10 +1,11 @@
 /**
  * Keeps a Kubo below its storage limit. Kubo itself uses `Datastore.StorageMax` only to start garbage collection.
  *
- * The size that content declares may be false, or count shared blocks. So only the measured size of the repository
- * stops a pin. The blocks of a stopped pin stay until a garbage collection, because the node may have other users.
+ * Kubo does not tell how much of its repository is garbage, and does not delete it for a write. So nothing counts as
+ * reclaimable. The blocks of a stopped pin stay until a garbage collection, because the node may have other users.
  */
-import { type AbortOptions, type AddEntry, type IpfsStorage, NoSpaceError } from '@pinset/interface'
+import type { AbortOptions, AddEntry, IpfsStorage, NoSpaceError } from '@pinset/interface'
+import { createNoSpaceError, findSpaceRefusal } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
@@ -21,7 +22,10 @@ export interface LimitedPin<Result> extends AbortOptions {
   readonly isPinned: () => Promise<boolean>
   /** Restores the state that `isPinned` has found: no pin, or a direct one. */
   readonly undo: () => Promise<void>
-  readonly declaredBytes: (signal: AbortSignal) => Promise<number>
+  readonly expectedBytes?: number | undefined
+  readonly hasFirstBlock: (signal: AbortSignal) => Promise<boolean>
+  /** See `findDagRefusal`. */
+  readonly findRefusal: (signal: AbortSignal) => Promise<NoSpaceError | undefined>
 }
 
 export class StorageLimit {
@@ -40,13 +44,17 @@ export class StorageLimit {
     const ended = new AbortController()
     const running = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])])
     // Far from the limit, small pins need no further calls.
-    const isNear = validMs(before) < MAX_VALID_MS
+    const isNear = validMs(before) < MAX_VALID_MS || (pin.expectedBytes ?? 0) > before.freeBytes
     if (isNear && (await pin.isPinned())) return await pin.run(running)
     if (before.freeBytes === 0) {
-      if ((await pin.pinStored()) === undefined) throw noSpace(before)
+      if ((await pin.pinStored()) === undefined) throw createNoSpaceError(before)
       return await pin.run(running)
     }
-    this.#watch(pin, before, running).then(
+
+    const refusal = isNear ? await pin.findRefusal(running) : undefined
+    if (refusal !== undefined) throw refusal
+
+    this.#watch(pin, before, ended, running).then(
       (error) => ended.abort(error),
       () => {}, // the pin has ended, or reports the failure of the node itself
     )
@@ -55,7 +63,7 @@ export class StorageLimit {
       const after = isNear ? await this.#measure() : before
       if (after.freeBytes !== 0) return result
       await pin.undo()
-      throw noSpace(after)
+      throw createNoSpaceError(after)
     } catch (error) {
       if (!ended.signal.aborted) throw error
       // Kubo may have finished the pin. Only near the limit is it known which pin there was before.
@@ -64,6 +72,22 @@ export class StorageLimit {
     } finally {
       ended.abort()
     }
+  }
+
+  /** The present space. Undefined: these bytes were free at the last measurement. */
+  async measure(bytes: number): Promise<IpfsStorage | undefined> {
+    return bytes <= (await this.#storage()).freeBytes ? undefined : await this.#measure()
+  }
+
+  /**
+   * Checks an upload before its first byte. Kubo may have any of its blocks already.
+   *
+   * @throws {NoSpaceError}
+   */
+  async admitUpload(bytes: number): Promise<void> {
+    const storage = await this.measure(bytes)
+    const refusal = storage && findSpaceRefusal(storage, bytes, Infinity)
+    if (refusal !== undefined) throw refusal
   }
 
   /**
@@ -78,7 +102,7 @@ export class StorageLimit {
     async function* counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const chunk of content) {
         bytes += chunk.byteLength
-        if (bytes > before.freeBytes || (await storage()).freeBytes === 0) throw noSpace(before)
+        if (bytes > before.freeBytes || (await storage()).freeBytes === 0) throw createNoSpaceError(before)
         yield chunk
       }
     }
@@ -87,16 +111,27 @@ export class StorageLimit {
     }
   }
 
-  /** Resolves when the pin has to stop. A pin that declares more than the free space leaves half of it to others. */
-  async #watch(pin: LimitedPin<unknown>, before: IpfsStorage, signal: AbortSignal): Promise<NoSpaceError> {
-    let declared: Promise<number> | undefined
+  /** Resolves when Kubo is full. Meanwhile, ends a pin whose first blocks show that it cannot fit. */
+  async #watch(
+    pin: LimitedPin<unknown>,
+    before: IpfsStorage,
+    ended: AbortController,
+    signal: AbortSignal,
+  ): Promise<NoSpaceError> {
+    let isChecked = false
     for (let now = before; ;) {
       await sleep(validMs(now), undefined, { signal })
       now = await this.#storage()
-      if (now.freeBytes === 0) return noSpace(now)
-      if (now.freeBytes > before.freeBytes / 2) continue
-      declared ??= pin.declaredBytes(signal).catch(() => 0)
-      if ((await declared) > before.freeBytes) return noSpace(now)
+      if (now.freeBytes === 0) return createNoSpaceError(now)
+      if (isChecked || now.freeBytes >= before.freeBytes) continue
+
+      isChecked = await pin.hasFirstBlock(signal).catch(() => false)
+      if (!isChecked) continue
+
+      pin.findRefusal(signal).then(
+        (refusal) => refusal && ended.abort(refusal),
+        () => {},
+      )
     }
   }
 
@@ -114,10 +149,4 @@ export class StorageLimit {
 
 function validMs({ freeBytes }: IpfsStorage): number {
   return Math.max(MIN_VALID_MS, Math.min(freeBytes / MAX_BYTES_PER_MS, MAX_VALID_MS))
-}
-
-function noSpace({ limit = 'its storage limit' }: IpfsStorage): NoSpaceError {
-  return new NoSpaceError(
-    `The IPFS node would exceed ${limit}. Raise the limit, or remove pins and see \`pinset ipfs gc --help\`.`,
-  )
 }

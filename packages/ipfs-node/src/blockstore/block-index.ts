@@ -55,6 +55,9 @@ export const INLINE: Location = { pack: 0, start: 0, length: 0 }
 /** About the size of the length and the CID in front of a block. */
 export const SECTION_HEAD_BYTES = 38
 
+/** See `BlockIndex.suspectPages`. */
+export const PAGE_IDS = 512
+
 const DAG_ROW = 'id, multihash, codec, length, pending, (pack IS NOT NULL AND NOT isDamaged AND isLinked) AS isUsable'
 /** Recomputes the figures of a complete DAG from its children. */
 const SUMMARIZE = `
@@ -65,6 +68,10 @@ const SUMMARIZE = `
   ) WHERE id = ?`
 
 export class BlockIndex {
+  /** The numbers of the ranges of `PAGE_IDS` ids that may have a lease. `SpaceMeter` removes those that have none. */
+  readonly suspectPages = new Set<number>()
+  /** Since the start: the calls of `suspectLease`, and the bytes of deleted blocks. */
+  readonly counts = { suspected: 0, deletedBytes: 0 }
   readonly #db: Database
   /** Each block with a smaller id has a parent or a pin. New rows get larger ids. */
   #firstLeaseId = 1
@@ -183,6 +190,8 @@ export class BlockIndex {
   /** This block may have only its lease, so the next collection looks at it. */
   suspectLease(id: number): void {
     this.#firstLeaseId = Math.min(this.#firstLeaseId, id)
+    this.suspectPages.add(Math.floor(id / PAGE_IDS))
+    this.counts.suspected += 1
   }
 
   /**
@@ -226,6 +235,7 @@ export class BlockIndex {
     }
     if (others.length > 0) return false
     this.#markDead(row)
+    this.counts.deletedBytes += length + SECTION_HEAD_BYTES
     return true
   }
 

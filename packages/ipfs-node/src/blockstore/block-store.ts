@@ -8,9 +8,9 @@
  * - Blocks never use the last `reservedBytes` of the disk, so that pins can still be removed when the disk is full.
  */
 import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
-import { isErrno, type Logger, NoSpaceError } from '@pinset/interface'
-import { diskFull } from '@pinset/ipfs-connector'
-import { bytesText } from '@pinset/model'
+import { type IpfsStorage, isErrno, type Logger, NoSpaceError } from '@pinset/interface'
+import { limitText } from '@pinset/ipfs-connector'
+import { createNoSpaceError, findSpaceRefusal } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdirSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
@@ -21,6 +21,7 @@ import type { BlockIndex, BlockRow, StoredRow } from './block-index.ts'
 import { Database } from './database.ts'
 import { DiskCheck } from './disk-check.ts'
 import { SnapshotReserve } from './snapshot-reserve.ts'
+import { SpaceMeter } from './space-meter.ts'
 
 const RESERVED_BYTES = 64 << 20
 /** Limit of memory for blocks that wait to be written. Above this limit, `put` applies backpressure. */
@@ -73,7 +74,7 @@ export interface BlockStoreInit {
   /**
    * Called again and again while a write does not fit. Deletes some garbage.
    *
-   * @param bytes - how much is needed. Infinity: all garbage, also that of a transfer that has just failed.
+   * @param bytes - how much is needed. Infinity: the blocks of the transfer that has just failed, and no others.
    * @param uploadBytes - see `CollectOptions.uploadBytes`.
    * @returns false if there was none.
    */
@@ -92,8 +93,10 @@ export interface Transfer {
   put(cid: CID, bytes: Uint8Array): Promise<void>
   /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
   flush(): Promise<void>
-  /** Announces the size of an upload. If it cannot fit, no removed content is deleted for it. */
+  /** Announces the size of an upload. If it cannot fit, nothing is deleted for it. */
   expect(bytes: number): void
+  /** Blocks that do not fit into the free space are dropped, without an error. Nothing is deleted for them. */
+  makeOptional(): void
   /** Says that a later request will name the root of these blocks. See `BlockStore.recentParts`. */
   keepAsPart(): void
   /** Ends the transfer because all its roots have pins now. So their blocks need no leases. */
@@ -105,10 +108,12 @@ export interface Transfer {
 interface TransferState {
   /** Garbage collection keeps these blocks and everything below them: ids of rows, or the multihashes of the roots. */
   readonly held: Set<number | string>
+  readonly roots: readonly CID[]
   readonly hasRoot: boolean
   bytes: number
   expectedBytes?: number
   isPart?: boolean
+  isOptional?: boolean
   written: Promise<void>
   failure?: { readonly cause: unknown }
 }
@@ -134,6 +139,7 @@ export class BlockStore {
   /** Since the start. */
   damagedBlocks = 0
   readonly #snapshotReserve: SnapshotReserve
+  readonly #meter: SpaceMeter
   readonly #init: BlockStoreInit
   readonly #transfers = new Set<TransferState>()
   /** The bytes of blocks that wait to be written, by multihash. */
@@ -143,6 +149,8 @@ export class BlockStore {
   /** Bytes that may be written before the next check of the free space. */
   #freeBytes = 0
   #parts: Period | undefined
+  /** The transfer whose blocks are being deleted, because it did not fit. */
+  #failed: TransferState | undefined
 
   /** Opens the store. After a crash, or without an index, this reads the packs that the index does not know. */
   static async open(init: BlockStoreInit): Promise<BlockStore> {
@@ -166,6 +174,10 @@ export class BlockStore {
     this.db = new Database(directory, onBroken, () => this.diskCheck.suspect())
     this.disk = new BlockDisk(directory, this.db, logger, init.maxBytes)
     this.index = this.disk.index
+    // The peer reports only the rest of a running fetch as coming, so the part that has arrived is not reclaimable.
+    const isHeld = (row: RowKeys): boolean =>
+      this.#findTransfers(row).some(({ hasRoot, bytes }) => hasRoot && bytes > 0)
+    this.#meter = new SpaceMeter({ db: this.db, index: this.index, isHeld })
   }
 
   async close(): Promise<void> {
@@ -233,7 +245,7 @@ export class BlockStore {
    */
   begin(...roots: readonly CID[]): Transfer {
     const held = new Set(roots.map(({ multihash }) => multihashKey(multihash)))
-    const transfer: TransferState = { held, hasRoot: roots.length > 0, bytes: 0, written: Promise.resolve() }
+    const transfer: TransferState = { held, roots, hasRoot: roots.length > 0, bytes: 0, written: Promise.resolve() }
     const beganMs = this.db.nowMs()
     this.#transfers.add(transfer)
     return {
@@ -241,6 +253,9 @@ export class BlockStore {
       flush: () => transfer.written.then(() => throwIfFailed(transfer)),
       expect: (bytes) => {
         transfer.expectedBytes = bytes
+      },
+      makeOptional: () => {
+        transfer.isOptional = true
       },
       keepAsPart: () => {
         transfer.isPart = true
@@ -250,7 +265,7 @@ export class BlockStore {
         const isLong = this.db.nowMs() - beganMs > LONG_TRANSFER_MS
         // The root of a fetch may have come long ago, in an earlier attempt.
         const isStale = isLong || (transfer.hasRoot && transfer.bytes > 0)
-        if (this.#transfers.delete(transfer) && isStale) this.#renewLeases(transfer, roots)
+        if (this.#transfers.delete(transfer) && isStale) this.#renewLeases(transfer)
         if (transfer.isPart === true) {
           this.#parts = { fromMs: Math.min(beganMs, this.recentParts?.fromMs ?? beganMs), toMs: this.db.nowMs() }
         }
@@ -274,8 +289,13 @@ export class BlockStore {
   }
 
   /** Whether this row is the root of a fetch that has just failed for lack of space. */
-  hasNotFitted(row: RowKeys): boolean {
-    return this.#findTransfers(row).some((transfer) => transfer.hasRoot && lacksSpace(transfer))
+  hasNotFitted({ multihash }: RowKeys): boolean {
+    return this.#failed?.held.has(multihashKey({ bytes: multihash })) === true
+  }
+
+  /** The ids of the rows of the transfer that has just failed for lack of space. For a fetch, these are its roots. */
+  listFailedRows(): number[] {
+    return this.#failed === undefined ? [] : this.#listRows(this.#failed)
   }
 
   /** Resolves when all blocks in the index survive a power cut. */
@@ -294,12 +314,42 @@ export class BlockStore {
     return { blocks, bytes, freeBytes: Math.max(0, Math.min(diskBytes, maxBytes - bytes)) }
   }
 
+  /** The space for content. Cheap enough for every health check; see `SpaceMeter.report`. */
+  async reportStorage(): Promise<IpfsStorage> {
+    const reclaimableBytes = await this.#meter.report()
+    const storage = await this.#readStorage()
+    return { ...storage, reclaimableBytes: Math.min(reclaimableBytes, storage.usedBytes) }
+  }
+
+  /** The present space for content. It is exact only if these bytes do not fit. Undefined: they are free. */
+  async measure(bytes: number): Promise<IpfsStorage | undefined> {
+    if (bytes <= this.#freeBytes) return undefined
+    const storage = await this.#readStorage()
+    if (bytes <= storage.freeBytes) return undefined
+    return { ...storage, reclaimableBytes: await this.#meter.count(bytes - storage.freeBytes) }
+  }
+
+  /**
+   * Checks an upload before its first byte. Any of its blocks may be stored already, and the peer may have unpins that
+   * have not come yet. So only `Transfer.expect` stops an upload that is smaller than the whole store.
+   *
+   * @throws {NoSpaceError}
+   */
+  async admitUpload(bytes: number): Promise<void> {
+    if (bytes <= this.#freeBytes || findSpaceRefusal(await this.#readStorage(), bytes, Infinity) === undefined) return
+    throw await this.#noSpace(bytes)
+  }
+
+  /** The bytes that can be stored before the disk is almost full. Negative if it is. */
+  async spareBytes(): Promise<number> {
+    const { bytes, freeBytes } = await this.usage()
+    return Math.min(freeBytes - ALMOST_FULL_SHARE * (bytes + freeBytes), (await this.#diskBytes()) - ALMOST_FULL_BYTES)
+  }
+
   /** The bytes to free so that the disk is no longer almost full. 0 if it is not. */
   async lackingBytes(): Promise<number> {
-    const { bytes, freeBytes } = await this.usage()
-    const share = ALMOST_FULL_SHARE * (bytes + freeBytes) - freeBytes
-    const lacking = Math.max(share, ALMOST_FULL_BYTES - (await this.#diskBytes()))
-    return lacking > 0 ? lacking + SPARE_SHARE * bytes : 0
+    const spareBytes = await this.spareBytes()
+    return spareBytes < 0 ? SPARE_SHARE * this.index.usage().bytes - spareBytes : 0
   }
 
   /** See `Database.createBallast`. Does nothing while the disk is full. */
@@ -313,13 +363,15 @@ export class BlockStore {
     return [...this.#transfers].filter(({ held }) => held.has(id) || held.has(key))
   }
 
-  #renewLeases({ held }: TransferState, roots: readonly CID[]): void {
+  #listRows({ hasRoot, held, roots }: TransferState): number[] {
+    const ids = hasRoot ? roots.map((cid) => this.index.find(cid)?.id) : [...held]
+    return ids.filter((id) => typeof id === 'number')
+  }
+
+  #renewLeases(transfer: TransferState): void {
     try {
       this.db.batch(() => {
-        const ids = roots.length > 0 ? roots.map((cid) => this.index.find(cid)?.id) : held
-        for (const id of ids) {
-          if (typeof id === 'number') this.index.renewLease(id)
-        }
+        for (const id of this.#listRows(transfer)) this.index.renewLease(id)
       })
     } catch (err) {
       this.#init.logger.debug('The blocks of a transfer keep their old leases', { err })
@@ -392,16 +444,25 @@ export class BlockStore {
       const lackingBytes = await this.#writeIfItFits(batch)
       if (lackingBytes === 0) return
 
+      const required = batch.blocks.filter(({ transfer }) => transfer.isOptional !== true)
+      if (required.length < batch.blocks.length) {
+        batch.blocks = required
+        continue
+      }
+
       const { bytes } = this.index.usage()
       const spareBytes = Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
       const uploadBytes = this.#countUploadBytes(batch, lackingBytes)
       if (await freeUpSpace(lackingBytes + spareBytes, uploadBytes)) continue
 
-      const cause = await this.#noSpace()
       const largest = findLargest(this.#findGrowing(batch))
-      largest.failure = { cause }
-      // Otherwise the node would look full, and get no small pins. What was spared so far stays.
-      while (await freeUpSpace(Infinity, uploadBytes > 0 ? Infinity : 0));
+      largest.failure = { cause: await this.#noSpace(largest.expectedBytes) }
+      // The earlier parts of a failed upload must not outlast removed content.
+      if (!largest.hasRoot) this.#parts = undefined
+
+      this.#failed = largest
+      while (await freeUpSpace(Infinity, 0));
+      this.#failed = undefined
     }
   }
 
@@ -429,7 +490,7 @@ export class BlockStore {
       ({ cid }) => this.size(cid) === undefined,
     )
     const growing = [...uploads, ...newBlocks.map(({ transfer }) => transfer)].filter(
-      ({ failure }) => failure === undefined,
+      ({ failure, isOptional }) => failure === undefined && isOptional !== true,
     )
     return growing.length > 0 ? growing : batch.blocks.map(({ transfer }) => transfer)
   }
@@ -463,14 +524,18 @@ export class BlockStore {
     return 0
   }
 
-  async #noSpace(): Promise<NoSpaceError> {
+  async #noSpace(expectedBytes = 0): Promise<NoSpaceError> {
+    const storage = (await this.measure(expectedBytes)) ?? (await this.#readStorage())
+    return findSpaceRefusal(storage, expectedBytes) ?? createNoSpaceError(storage)
+  }
+
+  /** Without `reclaimableBytes`. */
+  async #readStorage(): Promise<IpfsStorage> {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
-    if (maxBytes - this.index.usage().bytes <= (await this.#diskBytes()) - reservedBytes) {
-      return new NoSpaceError(
-        `The IPFS node would exceed the storage limit of ${bytesText(maxBytes)} (the setting ipfs.storageMax). Raise the limit, or remove pins and see \`pinset ipfs gc --help\`.`,
-      )
-    }
-    return diskFull()
+    const diskBytes = (await this.#diskBytes()) - reservedBytes
+    const usedBytes = this.index.usage().bytes
+    const freeBytes = Math.max(0, Math.min(diskBytes, maxBytes - usedBytes))
+    return { usedBytes, freeBytes, ...(maxBytes - usedBytes <= diskBytes && { limit: limitText(maxBytes) }) }
   }
 
   /** The free space, without the room for a snapshot. */

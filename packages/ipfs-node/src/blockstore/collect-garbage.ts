@@ -20,7 +20,7 @@ import { setImmediate } from 'node:timers/promises'
 
 import { type BlockRow, cidOfRow, type PackRow, SECTION_HEAD_BYTES } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
-import { measureLeases } from './measure-leases.ts'
+import { HAS_ONLY_LEASE, IS_UNREFERENCED, measureLeases } from './measure-leases.ts'
 
 export interface CollectOptions {
   readonly signal: AbortSignal
@@ -33,7 +33,8 @@ export interface CollectOptions {
    */
   readonly expiredMs?: number
   /**
-   * More leases end, oldest first, until the packs are this much smaller.
+   * More leases end, oldest first, until the packs are this much smaller. Infinity: only the leases of the transfer
+   * that has just failed for lack of space end.
    *
    * @default 0
    */
@@ -45,7 +46,7 @@ export interface CollectOptions {
    */
   readonly protectedMs?: number
   /**
-   * Set if a write waits: the bytes that its upload still needs in all, or 0 if this is unknown. Removed content stays
+   * Set if a write waits: the bytes that its upload still needs in all, or 0 if this is unknown. Nothing is deleted
    * if all leases together have fewer bytes.
    */
   readonly uploadBytes?: number
@@ -93,12 +94,8 @@ const REFERENCES = [
   { table: 'links', index: 'linksByChild', key: 'parent', value: 'child' },
   { table: 'pins', index: 'pinsByBlock', key: 'serial', value: 'block' },
 ]
-const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)
-  AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
-/** A direct pin keeps its block, so only the links of this block can be garbage. */
 const ENQUEUE = `INSERT OR IGNORE INTO garbage SELECT leasedMs, id, NOT hadPin FROM blocks
-  WHERE id BETWEEN ? AND ? AND ${IS_UNREFERENCED}
-  AND (NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
+  WHERE id BETWEEN ? AND ? AND ${HAS_ONLY_LEASE}`
 const DEQUEUE = 'DELETE FROM garbage WHERE leasedMs = ? AND id = ?'
 const QUEUE = 'SELECT garbage.*, multihash, codec, length FROM garbage CROSS JOIN blocks USING (id)'
 const OLDEST = `${QUEUE} ORDER BY garbage.leasedMs, garbage.id LIMIT 1`
@@ -142,6 +139,12 @@ class Collection {
   }
 
   async *run(): AsyncGenerator<MultihashDigest, Collected> {
+    if (!(await this.#canUploadFit())) {
+      this.#hasSpared = true
+      await this.#compact()
+      return await this.#finish()
+    }
+
     let hasChanged: boolean
     do {
       this.#bytesToDelete = this.#lackingBytes - this.#countDeadBytes()
@@ -157,13 +160,19 @@ class Collection {
     return await this.#finish()
   }
 
+  async #canUploadFit(): Promise<boolean> {
+    const { uploadBytes = 0, signal } = this.#options
+    const maxBytes = uploadBytes === 0 ? 0 : uploadBytes - this.#countDeadBytes()
+    return maxBytes <= 0 || (await measureLeases(this.#store, { onlyFirst: false, maxBytes, signal })) >= maxBytes
+  }
+
   /**
    * How many of the bytes to delete must not come from removed content.
    *
    * @param firstBytes - what the leases that end first have just given.
    */
   async #countSparedBytes(firstBytes: number): Promise<number> {
-    const { uploadBytes, signal } = this.#options
+    const { neededBytes, uploadBytes, signal } = this.#options
     if (this.#bytesToDelete <= 0) return 0
 
     // Nobody waits. The leases that end first are too young now, but will give their space in some minutes.
@@ -172,11 +181,7 @@ class Collection {
     }
 
     // The write may fit now. If not, it asks again.
-    if (firstBytes > 0 || uploadBytes === Infinity) return Infinity
-
-    const maxBytes = uploadBytes - this.#countDeadBytes()
-    const canFit = (await measureLeases(this.#store, { onlyFirst: false, maxBytes, signal })) >= maxBytes
-    return canFit ? 0 : Infinity
+    return firstBytes > 0 || neededBytes === Infinity ? Infinity : 0
   }
 
   /**
@@ -286,8 +291,11 @@ async function findLeases(store: BlockStore, { neededBytes = 0, signal }: Collec
     throw err
   }
 
-  // Otherwise, each part of an upload would push out the parts before it.
-  if (recentParts !== undefined) {
+  if (neededBytes === Infinity) {
+    const sql = 'UPDATE garbage SET endsFirst = 0 WHERE id NOT IN (SELECT value FROM json_each(?))'
+    db.run(sql, JSON.stringify(store.listFailedRows()))
+  } else if (recentParts !== undefined) {
+    // Otherwise, each part of an upload would push out the parts before it.
     db.run('UPDATE garbage SET endsFirst = 0 WHERE leasedMs BETWEEN ? AND ?', recentParts.fromMs, recentParts.toMs)
   }
 }

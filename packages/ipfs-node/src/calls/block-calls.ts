@@ -1,5 +1,14 @@
 /** The calls that read and store blocks. */
-import { checkHash, findEmptyBlock, IDENTITY, isBlockOf, readCar, storedLinks, writeBlockStream } from '@pinset/dag'
+import {
+  checkHash,
+  findEmptyBlock,
+  IDENTITY,
+  isBlockOf,
+  isLeaf,
+  readCar,
+  storedLinks,
+  writeBlockStream,
+} from '@pinset/dag'
 import { type ImportStats, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, type FileRange, incompleteDag } from '@pinset/ipfs-connector'
 import { allocate, LARGE_BYTES, release } from '@pinset/resources'
@@ -63,6 +72,8 @@ export function createBlockHandlers(
       for (const lease of request.leases) leases.release(lease)
     },
     async importBlocks({ lease, expectedBytes }, call) {
+      if (expectedBytes !== undefined) await store.admitUpload(expectedBytes)
+
       using _ = await node.blockLists.admitBlocks()
       using transfer = store.begin()
       if (expectedBytes !== undefined) transfer.expect(expectedBytes)
@@ -110,7 +121,7 @@ async function findLargeBlocks(store: BlockStore, cids: readonly CID[]): Promise
 async function sendBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
   const { store, bitswap, blockLists } = node
   const { cids, waitMs, offline, onlyMembers, mode } = request
-  using transfer = store.begin()
+  using transfer = beginRead(store)
   const session = new Session(onlyMembers ? 'upload' : undefined)
   // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
   const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
@@ -125,6 +136,24 @@ async function sendBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, ca
     return await bitswap.get(cid, { transfer, session, signal })
   }
   for await (const chunk of writeBlockStream(cids, read, { waitMs, signal: call.signal })) await call.write(chunk)
+}
+
+/**
+ * A read never makes the disk almost full, because this would end other leases. Only blocks with links may use the rest
+ * of the free space: they show that the blocks below them are public.
+ */
+function beginRead(store: BlockStore): Transfer {
+  const transfer = store.begin()
+  transfer.makeOptional()
+
+  let spareBytes: Promise<number> | undefined
+  let fetchedBytes = 0
+  const put: Transfer['put'] = async (cid, bytes) => {
+    spareBytes ??= store.spareBytes().catch(() => 0)
+    fetchedBytes += bytes.byteLength
+    if (!isLeaf(cid, bytes) || fetchedBytes <= (await spareBytes)) await transfer.put(cid, bytes)
+  }
+  return { ...transfer, put }
 }
 
 async function storeCar(

@@ -45,13 +45,13 @@ export function createStoreHandlers(
       await store.check()
       if (lastIndexAtStart !== undefined) checkPeerStart(store.db, lastIndexAtStart)
 
-      const { bytes: usedBytes, freeBytes } = await store.usage()
+      const storage = await store.reportStorage()
       const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => parseCid(text))
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
       const { indexId, count } = pins.table.countChanges()
       const health = { instance, damagedPins, damagedBlocks, pinChanges: { indexId, atStart, now: count } }
       const isAlone = !routing.hasSources && libp2p.getPeers().every((peer) => access.isMember(peer.toString()))
-      return { identity: id(), store: health, storage: { usedBytes, freeBytes }, routingError: routing.error, isAlone }
+      return { identity: id(), store: health, storage, routingError: routing.error, isAlone }
     },
     reconciled(request) {
       if (request.instance !== instance) throw new IpfsError('The IPFS node has restarted; reconcile it again.')

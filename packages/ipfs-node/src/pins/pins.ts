@@ -4,8 +4,16 @@
  * A pin is written only after all its blocks are synced. If blocks are lost later, the pin stays and keeps the other
  * blocks. Pinning it again fetches the lost blocks.
  */
-import { CidSet, RAW, storedLinks } from '@pinset/dag'
-import { type CompleteCopy, type Fetched, IpfsError, NoSpaceError, NotArrivedError, toError } from '@pinset/interface'
+import { CidSet, type DagSpaceComponents, findDagRefusal, RAW, storedLinks } from '@pinset/dag'
+import {
+  type CompleteCopy,
+  type ExpectedSize,
+  type Fetched,
+  IpfsError,
+  NoSpaceError,
+  NotArrivedError,
+  toError,
+} from '@pinset/interface'
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -33,6 +41,8 @@ export interface PinToAdd extends Pin {
   readonly keepsIncomplete?: boolean | undefined
   /** Addresses of nodes that are likely to have the content. */
   readonly origins?: readonly string[] | undefined
+  /** See `FetchedPin.size`. */
+  readonly size?: ExpectedSize | undefined
 }
 
 /** The blocks that a call has fetched or found, and their bytes. */
@@ -255,11 +265,12 @@ export class Pins {
     }
   }
 
-  async #fetch({ cid: root, isRecursive }: Pin, fetch: Fetch): Promise<void> {
+  async #fetch({ cid: root, isRecursive, size }: PinToAdd, fetch: Fetch): Promise<void> {
     const { store } = this.#components
     const visit = async (cid: CID): Promise<readonly CID[]> =>
       store.isComplete(cid) ? [] : storedLinks(cid, await this.#get(cid, fetch), fetch.session.smallBlocks)
     if (isRecursive) {
+      await this.#prepare(root, size, fetch)
       await this.#pull(root, fetch)
       await walkDag(root, FETCH_CONCURRENCY, visit)
     } else {
@@ -272,8 +283,35 @@ export class Pins {
   }
 
   /**
-   * Fetches from the given sources. Without them, Bitswap finds a node with the root. If only non-members have the
-   * root, the members are not asked. Then a gateway with the root sends the rest.
+   * Without given sources, lets Bitswap find a node with the root. Then checks the size. Nothing is deleted for the
+   * blocks that this needs.
+   *
+   * @throws {NoSpaceError}
+   */
+  async #prepare(root: CID, size: ExpectedSize | undefined, fetch: Fetch): Promise<void> {
+    const { store, bitswap } = this.#components
+    const { sources = [] } = fetch
+    using transfer = store.begin()
+    transfer.makeOptional()
+    if (sources.length === 0) await this.#findSource(root, { ...fetch, transfer })
+    await transfer.flush()
+
+    const node: DagSpaceComponents = {
+      measure: (bytes) => store.measure(bytes),
+      has: async (cids) => cids.map((cid) => store.isComplete(cid)),
+      async read(cid) {
+        const block = await bitswap.get(cid, { ...fetch, transfer })
+        await transfer.flush()
+        return block
+      },
+    }
+    const refusal = size && (await findDagRefusal(node, root, size))
+    if (refusal !== undefined) throw refusal
+  }
+
+  /**
+   * Fetches from the given sources, or from the nodes that have the root. If only non-members have the root, the
+   * members are not asked. Then a gateway with the root sends the rest.
    */
   async #pull(root: CID, fetch: Fetch): Promise<void> {
     const { store, dagTransfer, gateways } = this.#components
@@ -281,7 +319,7 @@ export class Pins {
     // A transfer that has worked continues when its source is back.
     const pull = async (from: ReadonlySet<string>): Promise<CID | undefined> =>
       (await dagTransfer?.pull([root], from, fetch)) === 'interrupted' ? store.index.missing(root, 1)[0] : undefined
-    let next: CID | undefined = (sources.length > 0 ? await pull(new Set(sources)) : undefined) ?? root
+    let next = sources.length > 0 ? ((await pull(new Set(sources))) ?? root) : await pull(session.havers)
     while (next !== undefined && !store.isComplete(root)) {
       await this.#findSource(next, fetch)
       await transfer.flush()

@@ -142,6 +142,10 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
         .map((member) => [labelsOf(member), own.some(({ peerIds }) => peerIds.includes(member.peerId))]),
   ],
   pinset_ipfs_used_bytes: ['Bytes that the IPFS node stores.', ({ watch }) => watch.storage?.usedBytes],
+  pinset_ipfs_reclaimable_bytes: [
+    'The part of the used bytes that the IPFS node deletes to make room. 0 for a Kubo.',
+    ({ watch: { storage } }) => (storage ? (storage.reclaimableBytes ?? 0) : undefined),
+  ],
   pinset_ipfs_free_bytes: ['Bytes that the IPFS node can still store.', ({ watch }) => watch.storage?.freeBytes],
   pinset_data_free_bytes: [
     'Free bytes on the disk of the data directory.',

@@ -45,6 +45,7 @@ export async function copyPins(
     retry: (cids, options) => peer.cluster.retry(cids, { ...options, signal }),
     has: (cids) => peer.cluster.content.has(cids, { signal }),
     store: (car) => poll.store(car),
+    storage: async () => (await peer.cluster.id({ signal })).storage ?? undefined,
   }
 
   /** Pins are copied together. After an error, each is copied alone, to find the pin that has caused it. */

@@ -242,7 +242,7 @@ export class Follows implements Startable {
     const text = [...failures, ...poll.problems].join('. Also, ')
     const problem = hideSecrets(text, follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
     if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
-    // A pin that does not fit is downloaded again at each poll. So a long poll with the same problem gets a long pause.
+    // A failed pin may be downloaded again at each poll. So a long poll with the same problem gets a long pause.
     const restMs = problem === before.problem ? REST_FACTOR * (performance.now() - beginMs) : 0
     if (problem !== '') pauseMs = Math.max(Math.min(pauseMs, RETRY_MS), restMs)
     this.#jobs.report({ ...before, lastSuccessMs, problem, nextMs: Math.ceil(Date.now() + pauseMs) })

@@ -5,9 +5,27 @@
  * The copy skips each part of a DAG that the peer stores. So it resumes after any interruption, and a new version costs
  * only its changes.
  */
-import { carHeader, carSection, CidSet, findEmptyBlock, IDENTITY, isBlockOf, storedLinks } from '@pinset/dag'
-import { MAX_CIDS_ASKED, messageOf, type Pin, QuotaExceededError, SourceError } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import {
+  carHeader,
+  carSection,
+  CidSet,
+  type DagSpaceComponents,
+  findDagRefusal,
+  findEmptyBlock,
+  IDENTITY,
+  isBlockOf,
+  storedLinks,
+  sumDeclaredBytes,
+} from '@pinset/dag'
+import {
+  type IpfsStorage,
+  MAX_CIDS_ASKED,
+  messageOf,
+  type Pin,
+  QuotaExceededError,
+  SourceError,
+} from '@pinset/interface'
+import { cidKey, spaceOf } from '@pinset/model'
 import { joinSmall } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -28,15 +46,19 @@ export interface Destination {
   has(cids: readonly CID[]): Promise<readonly boolean[]>
   /** Stores a CAR file without roots. */
   store(car: readonly Uint8Array[]): Promise<unknown>
+  /** The space of the node that stores the files. Undefined: it is not known. */
+  storage(): Promise<IpfsStorage | undefined>
 }
 
 export interface CopyProgress {
   /** The pins that are done, with those that needed nothing or have failed. */
   pins: number
   bytes: number
-  /** For each pin with blocks that the source has not sent: the reason, by the text of its CID. */
+  /** For each pin that does not fit, or that the source has not sent: the reason, by the text of its CID. */
   readonly failures: Map<string, string>
 }
+
+type BlockSource = Required<Pick<Source, 'title' | 'getBlock'>>
 
 interface Wanted {
   readonly cid: CID
@@ -66,13 +88,56 @@ export async function copyContent(
     )
     const lacking = new Set(cids.map(cidKey))
     const wanted = batch.filter(({ cid }) => lacking.has(cidKey(cid)))
-    const walk = new Walk({ title, getBlock }, destination, progress, wanted)
-    while (await walk.step()) onProgress(progress)
+    if (wanted.length > 0) await copyFitting({ title, getBlock }, wanted, destination, progress, onProgress)
     if (cids.length > 0) await destination.retry(cids, { dryRun: false })
     await checkKept(wanted, destination, progress)
     progress.pins += batch.length
   }
   return progress
+}
+
+/** First copies the pins that fit together. Each other pin is checked afterwards, because it may share their blocks. */
+async function copyFitting(
+  source: BlockSource,
+  pins: readonly PinToCopy[],
+  destination: Destination,
+  progress: CopyProgress,
+  onProgress: (progress: Readonly<CopyProgress>) => void,
+): Promise<void> {
+  const storage = await destination.storage()
+  const bytesBefore = progress.bytes
+  const together = new Walk(source, destination, progress, pins, storage && spaceOf(storage).roomBytes)
+  while (await together.step()) onProgress(progress)
+
+  for (const pin of together.postponed) {
+    const node: DagSpaceComponents = {
+      // The peer reports the copied bytes as reclaimable until they have their pins.
+      measure: async () => storage && addPinned(storage, progress.bytes - bytesBefore),
+      has: (cids) => destination.has(cids),
+      async read(cid) {
+        const bytes = await source.getBlock(cid, pin.cid).catch(catchFailureOfPin)
+        return bytes instanceof Error || !isBlockOf(cid, bytes) ? undefined : bytes
+      },
+    }
+    const refusal = await findDagRefusal(node, pin.cid)
+    if (refusal === undefined) {
+      const alone = new Walk(source, destination, progress, [pin])
+      while (await alone.step()) onProgress(progress)
+    } else {
+      progress.failures.set(pin.cid.toString(), refusal.message)
+    }
+  }
+}
+
+function addPinned(storage: IpfsStorage, bytes: number): IpfsStorage {
+  const { usedBytes, freeBytes, reclaimableBytes = 0 } = storage
+  const grownBytes = Math.min(bytes, freeBytes)
+  return {
+    ...storage,
+    usedBytes: usedBytes + grownBytes,
+    freeBytes: freeBytes - grownBytes,
+    reclaimableBytes: Math.max(0, reclaimableBytes - (bytes - grownBytes)),
+  }
 }
 
 /** A full peer makes room for new blocks by deleting those of an incomplete copy. */
@@ -90,20 +155,25 @@ async function checkKept(
 
 /** Walks the DAGs of some pins together, depth first. */
 class Walk {
-  readonly #source: Required<Pick<Source, 'title' | 'getBlock'>>
+  /** The pins that declare more than the other pins have left of the room. Nothing of them is copied. */
+  readonly postponed: PinToCopy[] = []
+  readonly #source: BlockSource
   readonly #destination: Destination
   readonly #progress: CopyProgress
   readonly #waiting: Wanted[]
   readonly #linked = new CidSet()
   /** The blocks that are read next. The peer lacks a part of their DAGs. */
   #missing: Wanted[] = []
+  #roomBytes: number
 
   constructor(
-    source: Required<Pick<Source, 'title' | 'getBlock'>>,
+    source: BlockSource,
     destination: Destination,
     progress: CopyProgress,
     pins: readonly PinToCopy[],
+    roomBytes = Infinity,
   ) {
+    this.#roomBytes = roomBytes
     this.#source = source
     this.#destination = destination
     this.#progress = progress
@@ -155,6 +225,8 @@ class Walk {
           `${title} ${bytes.length === 0 ? 'does not have' : 'has sent wrong bytes for'} the block ${cid.toString()}`,
         )
       }
+      if (cid === pin.cid && !this.#reserve(pin, bytes)) return []
+
       const links = pin.mode === 'recursive' ? storedLinks(cid, bytes) : []
       for (const link of links.toReversed()) {
         if (this.#linked.add(link)) this.#waiting.push({ cid: link, pin })
@@ -165,6 +237,17 @@ class Walk {
     }
     this.#progress.bytes += bytes.length
     return isInline ? [] : carSection({ cid, bytes })
+  }
+
+  /** @returns false if the pin is postponed. */
+  #reserve(pin: PinToCopy, root: Uint8Array): boolean {
+    if (pin.mode === 'direct') return true
+
+    const bytes = sumDeclaredBytes(pin.cid, root)
+    const fits = bytes <= this.#roomBytes
+    if (fits) this.#roomBytes -= bytes
+    else this.postponed.push(pin)
+    return fits
   }
 }
 

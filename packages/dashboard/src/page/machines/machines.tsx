@@ -1,6 +1,6 @@
 /** The view "Machines": the state and the disk of each machine, the connections between them, and invitations. */
 import type { ClusterStatus, IpfsStorage } from '@pinset/interface'
-import { bytesText, countText, nameOf } from '@pinset/model'
+import { countText, nameOf, spaceOf, storageText } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { cluster, session } from '../app.ts'
@@ -72,11 +72,11 @@ function Machine({ member, level, mark, text, advice }: Condition): JSX.Element 
 }
 
 function Disk(storage: IpfsStorage): JSX.Element {
-  const { usedBytes, freeBytes } = storage
-  const used = usedBytes / Math.max(1, usedBytes + freeBytes)
+  const { pinnedBytes, capacityBytes } = spaceOf(storage)
+  const used = pinnedBytes / Math.max(1, capacityBytes)
   return (
     <p class="disk">
-      {bytesText(usedBytes)} used, {bytesText(freeBytes)} free
+      {storageText(storage)}
       <span class={isAlmostFull(storage) ? 'disk-bar disk-full' : 'disk-bar'} aria-hidden="true">
         <span style={{ width: `${Math.max(1, used * 100)}%` }} />
       </span>

@@ -1,0 +1,83 @@
+/**
+ * Counts the reclaimable bytes: those of deleted blocks that are still in packs, and those that only leases keep.
+ *
+ * The first count after a start searches all rows. Later counts read only the new rows and the garbage.
+ */
+import { setImmediate, setTimeout } from 'node:timers/promises'
+
+import { type BlockIndex, PAGE_IDS } from './block-index.ts'
+import { HAS_ONLY_LEASE, LEASED, type Leased, type MeasuredStore, sumLeases } from './measure-leases.ts'
+
+type Store = MeasuredStore & { readonly index: BlockIndex }
+
+/** A report waits this long for a new count. A later result goes into the next report. */
+const WAIT_MS = 200
+/** Reports use at most a fiftieth of the time, apart from the first milliseconds of each count. */
+const TIME_SHARE = 50
+const CHEAP_MS = 25
+/** Other calls can run after this many pages. */
+const PAGES_PER_TURN = 8
+const LEASES = `SELECT ${LEASED} FROM blocks WHERE id >= ? AND id < ? AND ${HAS_ONLY_LEASE}`
+
+export class SpaceMeter {
+  readonly #store: Store
+  /** The rows after this id are new. */
+  #lastId = 0
+  #last = { state: '', leasedBytes: 0, deletedBytes: 0 }
+  #counting: Promise<void> | undefined
+  #idleUntilMs = 0
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  /** Counts now, but may stop at `maxBytes`. */
+  async count(maxBytes: number): Promise<number> {
+    return (await sumLeases(this.#store, this.#findLeases(), { maxBytes })) + this.#countDeadBytes()
+  }
+
+  /** Counts only after a change. With much garbage, the result may be some minutes old. */
+  async report(): Promise<number> {
+    if (this.#counting === undefined && performance.now() >= this.#idleUntilMs) {
+      this.#counting = this.#countIfChanged().finally(() => {
+        this.#counting = undefined
+      })
+      await Promise.race([this.#counting, setTimeout(WAIT_MS, undefined, { ref: false })])
+    }
+
+    const deletedSince = this.#store.index.counts.deletedBytes - this.#last.deletedBytes
+    return Math.max(0, this.#last.leasedBytes - deletedSince) + this.#countDeadBytes()
+  }
+
+  async #countIfChanged(): Promise<void> {
+    const { db, index } = this.#store
+    const state = JSON.stringify([index.counts, index.usage(), db.get('SELECT count FROM pinChanges')])
+    if (state === this.#last.state) return
+
+    const { deletedBytes } = index.counts
+    const beganMs = performance.now()
+    const leasedBytes = await sumLeases(this.#store, this.#findLeases(), { maxBytes: Infinity })
+    this.#last = { state, leasedBytes, deletedBytes }
+    this.#idleUntilMs = beganMs + TIME_SHARE * (performance.now() - beganMs - CHEAP_MS)
+  }
+
+  async *#findLeases(): AsyncGenerator<Leased[]> {
+    const { db, index } = this.#store
+    const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
+    for (let page = Math.floor(this.#lastId / PAGE_IDS); page * PAGE_IDS <= lastId; page += 1) {
+      index.suspectPages.add(page)
+    }
+    this.#lastId = lastId
+
+    for (const [at, page] of [...index.suspectPages].entries()) {
+      if (at % PAGES_PER_TURN === PAGES_PER_TURN - 1) await setImmediate()
+      const leases = db.all<Leased>(LEASES, page * PAGE_IDS, (page + 1) * PAGE_IDS)
+      if (leases.length === 0) index.suspectPages.delete(page)
+      else yield leases
+    }
+  }
+
+  #countDeadBytes(): number {
+    return this.#store.db.get<{ bytes: number }>('SELECT total(deadBytes) AS bytes FROM packs')?.bytes ?? 0
+  }
+}
