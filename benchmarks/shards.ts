@@ -61,7 +61,9 @@ async function startPeers(cluster: TestCluster, limits: readonly number[]): Prom
   for (const limit of limits) {
     await cluster.add(undefined, (peer) => {
       const set = (...setting: string[]): unknown =>
-        execFileSync(process.execPath, [peer.program, 'config', 'set', ...setting, '--data', peer.directory], { stdio: 'pipe' })
+        execFileSync(process.execPath, [peer.program, 'config', 'set', ...setting, '--data', peer.directory], {
+          stdio: 'pipe',
+        })
       set('ipfs.storageMax', `${Math.floor(limit * megabytes)}MB`)
       set('cluster.repinAfter', '15s')
     })
@@ -72,7 +74,8 @@ async function startPeers(cluster: TestCluster, limits: readonly number[]): Prom
 function writeFolder(directory: string): string {
   const folder = join(directory, 'data')
   mkdirSync(folder)
-  for (let n = 0; n < files; n += 1) writeFileSync(join(folder, `file-${n}`), randomBytes(Math.floor((megabytes * 1e6) / files)))
+  for (let n = 0; n < files; n += 1)
+    writeFileSync(join(folder, `file-${n}`), randomBytes(Math.floor((megabytes * 1e6) / files)))
   return folder
 }
 
@@ -86,11 +89,18 @@ async function measure(cluster: TestCluster, folder: string): Promise<readonly n
     await smallest.must('add', '--quieter', '--wait', '--replication', '2', folder)
     await untilQuiet(pids, 5)
   })
-  const packs = cluster.peers.map(({ directory }) => packFiles(join(directory, 'ipfs')).reduce((sum, file) => sum + statSync(file).size / 1e6, 0))
+  const packs = cluster.peers.map(({ directory }) =>
+    packFiles(join(directory, 'ipfs')).reduce((sum, file) => sum + statSync(file).size / 1e6, 0),
+  )
   say(`  MB on each peer: ${packs.map(Math.round).join(' ')}`)
 
   const seconds = await readFolder(smallest, folder)
-  return [adding.cpuSeconds, seconds, packs.reduce((sum, each) => sum + each), mebibytesOf([smallest.runFile.pid], 'VmHWM')]
+  return [
+    adding.cpuSeconds,
+    seconds,
+    packs.reduce((sum, each) => sum + each),
+    mebibytesOf([smallest.runFile.pid], 'VmHWM'),
+  ]
 }
 
 /** @returns the seconds. Throws if a byte differs. */
@@ -110,8 +120,12 @@ async function killPeer(cluster: TestCluster, victim: TestPeer, folder: string):
   await victim.kill()
   const { seconds } = await measureCost([], async () => {
     await readFolder(survivor, folder)
-    const countCopies = async (): Promise<number> => Object.values(await survivor.statuses(root)).filter((status) => status === 'pinned').length
-    await until('the copies are back', async () => (await countCopies()) >= 2, { timeoutMs: MAX_SECONDS * 1000, pauseMs: 1000 })
+    const countCopies = async (): Promise<number> =>
+      Object.values(await survivor.statuses(root)).filter((status) => status === 'pinned').length
+    await until('the copies are back', async () => (await countCopies()) >= 2, {
+      timeoutMs: MAX_SECONDS * 1000,
+      pauseMs: 1000,
+    })
   })
   say(`  without ${victim.name}: all bytes were read, and the copies were back after ${seconds.toFixed(0)} s`)
 }

@@ -138,7 +138,7 @@ function createWrites(
 
       const isMeasuredHere = valid !== checked && valid.cid.multihash.code !== IDENTITY
       const isHere = options.isUpload === true ? options.shards === undefined : isMeasuredHere
-      const writing = isHere ? { ...options, holder: init.peerId } : options
+      const writing = isHere ? { ...options, holder: options.holder ?? init.peerId } : options
       const written = await counters.write(gate.logPin(valid, writing))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written

@@ -1,3 +1,4 @@
+/** The parts that the `Cluster` of a peer needs. */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import type {
   AbortOptions,
@@ -23,7 +24,6 @@ import type { MemberReports } from './members/member-reports.ts'
 import type { IpfsConnections } from './monitor/ipfs-connections.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
 import type { PoolContent } from './pool/pool-content.ts'
-/** The parts that the `Cluster` of a peer needs. */
 import type { Pool } from './pool/pool.ts'
 import type { PrivateContent } from './privacy/private-content.ts'
 import type { PublicContent } from './privacy/public-content.ts'

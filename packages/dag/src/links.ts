@@ -1,3 +1,4 @@
+/** Finds the links in blocks. */
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 import type { BlockCodec } from 'multiformats/codecs/interface'
@@ -5,7 +6,6 @@ import * as json from 'multiformats/codecs/json'
 import * as raw from 'multiformats/codecs/raw'
 import { identity } from 'multiformats/hashes/identity'
 
-/** Finds the links in blocks. */
 import { dagKey } from './cid-set.ts'
 import { dagCbor, dagJson, dagPb } from './codecs/ipld-codecs.ts'
 import { OTHER_CODECS } from './codecs/other-codecs.ts'

@@ -37,7 +37,7 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
     const paths = [root.source, path].filter((known) => known !== undefined)
     const { outcome } = await cluster.addVersion(
       { ...root, ...placed, mode: 'recursive' },
-      { ...checks, paths, shards, actor, signal, defaultVisibility, isUpload: true },
+      { ...checks, paths, shards, holder: placement?.holders[0], actor, signal, defaultVisibility, isUpload: true },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)
     return { allocations: peersOf(pin), requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }

@@ -4,7 +4,14 @@
  * A name proves nothing, because it may be a label for unrelated pins. So the members send samples of the content.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
-import {type Consensus,type PeerId,type PinRecord,type Rpc,type StoredRequest, SHARD_OWNER } from '@pinset/interface'
+import {
+  type Consensus,
+  type PeerId,
+  type PinRecord,
+  type Rpc,
+  type StoredRequest,
+  SHARD_OWNER,
+} from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'

@@ -39,6 +39,7 @@ export interface Link {
   readonly declaredBytes?: number | undefined
 }
 
+const MAX_DEPTH = 256
 const MAX_TOP_BYTES = 64 << 20
 /** Each piece and each block of the top needs a link in a list. */
 const LINK_BYTES = 44
@@ -55,7 +56,10 @@ export async function cutDag(root: CID, options: CutOptions): Promise<Cut> {
   const seen = new CidSet()
   let topBytes = 0
 
-  for (let level: readonly Undivided[] = [{ cid: root }]; level.length > 0;) {
+  let level: readonly Undivided[] = [{ cid: root }]
+  for (let depth = 0; level.length > 0; depth += 1) {
+    if (depth === MAX_DEPTH) throw new RefusedError(`${root.toString()} is nested too deeply for shards; pin its parts`)
+
     const links: Link[] = []
     for await (const { block, piece } of readBlocks(level, options.getBlock)) {
       const below = listLinks(block)

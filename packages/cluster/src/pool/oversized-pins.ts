@@ -121,11 +121,11 @@ export class OversizedPins implements Startable {
     })
   }
 
-  /** The most bytes that one of the owners may give to this pin. */
+  /** The most bytes that each of the owners may give to this pin. */
   async #findFreeQuota({ pin, requests }: PinRecord, signal: AbortSignal): Promise<number> {
     await using view = await this.#context.consensus.state({ signal })
     const usages = await Promise.all(requests.filter(isRecursive).map(({ owner }) => view.usage(owner)))
-    return Math.max(...usages.map(({ bytes, maxBytes }) => (maxBytes ?? Infinity) - bytes)) + (pin.bytes ?? 0)
+    return Math.min(...usages.map(({ bytes, maxBytes }) => (maxBytes ?? Infinity) - bytes)) + (pin.bytes ?? 0)
   }
 
   /** Writes one request again, unchanged. So this needs no `VisibilityGate`. */
@@ -158,8 +158,9 @@ export class OversizedPins implements Startable {
 }
 
 /** A pin for all peers gains nothing from shards, and a sharded pin has no allocations. */
-function canBeSharded({ allocations, mode, visibility }: Pin): boolean {
-  return allocations.length > 0 && mode === 'recursive' && visibility !== 'undecided'
+function canBeSharded({ allocations, mode, userAllocations, visibility }: Pin): boolean {
+  const isMovable = allocations.length > 0 && userAllocations.length === 0
+  return isMovable && mode === 'recursive' && visibility !== 'undecided'
 }
 
 function isRecursive({ mode }: StoredRequest): boolean {

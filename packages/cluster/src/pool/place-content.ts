@@ -50,7 +50,9 @@ export async function placeContent(
 
   const [record] = (await consensus.find([root], { signal: options.signal })).records
   const isSharded = record?.pin.shards !== undefined
-  const [whole] = isSharded || wantsShards(wish) ? [] : await members.locate([root], options)
+  // An existing pin keeps its form if it can, because it may have other owners.
+  const needsShards = record === undefined ? wantsShards(wish) : isSharded
+  const [whole] = needsShards ? [] : await members.locate([root], options)
   const { holders, rooms } = await plan(whole?.bytes ?? 0, whole?.holders ?? [])
   if (whole !== undefined && holders.length > 0) return await keepWhole(context, root, whole.holders, options)
 
@@ -60,17 +62,16 @@ export async function placeContent(
   const earlier = await readEarlierShards(isSharded ? record.pin : wish.previous, getBlock)
   const cut = await cutDag(root, { locate: (cids) => members.locate(cids, options), getBlock, maxPieceBytes, earlier })
 
-  // A pin keeps its shards. Their holders find the blocks that have come back.
-  if (isSharded) return { bytes: sizeOf(cut), holders: [] }
-
-  if (!wantsShards(wish)) {
+  if (!needsShards) {
     const lackingBytes = (peerId: PeerId): number =>
       sumBytes(cut.pieces.filter((each) => !each.holders.includes(peerId)))
     const canGrow = ({ peerId, roomBytes }: Room): boolean =>
       wish.previous?.allocations.includes(peerId) === true && lackingBytes(peerId) <= roomBytes
     const related = [...new Set([...(whole?.holders ?? []), ...rooms.filter(canGrow).map(({ peerId }) => peerId)])]
 
-    const fitting = (await plan(sizeOf(cut), related)).holders.toSorted((a, b) => lackingBytes(a) - lackingBytes(b))
+    const fitting = (await plan(whole?.bytes ?? sizeOf(cut), related)).holders
+      .filter((holder) => rooms.some(({ peerId }) => peerId === holder))
+      .sort((a, b) => lackingBytes(a) - lackingBytes(b))
     if (fitting.length > 0) return await keepWhole(context, root, fitting, options)
   }
   return await keepShards(context, cut, { maxPieceBytes, earlier, rooms }, options)
@@ -97,11 +98,16 @@ export async function keepShards(
   const [roomiest] = rooms.toSorted((a, b) => b.roomBytes - a.roomBytes)
   const shards = [{ ...packTop(cut, below), holders: [roomiest?.peerId ?? members.self] }, ...below]
 
-  // One after the other, so that a failure leaves no call that would protect blocks after the end of the upload.
-  for (const [peerId, own] of Map.groupBy(shards, ({ holders }) => holders[0])) {
-    const [roots, blocks] = [own.map(({ cid }) => cid), own.flatMap((shard) => shard.blocks)]
-    if (peerId !== undefined) await members.hold(peerId, roots, blocks, options)
-  }
+  const holds = Array.from(
+    Map.groupBy(shards, ({ holders }) => holders[0]),
+    async ([peerId, own]) => {
+      const [roots, blocks] = [own.map(({ cid }) => cid), own.flatMap((shard) => shard.blocks)]
+      if (peerId !== undefined) await members.hold(peerId, roots, blocks, options)
+    },
+  )
+  // After a failure, no call may go on and protect blocks beyond the end of the upload.
+  await Promise.allSettled(holds)
+  await Promise.all(holds)
 
   return { bytes: sizeOf(cut), holders: [], shards: shards.map(({ cid, bytes, holders }) => ({ cid, bytes, holders })) }
 }

@@ -36,7 +36,7 @@ export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus
   readonly allocator: Pick<Allocator, 'plan'>
   readonly reports: Pick<MemberReports, 'get'>
-  readonly watch: Pick<IpfsWatch, 'storage'>
+  readonly watch: Pick<IpfsWatch, 'health' | 'storage'>
   readonly content: PoolContent
   readonly rpc: Rpc
   readonly bulk: BulkRpc
@@ -57,7 +57,7 @@ interface Held {
 }
 
 /** If the sender does not end its upload in this time, the blocks keep only their usual leases. */
-const ABANDONED_MS = 600_000
+const ABANDONED_MS = 6 * 3_600_000
 /** A new leader needs about a second for the reports of the members. */
 const PLAN_ATTEMPTS = 20
 const PLAN_PAUSE_MS = 250
@@ -74,10 +74,14 @@ export class PoolMembers implements Startable {
   }
 
   async start(): Promise<void> {
-    const { bulk, ipfs, rpc } = this.#components
+    const { bulk, ipfs, rpc, watch } = this.#components
     this.#ends.push(
       rpc.handle(PLAN, async (request) => this.#planAsLeader(request)),
       rpc.handle(MEASURE, async (cids, { signal }) => {
+        // The caller waits for all members, so a broken node must fail at once.
+        const { error } = await watch.health()
+        if (error !== '') throw new Error(error)
+
         const pins = cids.map((cid) => ({ cid, mode: 'recursive' }) as const)
         return (await ipfs.sizes(pins, { signal })).map((bytes) => bytes ?? null)
       }),
@@ -96,11 +100,13 @@ export class PoolMembers implements Startable {
 
   /** @throws {NoLeaderError} when no leader has responded for some seconds. */
   async plan(request: PlanRequest, { signal }: AbortOptions): Promise<Plan> {
-    const { consensus, rpc } = this.#components
+    const { consensus, content, rpc } = this.#components
 
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await rpc.call(consensus.leader() ?? this.self, PLAN, request, { signal })
+        const { holders, rooms } = await rpc.call(consensus.leader() ?? this.self, PLAN, request, { signal })
+        const reachable = new Set([this.self, ...content.listOthers()])
+        return { holders, rooms: rooms.filter(({ peerId }) => reachable.has(peerId)) }
       } catch (cause) {
         if (attempt === PLAN_ATTEMPTS) {
           throw new NoLeaderError('no leader says which peers have room; see `pinset cluster status`', { cause })

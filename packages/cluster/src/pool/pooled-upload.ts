@@ -44,7 +44,8 @@ export class PooledUpload implements UploadRoute {
     const wish = this.isSpread ? await this.#findWish() : undefined
     if (wish === undefined || roots.length === 0) return imported
 
-    const options = { uploadId: this.#uploadId, signal: this.#options.signal }
+    // Without a pin, nothing would end a further announcement. The parts have their own.
+    const options = { uploadId: this.#uploadId, isFeature: this.#options.noPin === true, signal: this.#options.signal }
     const abandon = (): Promise<void> => this.end({ isCovered: false })
     try {
       for (const root of roots)

@@ -1,3 +1,14 @@
+/**
+ * The status of pins on every peer.
+ *
+ * - It reads the pinset in pages, so memory does not grow with the pinset.
+ * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished
+ *   ones.
+ * - A list has the root of a sharded pin instead of its shards. In a list of unfinished pins, these roots come last.
+ * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
+ * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A
+ *   member that may be away is listed in `away` instead, and in both places if the allocations name it.
+ */
 import { pinsetPages } from '@pinset/consensus/internal'
 import type {
   Consensus,
@@ -36,17 +47,6 @@ import {
   UNFINISHED,
 } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
-/**
- * The status of pins on every peer.
- *
- * - It reads the pinset in pages, so memory does not grow with the pinset.
- * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished
- *   ones.
- * - A list has the root of a sharded pin instead of its shards. In a list of unfinished pins, these roots come last.
- * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
- * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A
- *   member that may be away is listed in `away` instead, and in both places if the allocations name it.
- */
 import { withWeakestShard } from './shard-status.ts'
 
 /** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */

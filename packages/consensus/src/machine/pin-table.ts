@@ -323,7 +323,8 @@ function findShardRefusal(
   before: PinRecord | undefined,
   after: PinRecord,
 ): string | null {
-  if (changes.length === 0) return null
+  if (after.pin.shards === undefined) return null
+  if (after.pin.userAllocations.length > 0) return REFUSALS.shardsOnNamedPeers
   if (changes.some(({ row }) => row?.shards !== undefined)) return REFUSALS.changedMeanwhile
   if (changes.some(({ row, next }) => row && isTooLarge(row, { ...row, ...next }, { owner: '' }))) {
     return REFUSALS.tooManyRequests

@@ -13,6 +13,7 @@ export const REFUSALS = Object.freeze({
   tooManyRequests: 'this CID has too many pin requests; remove old versions of it, or use less metadata',
   isShard: 'this is a shard of another pin; change that pin instead',
   shardsEverywhere: 'this content is sharded, so no peer keeps all of it; choose a number of copies',
+  shardsOnNamedPeers: 'this content needs shards, so it cannot be allocated to named peers; leave out the allocations',
   shardsLackPeers: 'a list cannot give a sharded pin more copies; change this pin alone',
   changedMeanwhile: 'somebody else has changed this pin meanwhile',
   pinQuota: QUOTA_REFUSALS.pins,

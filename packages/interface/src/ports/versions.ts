@@ -76,6 +76,7 @@ export interface VersionWriteOptions extends Pick<
   PinWriteOptions,
   | 'actor'
   | 'defaultVisibility'
+  | 'holder'
   | 'ifModifiedIndex'
   | 'isFeature'
   | 'isUpload'

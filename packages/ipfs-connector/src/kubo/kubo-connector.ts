@@ -241,7 +241,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   // ---- content ----
 
   readonly add: IpfsConnector['add'] = (entries, options) =>
-    addContent((upload) => this.#import(upload), this.#limit.upload(entries), options)
+    addContent((upload) => this.#import({ ...upload, sections: this.#limit.upload(upload.sections) }), entries, options)
 
   readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
 

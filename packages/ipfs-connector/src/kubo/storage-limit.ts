@@ -4,7 +4,7 @@
  * Kubo does not tell how much of its repository is garbage, and does not delete it for a write. So nothing counts as
  * reclaimable. The blocks of a stopped pin stay until a garbage collection, because the node may have other users.
  */
-import type { AbortOptions, AddEntry, IpfsStorage, NoSpaceError } from '@pinset/interface'
+import type { AbortOptions, IpfsStorage, NoSpaceError } from '@pinset/interface'
 import { createNoSpaceError, findSpaceRefusal } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
@@ -91,23 +91,18 @@ export class StorageLimit {
   }
 
   /**
-   * Passes the entries on.
+   * Passes the chunks on.
    *
    * @throws {NoSpaceError} while they are read, when their bytes exceed the free space.
    */
-  async *upload(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+  async *upload(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const before = await this.#measure()
-    const storage = (): Promise<IpfsStorage> => this.#storage()
     let bytes = 0
-    async function* counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-      for await (const chunk of content) {
-        bytes += chunk.byteLength
-        if (bytes > before.freeBytes || (await storage()).freeBytes === 0) throw createNoSpaceError(before)
-        yield chunk
-      }
-    }
-    for await (const entry of entries) {
-      yield entry.content === undefined ? entry : { ...entry, content: counted(entry.content) }
+
+    for await (const chunk of chunks) {
+      bytes += chunk.byteLength
+      if (bytes > before.freeBytes || (await this.#storage()).freeBytes === 0) throw createNoSpaceError(before)
+      yield chunk
     }
   }
 
