@@ -11,8 +11,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { visible } from './output/format.ts'
-import { fetchedOn, problemsOf } from './views/status-list.ts'
 import { MOST_IDLE_MS, retryFailed } from './wait.ts'
+import { countArrived, problemsOf } from './views/status-list.ts'
 
 /** The CIDs of a batch are in the URL, and a reverse proxy may limit it to 8 KiB. */
 const BATCH_CHARACTERS = 7500
@@ -23,7 +23,15 @@ const POLL_MS = 200
 /** Without a terminal, each report of the progress is a line. */
 const LINE_MS = 5000
 const MOST_NAMED = 20
-const NOT_ASKED = { name: '', copies: 0, bytes: 0, reason: 'not checked yet', hasFailed: false, isRetried: false }
+const NOT_ASKED = {
+  name: '',
+  copies: 0,
+  bytes: 0,
+  reason: 'not checked yet',
+  hasFailed: false,
+  isRetried: false,
+  isSharded: false,
+}
 
 export interface ListWaitOptions {
   /** The pinset has the pins at this revision. */
@@ -169,7 +177,10 @@ class ListWait {
   /** @returns the number of copies, if the pin has all. */
   async #update(info: Omit<GlobalPinInfo, 'revision'>, { signal }: Reading): Promise<number | undefined> {
     const key = cidText(info.cid)
-    const before = this.missing.get(key) ?? NOT_ASKED
+    const isSharded = info.shards !== undefined
+    const last = this.missing.get(key)
+    // The shards begin anew, with fewer bytes than the failed attempt.
+    const before = last?.isSharded === isSharded ? last : NOT_ASKED
     const { complete: copies, wanted } = countCopies(info)
     if (copies > before.copies) this.#changedMs = performance.now()
     if (copies >= wanted) {
@@ -178,14 +189,16 @@ class ListWait {
     }
     const lacking = info.peers.filter(({ peerId, status }) => isAllocatedTo(info, peerId) && status !== 'pinned')
     const isRemoved = lacking.some(({ status }) => status === 'unpinned')
-    const hasFailed = isRemoved || lacking.every(({ error }) => error !== '')
+    // The cluster may still shard a pin that does not fit, or move it.
+    const mayFitLater = info.allocations.length > 0 && lacking.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
+    const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== ''))
     const errors = new Set(lacking.map(({ error }) => error.replace(CHECK_THE_CID, '').trim()))
     // Without any copy, all peers usually have the same problem.
     const problems = copies === 0 ? [...errors].filter(Boolean).sort() : problemsOf(info)
     const reason = isRemoved ? 'the pin was removed' : problems.join('; ') || 'the peers still fetch it'
-    const bytes = Math.max(before.bytes, fetchedOn(info.peers).bytes)
+    const bytes = Math.max(before.bytes, countArrived(info).bytes)
     const isRetried = before.isRetried || lacking.some(({ status }) => status === 'pin_error')
-    this.missing.set(key, { name: info.name, copies, bytes, reason, hasFailed, isRetried })
+    this.missing.set(key, { name: info.name, copies, bytes, reason, hasFailed, isRetried, isSharded })
     if (bytes > before.bytes || isRetried !== before.isRetried) this.#changedMs = performance.now()
     // The error may be from an earlier import, and the next attempt some minutes away.
     if (isRetried !== before.isRetried) await retryFailed(this.#context, info, signal)

@@ -16,6 +16,7 @@ import {
   SAFE_COPIES,
   sharedNodeText,
 } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
@@ -23,7 +24,7 @@ import type { Context } from './context.ts'
 import { arrivedText, byName, commandText, pinCountsText } from './output/format.ts'
 import { cut } from './output/table.ts'
 import { lineReporter } from './views/progress.ts'
-import { type Arrived, fetchedOn, problemsOf } from './views/status-list.ts'
+import { type Arrived, countArrived, problemsOf } from './views/status-list.ts'
 import { findProblemPins } from './views/status-summary.ts'
 
 export interface WaitOptions {
@@ -75,7 +76,7 @@ const MOST_MISSING = 5
 /** @returns the final status, and a sentence about it. */
 export async function waitForStatus(
   context: Context,
-  { cid, name }: Pick<Pin, 'cid' | 'name'>,
+  { cid, name, shards = [] }: Pick<Pin, 'cid' | 'name' | 'shards'>,
   options: WaitOptions,
 ): Promise<{ readonly info: GlobalPinInfo; readonly summary: string }> {
   const { client } = context
@@ -88,13 +89,16 @@ export async function waitForStatus(
   const startMs = performance.now()
   let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
   let { retries = false } = options
+  const leaving = options.target === 'unpinned' ? [...shards] : []
   try {
     for (let polls = 1; ; polls += 1) {
       // A peer that is switched off must not delay a wait that needs only some peers. The limit grows, for slow
       // networks.
       const isHurried = options.isQuiet === true && performance.now() - startMs < QUIET_MS
       const peerTimeoutMs = isHurried ? Math.round(FIRST_PEER_TIMEOUT_MS + performance.now() - startMs) : undefined
-      const info = await client.status(cid, { minRevision: options.minRevision, peerTimeoutMs, signal })
+      const read = (asked: CID): Promise<GlobalPinInfo> =>
+        client.status(asked, { minRevision: options.minRevision, peerTimeoutMs, signal })
+      const info = (await findLeavingShard(leaving, read, options)) ?? (await read(cid))
       const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)
       if (progress.done >= progress.wanted) return { info, summary: `${label}: ${progress.text}` }
@@ -125,15 +129,36 @@ export async function waitForStatus(
   }
 }
 
+/** The status of a shard that some peers still have to remove. Takes the finished shards out of the list. */
+async function findLeavingShard(
+  shards: CID[],
+  read: (cid: CID) => Promise<GlobalPinInfo>,
+  options: WaitOptions,
+): Promise<GlobalPinInfo | undefined> {
+  for (; shards[0] !== undefined; shards.shift()) {
+    const info = await read(shards[0])
+    const { done, wanted } = progressOf(info, options)
+    // A shard with a name still belongs to another pin.
+    if (info.name === '' && done < wanted) return info
+  }
+  return undefined
+}
+
 /**
  * A terminal cuts the progress line. A full peer may need help from the person who waits, so its message gets lines of
  * its own. The wait ends if only full peers lack the pin. A pin with allocations first gets time to move to another
- * peer.
+ * peer, or to be sharded.
  */
 function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions['check']> {
   const noted = new Set<string>()
   let hopefulMs = performance.now()
-  return (info, { done, all }) => {
+  let mostBytes = 0
+  return (info, { done, all, bytes }) => {
+    if (info.shards !== undefined && bytes > mostBytes) {
+      mostBytes = bytes
+      hopefulMs = performance.now()
+    }
+
     const peers = info.peers.filter(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
     const full = problemsOf({ ...info, peers })
     for (const error of full) {
@@ -178,7 +203,8 @@ export async function waitForSecondCopy(
     if (countNodes(healthy) >= wanted || arrivedMs === nowMs) healthyMs = nowMs
     if (nowMs - healthyMs < GRACE_MS && nowMs - arrivedMs < MOST_IDLE_MS) return
     const label = root.name || root.cid.toString()
-    const copies = done === 0 ? 'no peer has confirmed a copy yet' : 'only 1 peer has it'
+    const copies =
+      done === 0 ? 'no peer has confirmed a copy yet' : `only 1 peer has ${info.shards ? 'some parts of it' : 'it'}`
     throw new CommandError(
       `${label} was added, but ${copies}; keep your own files. ` +
         `It stays in the pinset, and the peers go on; see ${commandText('status', context.options.owner, label)}`,
@@ -287,14 +313,15 @@ function progressOf(info: GlobalPinInfo, options: Pick<WaitOptions, 'target' | '
     done,
     all,
     wanted: options.limit <= 0 ? all : Math.min(options.limit, all),
-    text: `${options.target} on ${done} of ${all} peers`,
-    ...fetchedOn(info.peers),
+    text: `${info.shards ? 'sharded, and each shard is ' : ''}${options.target} on ${done} of ${all} peers`,
+    ...countArrived(info),
     errors: problemsOf(info),
   }
 }
 
 function progressLine(label: string, { text, blocks, errors, ...arrived }: WaitProgress): string {
-  const fetched = blocks === 0 ? '' : `, ${blocks} blocks, ${arrivedText(arrived)}`
+  const fetched =
+    blocks + arrived.bytes === 0 ? '' : `, ${blocks === 0 ? '' : `${blocks} blocks, `}${arrivedText(arrived)}`
   return `${label}: ${text}${fetched}${errors.length === 0 ? '' : ` (${errors.join('; ')})`}`
 }
 

@@ -27,8 +27,9 @@ import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { StoredSizes } from './pins/stored-sizes.ts'
-import { withoutShards } from './pins/visible-pins.ts'
+import { findStoredCids, withoutShards } from './pins/visible-pins.ts'
 import { WriteThrottle } from './pins/write-throttle.ts'
+import { withMissingPaths } from './pool/missing-paths.ts'
 import { isHidden } from './privacy/private-content.ts'
 import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
@@ -49,7 +50,9 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
     consensus.peers().membership.members.filter(({ peerId }) => !local || peerId === init.peerId)
   const statusAll: ClusterPins['statusAll'] = (filter = {}) => listStatuses(components, filter, selectMembers(filter))
   const status: ClusterPins['status'] = async (cid, options) => {
-    for await (const info of statusAll({ ...options, cids: [cid] })) return info
+    for await (const info of statusAll({ ...options, cids: [cid] })) {
+      return options?.missingPaths === true ? await withMissingPaths(components, info, options) : info
+    }
     throw new Error('the status of this CID is missing')
   }
   /** Asks all members, or only this peer. If one fails, its response is `none` with the error. */
@@ -79,7 +82,10 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
         return cids.filter((_, at) => !responses.some(({ response }) => response?.[at]))
       }
       for (const cid of all) checkCid(cid)
-      return (await Promise.all(splitList(all).map(findLacking))).flat()
+
+      const stored = consensus.hasShards() ? await findStoredCids(consensus, all, { signal }) : all.map((cid) => [cid])
+      const lacking = new Set((await Promise.all(splitList(stored.flat()).map(findLacking))).flat())
+      return all.filter((_, at) => stored[at]?.some((cid) => lacking.has(cid)))
     },
     content: guardContent(components),
     collectGarbage: (options) => askAll(COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { handleAdoption } from './pins/adoption.ts'
 import { measureForMember } from './pins/stored-sizes.ts'
+import { findStoredCids } from './pins/visible-pins.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,
@@ -62,12 +63,19 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     // Nobody can read the copies of a node that does not work.
     rpc.handle(COMPLETE, async (cids) => (components.watch.error === null ? await tracker.complete(cids) : [])),
-    rpc.handle(RECOVER, (cid) => tracker.recover(cid).then(() => null)),
+    rpc.handle(RECOVER, async (cid, { signal }) => {
+      const [stored = []] = await findStoredCids(consensus, [cid], { signal })
+      await Promise.all(stored.map((each) => tracker.recover(each)))
+      return null
+    }),
     rpc.handle(RETRY, ({ cids, dryRun }, { signal }) => tracker.retry(cids, dryRun, signal)),
     rpc.handle(COLLECT_GARBAGE, (_, { signal }) =>
       tracker.guardCollection((options) => ipfs.collectGarbage(options), signal),
     ),
-    rpc.handle(VERIFY, (cids, { signal }) => tracker.verify(cids, signal)),
+    rpc.handle(VERIFY, async (cids, { signal }) => {
+      const stored = await findStoredCids(consensus, cids, { signal })
+      return await tracker.verify(stored.flat(), signal)
+    }),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
     rpc.handle(SAMPLE, async (cid, { signal }) => {

@@ -12,10 +12,11 @@ import {
   type PinsOptions,
   type RequestSelection,
   type RowKey,
+  SHARD_OWNER,
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
-import { bytesKey, cidFromBytes, cidPrefixToBytes, cidText } from '@pinset/model'
+import { bytesKey, cidFromBytes, cidPrefixToBytes, cidText, parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ALLOCATIONS, ownerPrefix } from './machine/allocation-table.ts'
@@ -204,6 +205,7 @@ export class SnapshotView implements PinsetView {
     if (select?.by === 'due') return this.#dueRows(select.beforeMs, limit, signal)
     if (select?.by === 'cid') return this.#prefixRows(select.prefix, after, signal)
     if (select?.by === 'undecided') return this.#undecidedRows(after, signal)
+    if (select?.by === 'sharded') return this.#shardedRows(after, signal)
     if (select?.by === 'name' || select?.by === 'owner') return this.#indexedRows(select, after, signal)
     return this.#rows(after, select === undefined ? limit : Infinity, signal)
   }
@@ -268,6 +270,21 @@ export class SnapshotView implements PinsetView {
     for await (const { cid } of this.requests(select, { signal })) {
       if (cids.set(bytesKey(cid.bytes), cid).size > MAX_SORTED) return yield* this.#rows(after, Infinity, signal)
     }
+    yield* this.#sortedRows(cids, after)
+  }
+
+  async *#shardedRows(after: CID | undefined, signal?: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
+    if (this.shardCount === 0) return
+
+    const names = new Set<string>()
+    for await (const { name } of this.requests({ by: 'owner', owner: SHARD_OWNER }, { signal })) names.add(name)
+
+    const roots = Array.from(names, (name) => parseCid(name))
+    yield* this.#sortedRows(new Map(roots.map((cid) => [bytesKey(cid.bytes), cid])), after)
+  }
+
+  /** @param cids - by `bytesKey`. */
+  async *#sortedRows(cids: ReadonlyMap<string, CID>, after: CID | undefined): AsyncGenerator<readonly Uint8Array[]> {
     const start = after === undefined ? '' : bytesKey(after.bytes)
     const keys = [...cids.keys()].filter((key) => key > start).sort()
     for (let at = 0; at < keys.length; at += ROWS_PER_READ) {

@@ -16,7 +16,7 @@ interface StoredPinset {
   readonly defaults: PinDefaults
   /** The time of the last change, in Unix milliseconds. */
   readonly lastChangeMs: number
-  /** The number of pins that only other peers hold. */
+  /** The number of pins that only other peers hold. With sharded pins, it may be too high. */
   countElsewhere(peerId: PeerId): number
 }
 
@@ -28,12 +28,13 @@ export async function readStoredPinset(
   const rows = await previewStoredLog(storage, createPinsetMachine({ extensions }))
   const meta = rows.position
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
+  const count = totals.pins - totals.shards
   return {
     revision: meta.appliedIndex,
-    count: totals.pins,
+    count,
     defaults: rowToDefaults(rows.get(DEFAULTS, '')),
     lastChangeMs: meta.committedTimeMs,
-    countElsewhere: (peerId) => totals.pins - findSum(totals).pins - findSum(totals, peerId).pins,
+    countElsewhere: (peerId) => Math.min(count, totals.pins - findSum(totals).pins - findSum(totals, peerId).pins),
   }
 }
 

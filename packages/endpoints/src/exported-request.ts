@@ -1,4 +1,4 @@
-import { type ExportedRequest, INTERNAL_OWNER, type NameSettings, type PinRecord } from '@pinset/interface'
+import { type ExportedRequest, INTERNAL_OWNER, type NameSettings, type PinRecord, SHARD_OWNER } from '@pinset/interface'
 import { listedSettings, nameKey, visibilityOf } from '@pinset/model'
 import * as z from 'zod/mini'
 
@@ -52,7 +52,7 @@ export function exportedRequests(
 ): readonly ExportedRequest[] {
   // Beside a private request, a line without a visibility would become private.
   const usual = requests.some((request) => visibilityOf(request) === 'private') ? 'public' : undefined
-  const exported = requests.filter(({ owner }) => owner !== INTERNAL_OWNER)
+  const exported = requests.filter(({ owner }) => owner !== INTERNAL_OWNER && owner !== SHARD_OWNER)
   return exported.map((request) => ({
     ...request,
     visibility: request.visibility ?? usual,

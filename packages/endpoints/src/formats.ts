@@ -16,6 +16,7 @@ import {
   type PinInfo,
   type PinProgress,
   type PinRequest,
+  type ShardCounts,
 } from '@pinset/interface'
 import { cidText } from '@pinset/model'
 import * as z from 'zod/mini'
@@ -43,6 +44,12 @@ const visibility = z.optional(z.enum(['private', 'public', 'undecided']))
 
 /** Addition: the size of all blocks of a pin. Missing: not known yet. */
 const pinBytes = z.optional(integer)
+
+const cids = convert(
+  z.array(cid),
+  (list): readonly Pin['cid'][] => list,
+  (list) => [...list],
+)
 
 /** The CID and the options of a pin or a request. */
 export const OPTION_FIELDS = {
@@ -103,6 +110,8 @@ const PIN_SCHEMA = convert(
       allocations: peerIds,
       timestamp: ['timestampMs', unixTime],
       bytes: pinBytes,
+      /** Addition: only for a sharded pin, whose `allocations` are empty. */
+      shards: z.optional(cids),
       max_depth: fallback(integer, -1),
     },
     { shard_size: 0, type: 'pin', reference: null },
@@ -120,6 +129,7 @@ export const PIN: Json<Pin> = {
     const json = requestToJson(pin, pin.timestampMs)
     json['allocations'] = pin.allocations
     json['bytes'] = pin.bytes
+    if (pin.shards !== undefined) json['shards'] = pin.shards.map(cidText)
     json['shard_size'] = 0
     json['type'] = 'pin'
     json['reference'] = null
@@ -135,6 +145,7 @@ export const PIN: Json<Pin> = {
     (pin.visibility === undefined ? '' : `,"visibility":"${pin.visibility}"`) +
     `,"cid":"${cidText(pin.cid)}","timestamp":"${timeToText(pin.timestampMs)}"` +
     `,"allocations":${stringifyList(pin.allocations, '[]')}${pin.bytes === undefined ? '' : `,"bytes":${pin.bytes}`}` +
+    (pin.shards === undefined ? '' : `,"shards":${JSON.stringify(pin.shards.map(cidText))}`) +
     `,"shard_size":0,"type":"pin","reference":null,"max_depth":${pin.mode === 'direct' ? 0 : -1}}`,
 }
 
@@ -209,6 +220,15 @@ const AWAY_PEER = renamed({
 
 const AWAY_PEERS = format<NonNullable<GlobalPinInfo['away']>>(byPeer(AWAY_PEER))
 
+const SHARD_COUNTS: Json<ShardCounts> = message('Shards', {
+  total: integer,
+  complete: integer,
+  missing: cids,
+  missing_bytes: claimedBytes,
+  missing_paths: optional(texts),
+  holders: byPeer(renamed({ total: integer, bytes: claimedBytes, complete: integer, arrived_bytes: claimedBytes })),
+})
+
 const PIN_STATUS_SCHEMA = renamed({
   cid,
   name: text,
@@ -221,6 +241,8 @@ const PIN_STATUS_SCHEMA = renamed({
   peer_map: ['peers', byPeer(STATUS_ON_PEER)],
   /** Addition: the peers that may be away, and do not respond. */
   away: optional(AWAY_PEERS.schema),
+  /** Addition: only for a sharded pin. Then the peers above are those of its weakest shard. */
+  shards: optional(SHARD_COUNTS.schema),
 })
 
 /** The status of a pin on each peer. Like a pin, it is written without its schema, and a test compares the results. */
@@ -237,6 +259,7 @@ export const PIN_STATUS: Json<Omit<GlobalPinInfo, 'revision'>> = {
     metadata: Object.keys(info.metadata).length === 0 ? null : info.metadata,
     peer_map: Object.fromEntries(info.peers.map((peer) => [peer.peerId, statusToJson(peer)])),
     away: info.away && AWAY_PEERS.write(info.away),
+    shards: info.shards && SHARD_COUNTS.write(info.shards),
   }),
 }
 
@@ -272,6 +295,8 @@ export interface AddedRoot extends AddedEntry {
   readonly isUnchanged?: boolean
   /** True: the CID was pinned before, so peers may still report an older error. */
   readonly wasPinned?: boolean
+  /** True: each of the allocated peers keeps only parts of the content. */
+  readonly isSharded?: boolean
 }
 
 /** A file or directory that was added. */
@@ -286,6 +311,7 @@ export const ADDED: Json<AddedRoot> = message('Added', {
   version: optional(integer),
   unchanged: ['isUnchanged', optional(z.boolean())],
   was_pinned: optional(z.boolean()),
+  sharded: ['isSharded', optional(z.boolean())],
   dropped_blocks: optional(integer),
   unchecked_blocks: optional(integer),
 })

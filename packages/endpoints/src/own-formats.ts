@@ -141,6 +141,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
 })
 
+const STATUS_CHANGE = { peerId, cid, name: text, status, error: text, progress: optional(PROGRESS.schema) }
 const CHANGE = { revision: integer, more: optional(z.boolean()), actor: optional(text) }
 
 /** The data of one server-sent event. */
@@ -155,15 +156,8 @@ export const EVENT = format<ClusterEvent>(
       isUpload: optional(z.boolean()),
     }),
     z.object({ kind: z.literal('unpin'), ...CHANGE, cid, name: text }),
-    z.object({
-      kind: z.literal('status'),
-      peerId,
-      cid,
-      name: text,
-      status,
-      error: text,
-      progress: optional(PROGRESS.schema),
-    }),
+    z.object({ kind: z.literal('status'), ...STATUS_CHANGE }),
+    z.object({ kind: z.literal('shard'), ...STATUS_CHANGE }),
     z.object({ kind: z.literal('missed'), peerId }),
     z.object({ kind: z.literal('members'), members: MEMBERS }),
     z.object({ kind: z.literal('leader'), leader: z.nullable(peerId), term: integer }),

@@ -35,6 +35,20 @@ export type PinsetChange = {
   | { readonly kind: 'unpin'; readonly cid: CID; readonly name: string }
 )
 
+interface StatusChange {
+  readonly peerId: PeerId
+  readonly cid: CID
+  /** Empty if the pin has no name or was removed. */
+  readonly name: string
+  readonly status: PinStatus
+  /** Why it failed, or why no data comes. Otherwise empty. */
+  readonly error: string
+  /** Only while content arrives. */
+  readonly progress?: PinProgress
+  /** All requests for the CID. Missing if it has none, and in the HTTP API. */
+  readonly requests?: readonly StoredRequest[]
+}
+
 /** Something that happened in the cluster. */
 export type ClusterEvent =
   /** Always the first event. Every change of the pinset after this revision follows. */
@@ -44,20 +58,9 @@ export type ClusterEvent =
    * Content arrives on a peer, has arrived, was removed, or this failed. While content arrives, the event comes about
    * twice a second.
    */
-  | {
-      readonly kind: 'status'
-      readonly peerId: PeerId
-      readonly cid: CID
-      /** Empty if the pin has no name or was removed. */
-      readonly name: string
-      readonly status: PinStatus
-      /** Why it failed, or why no data comes. Otherwise empty. */
-      readonly error: string
-      /** Only while content arrives. */
-      readonly progress?: PinProgress
-      /** All requests for the CID. Missing if it has none, and in the HTTP API. */
-      readonly requests?: readonly StoredRequest[]
-    }
+  | (StatusChange & { readonly kind: 'status' })
+  /** The same for one shard. `cid`, `name` and `requests` are those of the sharded pin. */
+  | (StatusChange & { readonly kind: 'shard' })
   /**
    * The status of pins on this peer may have changed without `status` events: the stream has just begun, the peer was
    * restarted, its IPFS node stopped or started, or too many pins changed at once. If you need the status, read it

@@ -1,7 +1,18 @@
-/** Tells shards from other pins. */
-import { type PinRecord, SHARD_OWNER } from '@pinset/interface'
+/** Tells shards from other pins, and describes them. */
+import {
+  type GlobalPinInfo,
+  type ListedRequest,
+  type Pin,
+  type PinInfo,
+  type PinRecord,
+  SHARD_OWNER,
+  type ShardCounts,
+  type ShardHolder,
+} from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import { bytesText, countText } from './amounts.ts'
+import { FETCHING_STATUSES } from './copies.ts'
 import { parseCid } from './parsers/cid.ts'
 
 /** Whether this pin exists only as a part of other pins, so that people do not see it. */
@@ -9,7 +20,40 @@ export function isShard({ requests }: Pick<PinRecord, 'requests'>): boolean {
   return requests.length > 0 && requests.every(({ owner }) => owner === SHARD_OWNER)
 }
 
+/** Whether the content of a pin or of a listed request is kept as shards. */
+export function isSharded(pin: Pick<Pin, 'shards'> & Pick<ListedRequest, 'isSharded'>): boolean {
+  return pin.isSharded ?? pin.shards !== undefined
+}
+
 /** The pins that have this pin as a shard. */
 export function rootsOfShard({ requests }: Pick<PinRecord, 'requests'>): readonly CID[] {
   return requests.flatMap(({ owner, name }) => (owner === SHARD_OWNER ? parseCid(name) : []))
+}
+
+/** The pins that people see, and whose content this pin keeps. */
+export function visibleCidsOf(record: PinRecord): readonly CID[] {
+  return isShard(record) ? rootsOfShard(record) : [record.pin.cid, ...rootsOfShard(record)]
+}
+
+/** For example `3 of 8 shards complete, 2 missing (1.2 GB)`. */
+export function shardsText({ complete, total, missing, missingBytes }: ShardCounts): string {
+  const lost = missing.length === 0 ? '' : `, ${missing.length} missing (${bytesText(missingBytes)})`
+  return `${complete} of ${countText(total, 'shard')} complete${lost}`
+}
+
+/** For example `3 of its 4 shards, 1.2 GB`. */
+export function heldShardsText({ complete, total, arrivedBytes }: ShardHolder): string {
+  return `${complete} of its ${countText(total, 'shard')}, ${bytesText(arrivedBytes)}`
+}
+
+/** For a sharded pin: the status of all shards of this peer, instead of the weakest shard. */
+export function withOwnShards(peer: PinInfo, { shards }: Pick<GlobalPinInfo, 'shards'>): PinInfo {
+  const held = shards?.holders.find(({ peerId }) => peerId === peer.peerId)
+  if (held === undefined || peer.status === 'cluster_error') return peer
+
+  const progress = { blocks: peer.progress?.blocks ?? 0, bytes: held.arrivedBytes, totalBytes: held.bytes }
+  if (FETCHING_STATUSES.includes(peer.status)) return { ...peer, progress }
+
+  const { copy: _, ...rest } = peer
+  return held.complete === held.total ? { ...rest, status: 'pinned' } : { ...rest, status: 'pin_queued', progress }
 }

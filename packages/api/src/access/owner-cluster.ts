@@ -100,7 +100,7 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     },
     find: (cids, options) => findOwn(owned, cids, options),
     state: (options) => openOwnView(owned, options),
-    status: (cid, options) => ownStatus(owned, cid, options),
+    status: (cid, options) => ownStatus(owned, cid, mayChange ? options : { ...options, missingPaths: false }),
     statusAll: (filter) => ownStatuses(owned, filter),
     recover: (cid, options) => recoverOwn(owned, cid, options),
     async retry(cids, options) {

@@ -22,6 +22,7 @@ import {
   isAllocatedTo,
   ownedBy,
   UNFINISHED_STATUSES,
+  withOwnShards,
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
@@ -115,6 +116,11 @@ async function countFromAllocations(owned: Owned, queue: Queue, options: PinStat
   const peers = await askPeers(owned.cluster, options)
   const recent = findRecent(owned, peers, view.revision)
   if (recent === undefined) return undefined
+
+  // The allocations of a sharded pin say nothing about its copies, so its status is always read.
+  for await (const record of view.pins({ select: { by: 'sharded' }, signal: options.signal })) {
+    if (ownedBy(record, owned.owner) !== undefined) recent.push(record.pin.cid)
+  }
 
   const tally = createTally()
   const finished = new Map((await view.allocations(owned.owner)).map((group) => [allocationKey(group), group]))
@@ -210,7 +216,11 @@ function createTally(): Tally {
 }
 
 /** @param pins - how many pins have this status. */
-function addPin({ copies, silentPeers, byPeer }: Tally, info: Parameters<typeof countCopies>[0], pins = 1): void {
+function addPin(
+  { copies, silentPeers, byPeer }: Tally,
+  info: Pick<GlobalPinInfo, 'allocations' | 'peers' | 'away' | 'shards'>,
+  pins = 1,
+): void {
   const { peers } = info
   const holders = peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
   const silent = holders.filter(({ status }) => status === 'cluster_error')
@@ -226,7 +236,7 @@ function addPin({ copies, silentPeers, byPeer }: Tally, info: Parameters<typeof 
     if (silent.length === holders.length) copies.unreachable += pins
   }
   for (const { peerId } of silent) silentPeers.add(peerId)
-  for (const peer of peers) {
+  for (const peer of peers.map((each) => withOwnShards(each, info))) {
     if (peer.status !== 'cluster_error') byPeer.set(peer.peerId, plus(byPeer.get(peer.peerId), peer, pins))
   }
 }

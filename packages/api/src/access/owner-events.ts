@@ -14,7 +14,7 @@ export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: str
       if (event.more === true || pending === undefined) continue
       yield pending
       pending = undefined
-    } else if (event.kind === 'status') {
+    } else if (event.kind === 'status' || event.kind === 'shard') {
       const { requests = [], ...status } = event
       const own = requests.filter((request) => request.owner === owner)
       if (own.length > 0) yield { ...status, name: mergeRequests(own, { allocations: [] }).name }

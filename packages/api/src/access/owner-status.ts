@@ -32,7 +32,9 @@ export async function recoverOwn(owned: Owned, cid: CID, options: PinStatusOptio
 
 /** Like `Cluster.statusAll`. */
 export async function* ownStatuses(owned: Owned, filter: StatusFilter = {}): AsyncGenerator<GlobalPinInfo> {
-  const { statuses, cids, signal } = filter
+  const { cids, signal } = filter
+  // Without CIDs, the cluster has applied the filter.
+  const statuses = cids && filter.statuses
   for await (const batch of inBatches(candidates(owned, filter), INFOS_IN_BATCH)) {
     const own = await narrowed(owned, batch, signal)
     for (const [at, { cid }] of batch.entries()) {
@@ -102,7 +104,12 @@ async function narrowed(
     const { cid, name, allocations, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
     const known = { ...(visibility && { visibility }), ...(bytes !== undefined && { bytes }) }
     const peers = { peers: info.peers, ...(info.away && { away: info.away }) }
-    return { cid, name, allocations, origins, metadata, createdMs, ...known, ...peers, revision }
+    const own = { cid, name, allocations, origins, metadata, createdMs, ...known, ...peers, revision }
+    if (info.shards === undefined && pin.shards === undefined) return own
+
+    // A direct pin does not allow its owner to read the files.
+    const shards = pin.mode === 'recursive' ? info.shards : info.shards && { ...info.shards, missingPaths: undefined }
+    return { ...own, allocations: info.allocations, shards }
   })
 }
 

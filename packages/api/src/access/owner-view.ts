@@ -93,8 +93,9 @@ async function* ownPins(
   if (select?.by === 'cid' && cidPrefixToBytes(select.prefix) === undefined) return
 
   // A range of CIDs is not used here: its duration would tell how the CIDs of other owners begin.
+  const isDirect = select?.by === 'name' || select?.by === 'sharded'
   let count = 0
-  for await (const record of view.pins({ ...range, select: select?.by === 'name' ? select : { by: 'owner', owner } })) {
+  for await (const record of view.pins({ ...range, select: isDirect ? select : { by: 'owner', owner } })) {
     const own = ownedBy(record, owner)
     if (own === undefined) continue
     if (select?.by === 'name' && !own.requests.some(({ name }) => name === select.name)) continue

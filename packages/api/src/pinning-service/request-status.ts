@@ -15,10 +15,11 @@ import type {
   PinInfo,
   PinStatus,
 } from '@pinset/interface'
-import { cidText, countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress } from '@pinset/model'
+import { cidText, countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress, withOwnShards } from '@pinset/model'
 
 import { hasLostPeer } from '../situation.ts'
 
+const PATIENT_ATTEMPTS = 5
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
 /** So many unfinished copies are always worth a list. */
@@ -27,15 +28,22 @@ export const FEW_COPIES = 1000
 const MAX_UNFINISHED_PINS = 200_000
 
 /** The peers that have to hold the pin. */
-function allocatedPeersOf({ peers }: GlobalPinInfo): readonly PinInfo[] {
+function allocatedPeersOf(info: GlobalPinInfo): readonly PinInfo[] {
+  const peers = info.peers.map((peer) => withOwnShards(peer, info))
   return peers.filter(({ status }) => status !== 'remote' && status !== 'unpinned')
 }
 
-export function statusOf({ peers }: GlobalPinInfo): RequestStatus {
+export function statusOf({ allocations, peers }: GlobalPinInfo): RequestStatus {
   const has = (status: PinStatus): boolean => peers.some((peer) => peer.status === status)
   if (has('pinned')) return 'pinned'
   if (has('pinning')) return 'pinning'
+  if (allocations.length > 0 && peers.some(isFullSinceRecently)) return 'queued'
   return has('pin_error') && !has('pin_queued') ? 'failed' : 'queued'
+}
+
+/** Clients give up at `failed`. But the cluster may still shard such a pin, or move it. */
+function isFullSinceRecently({ errorCode, attemptCount }: PinInfo): boolean {
+  return errorCode === 'ERR_NO_SPACE' && attemptCount <= PATIENT_ATTEMPTS
 }
 
 /** A sentence for people. */
@@ -44,7 +52,7 @@ export function detailsOf(info: GlobalPinInfo): string {
   const problems = allocatedPeersOf(info)
     .filter(({ error }) => error !== '')
     .map(({ peerName, error }) => `; ${peerName}: ${error}`)
-  return `pinned on ${complete} of ${wanted} peers${problems.join('')}`
+  return `${info.shards ? 'each shard is ' : ''}pinned on ${complete} of ${wanted} peers${problems.join('')}`
 }
 
 /**
@@ -116,7 +124,27 @@ export async function unfinishedPins(
   // from the copies that were finished meanwhile.
   const isShort = count > FEW_COPIES && listed < count
   if (isShort && listed < countUnfinished(await Array.fromAsync(cluster.peers({ signal })))) return null
-  return { statuses, silent: new Set(silent.map(({ peerId }) => peerId)) }
+
+  const unfinished = { statuses, silent: new Set(silent.map(({ peerId }) => peerId)) }
+  for await (const cid of findRootsOutOfReach(cluster, unfinished, signal)) {
+    if (!statuses.has(cid)) statuses.set(cid, 'queued')
+  }
+  return unfinished
+}
+
+/** The sharded pins with a shard that no responding peer has to hold. */
+async function* findRootsOutOfReach(
+  cluster: Cluster,
+  unfinished: Unfinished,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
+  if (unfinished.silent.size === 0) return
+
+  await using view = await cluster.state({ signal })
+  for await (const { pin } of view.pins({ select: { by: 'sharded' }, signal })) {
+    const shards = await view.find(pin.shards ?? [])
+    if (shards.some((shard) => shard !== undefined && isOutOfReach(unfinished, shard.pin))) yield cidText(pin.cid)
+  }
 }
 
 /** Counts the unfinished copies on the peers that respond. */

@@ -27,8 +27,8 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
 
   async status(call) {
     const { cluster } = call
-    const { local = false, peerTimeoutMs } = call.query
-    const info = await cluster.status(call.params.cid, { ...readOptions(call), local, peerTimeoutMs })
+    const { local = false, peerTimeoutMs, missingPaths } = call.query
+    const info = await cluster.status(call.params.cid, { ...readOptions(call), local, peerTimeoutMs, missingPaths })
     return json(info, info)
   },
 

@@ -105,6 +105,18 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
       line.unknownSizes += sum.unknownSizes
     }
   }
+
+  // The sums above have each sharded pin on all peers.
+  const { signal } = caller
+  for await (const { pin } of view.pins({ select: { by: 'sharded' }, signal })) {
+    if (pin.bytes === undefined || pin.replicationFactorMax === -1) continue
+    const { shards } = await cluster.status(pin.cid, { local: true, signal })
+    for (const line of lines) {
+      const held = shards?.holders.find(({ peerId }) => peerId === line.peerId)
+      if (held === undefined) line.pins -= 1
+      line.bytes += (held?.bytes ?? 0) - pin.bytes
+    }
+  }
   return lines
 }
 

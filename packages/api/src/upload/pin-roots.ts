@@ -6,7 +6,7 @@ import { requestIdOf } from '@pinset/model'
 import type { Call } from '../endpoint.ts'
 import { pinnedOrThrow } from '../outcomes.ts'
 
-type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isUnchanged' | 'wasPinned'>
+type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isUnchanged' | 'wasPinned' | 'isSharded'>
 
 /** Pins one root. Its disposal ends the protection of the upload. */
 interface RootPinner extends AsyncDisposable {
@@ -31,6 +31,13 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
     return members
   }
 
+  const findHolders = async (pin: Pin): Promise<readonly PeerId[]> => {
+    if (pin.replicationFactorMax === -1) return peersOf(pin)
+    // The pin is committed, so a failed read must not fail the upload.
+    const info = await cluster.status(pin.cid, { local: true, signal }).catch(() => undefined)
+    return info?.shards?.holders.map(({ peerId }) => peerId) ?? []
+  }
+
   const pinRoot = async (...[root, options]: Parameters<RootPinner>): Promise<PinnedRoot> => {
     const { path, placement, ...checks } = options ?? {}
     const { shards, ...placed } = placement ?? {}
@@ -40,7 +47,9 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
       { ...checks, paths, shards, holder: placement?.holders[0], actor, signal, defaultVisibility, isUpload: true },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)
-    return { allocations: peersOf(pin), requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
+    const pinned = { requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
+    if (pin.shards === undefined) return { ...pinned, allocations: peersOf(pin) }
+    return { ...pinned, allocations: await findHolders(pin), isSharded: true }
   }
 
   return Object.assign(pinRoot, {

@@ -2,7 +2,7 @@
 import type { AddedRoot, ClientAddOptions, ListedRequest } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
 import { type AddedEntry, HASH_NAMES, PROFILE_NAMES, type UnixfsOptions } from '@pinset/interface'
-import { bytesText, countCopies, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { bytesText, countCopies, countText, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 
@@ -132,6 +132,11 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
       await printAdded(context, [root], flags)
       const name = uploaded.nameOf(root)
       added.push({ root, name })
+      if (root.isSharded === true && isForPerson(context, flags)) {
+        context.note(
+          `${name || root.cid.toString()} is sharded: its parts are spread over ${countText(root.allocations.length, 'peer')}`,
+        )
+      }
       if (flags.pin && isForPerson(context, flags)) await noteVersion(context, root, flags, before)
     }
   }

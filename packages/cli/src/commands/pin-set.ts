@@ -107,8 +107,15 @@ function changeText(request: ListedRequest, change: RequestChange, isStillPublic
 }
 
 /** The allocations are those of all pins of the content, also of other owners. */
-function copiesText({ replicationFactorMin: min, replicationFactorMax: max, allocations }: ListedRequest): string {
+function copiesText({
+  replicationFactorMin: min,
+  replicationFactorMax: max,
+  allocations,
+  isSharded,
+}: ListedRequest): string {
   const wanted = replicationText({ min, max })
+  if (isSharded === true) return `asks for ${wanted} for each of its shards`
+
   const copies = allocations.length || -1
   if (max === -1 || (copies !== -1 && copies <= max)) return `is kept on ${wanted}`
   return `asks for ${wanted}, but another pin keeps the content on ${replicationText({ min: copies, max: copies })}`

@@ -63,7 +63,7 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   }
   if (cids.length > 0 && flags.filter === undefined) {
     for (const { cid, request } of found) {
-      const info = await client.status(cid, { local })
+      const info = await client.status(cid, { local, missingPaths: true })
       // The CID may have other names too.
       await printStatus(context, { ...info, name: request?.name ?? info.name })
       noteUndecided(context, info)

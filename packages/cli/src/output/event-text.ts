@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 
 import { cut } from './table.ts'
 
-type StatusEvent = Extract<ClusterEvent, { readonly kind: 'status' }>
+type StatusEvent = Extract<ClusterEvent, { readonly kind: 'status' | 'shard' }>
 
 const CID_CHARACTERS = 16
 /** Pins whose name and status are remembered. */
@@ -34,6 +34,7 @@ export class EventTexts {
         this.#names.set(event.cid.toString(), event.name)
         return [`unpinned ${titleOf(event.cid, event.name)}${byText(event.actor)}`]
       case 'status':
+      case 'shard':
         return this.#statusText(event)
       case 'missed':
         if (this.#begun.has(event.peerId)) {
@@ -50,9 +51,10 @@ export class EventTexts {
     }
   }
 
-  #statusText({ peerId, cid, name, status, error }: StatusEvent): readonly string[] {
+  #statusText({ kind, peerId, cid, name, status, error }: StatusEvent): readonly string[] {
     const peer = this.#nameOf(peerId)
-    const pin = name || this.#names.get(cid.toString()) || cid.toString()
+    const title = name || this.#names.get(cid.toString()) || cid.toString()
+    const pin = kind === 'shard' ? `a shard of ${title}` : title
     const text = {
       pinned: `${peer} has ${pin}`,
       pinning: `${peer} is fetching ${pin}`,

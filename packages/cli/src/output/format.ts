@@ -125,7 +125,9 @@ export function pinText(pin: Pin): string {
     visible(pin.name),
     pin.mode === 'direct' ? 'PIN-DIRECT' : 'PIN',
     everywhere ? 'Repl. Factor: -1' : `Repl. Factor: ${pin.replicationFactorMin}--${pin.replicationFactorMax}`,
-    everywhere ? 'Allocations: [everywhere]' : `Allocations: [${[...pin.allocations].sort().join(' ')}]`,
+    everywhere
+      ? 'Allocations: [everywhere]'
+      : `Allocations: [${pin.shards ? 'sharded' : [...pin.allocations].sort().join(' ')}]`,
     pin.mode === 'direct' ? 'Direct' : 'Recursive',
     `Metadata: ${Object.keys(pin.metadata).length === 0 ? 'no' : 'yes'}`,
     `Exp: ${pin.expireAtMs === null ? '∞' : dateText(pin.expireAtMs)}`,

@@ -1,7 +1,7 @@
 /** Tells people when a pin is not what they may expect. */
 import type { DomainStatus, ListedRequest } from '@pinset/client'
 import type { OwnedName, Pin } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import { isSharded, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'
@@ -12,8 +12,8 @@ import { commandText, dateText, replicationText, requestText, versionText } from
 const MOST_NOTES = 3
 
 /** If all peers keep the pin, there is nothing to choose. */
-export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pick<Pin, 'allocations'>): void {
-  if (flags.allocations !== undefined && pin.allocations.length === 0) {
+export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pin | ListedRequest): void {
+  if (flags.allocations !== undefined && pin.allocations.length === 0 && !isSharded(pin)) {
     context.note('all peers keep this pin, so --allocations has no effect; to choose some peers, add --replication')
   }
 }

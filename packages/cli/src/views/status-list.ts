@@ -6,12 +6,15 @@ import {
   countCopies,
   countText,
   FAILED_STATUSES,
+  heldShardsText,
   isAllocatedTo,
   lastSeenText,
   nameOf,
   type PinCopies,
+  shardsText,
   sharedNodeText,
   sizeText,
+  withOwnShards,
 } from '@pinset/model'
 
 import type { Context } from '../context.ts'
@@ -32,7 +35,6 @@ const PEER_COLUMNS: readonly Column<PinInfo>[] = [
   { title: 'PEER', least: 12, cell: nameOf },
   { title: 'STATUS', least: 9, cell: stateText },
   { title: 'SINCE', least: 19, cell: (peer) => (peer.status === 'cluster_error' ? '' : dateText(peer.timestampMs)) },
-  { title: '', least: 20, cell: copyText },
 ]
 
 const STATES = ['complete', 'incomplete', 'failed', 'being removed'] as const
@@ -81,16 +83,41 @@ export async function printStatusRows(context: Context, rows: readonly Row[], re
 
 /** Prints a table of the peers on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */
 export async function printStatus(context: Context, info: GlobalPinInfo): Promise<void> {
-  if (!context.isTerminal) return await context.print(PIN_STATUS.write(info), statusText(info))
-  const concerned = concernedPeers(info)
+  if (context.isTerminal) await printPeerTable(context, info)
+  else await context.print(PIN_STATUS.write(info), statusText(info))
+
+  const { shards } = info
+  if (shards === undefined || context.json) return
+  context.note(`sharded, so each peer keeps only parts: ${shardsText(shards)}`)
+  if (!context.isTerminal) context.note('the peers above show the shard with the fewest copies')
+  for (const path of shards.missingPaths ?? []) context.note(visible(`missing, wholly or in part: ${path}`))
+  if (shards.missingPaths === undefined) return
+  context.note(
+    'more files may be missing; start the peers that are off, or add the files again. `pinset get` saves the rest',
+  )
+}
+
+async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<void> {
+  const all = info.peers.map((peer) => withOwnShards(peer, info))
+  const holders = info.shards?.holders
+  const concerned = concernedPeers({
+    peers: all,
+    allocations: holders?.map(({ peerId }) => peerId) ?? info.allocations,
+  })
+  const heldText = ({ peerId, status }: PinInfo): string => {
+    const held = holders?.find((holder) => holder.peerId === peerId)
+    return held === undefined || status === 'cluster_error' ? '' : heldShardsText(held)
+  }
+  const columns = [...PEER_COLUMNS, { title: '', least: 20, cell: holders ? heldText : copyText }]
+
   const copies = countCopies(info)
   const cid = info.cid.toString()
   const title = info.name === '' ? cid : `${visible(info.name)} (${cid})`
   const visibility = shownVisibility(info)
   await context.write(visibility === 'private' ? `${title}\n` : `${title}, ${visibility}\n`)
   const rows = concerned.toSorted(byPeerName)
-  if (rows.length > 0) await context.printTable(PEER_COLUMNS, rows)
-  const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
+  if (rows.length > 0) await context.printTable(columns, rows)
+  const others = all.filter((peer) => !concerned.includes(peer)).map(nameOf)
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
   // Usually all peers have the same problem.
   for (const [error, peers] of Map.groupBy(rows, (peer) => (peer.status === 'cluster_error' ? '' : peer.error))) {
@@ -164,7 +191,13 @@ export function statusToRow(info: GlobalPinInfo): Row {
     cid: cid.toString(),
     size: isRemoving ? '' : sizeText(info.bytes),
     pinnedOn: isRemoving ? 'removed' : `${complete} of ${wanted}`,
-    detail: [problems.join('; ') || underWayText(concernedPeers(info)), disksText(copies)].filter(Boolean).join('; '),
+    detail: [
+      info.shards && shardsText(info.shards),
+      problems.join('; ') || underWayText(concernedPeers(info)),
+      disksText(copies),
+    ]
+      .filter(Boolean)
+      .join('; '),
     visibility: shownVisibility(info),
     state: hasFailed ? 'failed' : isRemoving ? 'being removed' : complete >= wanted ? 'complete' : 'incomplete',
     hasCopy: isRemoving || copies.isReachable,
@@ -181,7 +214,17 @@ export interface Arrived {
   readonly totalBytes: number | undefined
 }
 
-export function fetchedOn(peers: readonly PinInfo[]): Arrived {
+/** For a sharded pin, this includes the complete shards. So it grows until the last shard has arrived. */
+export function countArrived({ peers, shards }: Pick<GlobalPinInfo, 'peers' | 'shards'>): Arrived {
+  if (shards === undefined) return fetchedOn(peers)
+  return {
+    blocks: 0,
+    bytes: shards.holders.reduce((sum, { arrivedBytes }) => sum + arrivedBytes, 0),
+    totalBytes: shards.holders.reduce((sum, { bytes }) => sum + bytes, 0),
+  }
+}
+
+function fetchedOn(peers: readonly PinInfo[]): Arrived {
   const arriving = peers.flatMap(({ progress }) => progress ?? [])
   return {
     blocks: arriving.reduce((sum, { blocks }) => sum + blocks, 0),

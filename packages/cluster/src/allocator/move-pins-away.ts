@@ -11,7 +11,16 @@ import {
   RefusedError,
   type RemovalProgress,
 } from '@pinset/interface'
-import { cidKey, countStatuses, FETCHING_STATUSES, hasCopy, inBatches, nameOf, UNPINNING_STATUSES } from '@pinset/model'
+import {
+  cidKey,
+  countStatuses,
+  FETCHING_STATUSES,
+  hasCopy,
+  inBatches,
+  nameOf,
+  UNPINNING_STATUSES,
+  visibleCidsOf,
+} from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -19,7 +28,7 @@ import { askLastSeen } from '../monitor/last-seen.ts'
 import { RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
-import { listStatuses, type StatusComponents } from '../status/pin-status.ts'
+import { listStoredStatuses, type StatusComponents } from '../status/pin-status.ts'
 
 const PAUSE_MS = 500
 /** After this many calls in a row without a response, the peer counts as dead. */
@@ -99,14 +108,18 @@ async function checkCopies(components: StatusComponents, dead: Member, signal?: 
   let others = consensus.peers().membership.members.filter((member) => member.peerId !== peerId)
   const lastSeen = await askLastSeen(components, peerId, { signal })
   const names: string[] = []
+  const roots = new Set<string>()
   let count = 0
   for await (const cids of inBatches(pinsWithoutOtherCopy(components, peerId, signal), MAX_CIDS_PER_REQUEST)) {
     const responses = await askMembers(rpc, others, NEVER_FOUND, cids, { signal })
     others = others.filter((_, at) => responses[at]?.response !== null)
     const neverFound = new Set(responses.flatMap(({ response }) => response ?? []).map(cidKey))
-    for (const record of (await consensus.find(cids, { signal })).records) {
-      if (record === undefined) continue
-      const { cid, bytes } = record.pin
+    const { records } = await consensus.find(cids, { signal })
+    const visible = records.flatMap((record) => (record === undefined ? [] : visibleCidsOf(record)))
+    for (const record of (await consensus.find(visible, { signal })).records) {
+      if (record === undefined || roots.has(cidKey(record.pin.cid))) continue
+      const { cid, bytes, shards } = record.pin
+      if (shards !== undefined) roots.add(cidKey(cid))
       // A pin has a size if it was uploaded, or if a peer has had all of it.
       if (bytes === undefined && (neverFound.has(cidKey(cid)) || isMadeAfter(record, lastSeen))) continue
       const labels = new Set(
@@ -137,10 +150,12 @@ async function* pinsWithoutOtherCopy(
   peerId: PeerId,
   signal?: AbortSignal,
 ): AsyncGenerator<CID> {
-  const listings = [{ infos: listStatuses(components, { statuses: FETCHING_STATUSES, signal }), isAllocated: false }]
+  const listings = [
+    { infos: listStoredStatuses(components, { statuses: FETCHING_STATUSES, signal }), isAllocated: false },
+  ]
   // The other peers may not look for the content of pins that this peer has to hold.
   if (await holdsPins(components.consensus, peerId)) {
-    listings.push({ infos: listStatuses(components, { signal }), isAllocated: true })
+    listings.push({ infos: listStoredStatuses(components, { signal }), isAllocated: true })
   }
   for (const { infos, isAllocated } of listings) {
     for await (const info of infos) {

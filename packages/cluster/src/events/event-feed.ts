@@ -17,6 +17,7 @@ import {
 import { CHANGES, type ChangesResponse } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { EventBuffer } from './event-buffer.ts'
+import { toVisibleChanges } from './visible-changes.ts'
 import { type WatchComponents, watchStatuses } from './watch-statuses.ts'
 
 /** Characters. So the longest answer fits into one message. */
@@ -66,7 +67,9 @@ export class EventFeed implements Startable {
     this.#buffer.skipTo(status.appliedIndex)
     this.#compare(status)
     this.#unsubscribe.push(
-      events.on('pin:apply', ({ changes }) => this.#buffer.add(changes, { isRead: this.#readers > 0 })),
+      events.on('pin:apply', ({ changes }) =>
+        this.#buffer.add(toVisibleChanges(changes), { isRead: this.#readers > 0 }),
+      ),
       events.on('snapshot:install', ({ revision }) => this.#buffer.skipTo(revision)),
       events.on('status:change', (changed) => this.#compare(changed)),
       rpc.handle(CHANGES, ({ after }, { signal }) => this.#respondWithChanges(after, signal)),

@@ -26,6 +26,8 @@ export class PinPacker {
   /** Returns other events, and each new model, as they are. */
   pack(event: ClusterEvent): ClusterEvent | PackedPin {
     if (event.kind !== 'pin' || !event.isNew || event.isUpload === true || event.requests?.length !== 1) return event
+    if (event.pin.shards !== undefined) return event
+
     const model = this.#model
     const request = event.requests[0] as StoredRequest
     const isSameWriter = model?.event.actor === event.actor && model?.event.holder === event.holder

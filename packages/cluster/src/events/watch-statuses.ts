@@ -3,10 +3,16 @@
  * while nobody reads.
  */
 import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
+import { cidKey, isShard, rootsOfShard } from '@pinset/model'
 import { Worker } from '@pinset/resources'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { CHANGES, type PinInfoResponse } from '../rpc/methods.ts'
+import { wasShard } from './visible-changes.ts'
+
+/** Members report the removal of a shard when the pinset no longer says that it was one. */
+const MAX_REMOVED_SHARDS = 4096
 
 export interface WatchComponents {
   readonly consensus: Consensus
@@ -17,7 +23,7 @@ export interface WatchComponents {
 export interface WatchOptions {
   /** The pause between two requests to a member. */
   readonly pauseMs: number
-  /** Called with events of the kinds `status` and `missed`. */
+  /** Called with events of the kinds `status`, `shard` and `missed`. */
   readonly report: (events: readonly ClusterEvent[]) => void
   readonly signal: AbortSignal
 }
@@ -26,6 +32,13 @@ export interface WatchOptions {
 export function watchStatuses({ consensus, rpc, logger }: WatchComponents, options: WatchOptions): void {
   const { pauseMs, report, signal } = options
   const watched = new Map<PeerId, Worker>()
+  const removedShards = new LRUCache<string, true>({ max: MAX_REMOVED_SHARDS })
+  const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
+    for (const change of changes) {
+      if (change.kind === 'unpin' && wasShard(change)) removedShards.set(cidKey(change.cid), true)
+    }
+  })
+  signal.addEventListener('abort', unsubscribe)
 
   const ask = async (peerId: PeerId, after: number): Promise<number> => {
     const { last, isComplete, revision, cids, infos } = await rpc.call(peerId, CHANGES, { after }, { signal })
@@ -33,9 +46,23 @@ export function watchStatuses({ consensus, rpc, logger }: WatchComponents, optio
     if (cids.length === 0) return last
     // With `minRevision`, this peer reports a pin before the status of this pin.
     const { records } = await consensus.find(cids, { minRevision: revision, signal })
-    report(
-      cids.flatMap((cid, at) => (infos[at] === undefined ? [] : statusEvent({ peerId, cid }, records[at], infos[at]))),
-    )
+
+    const events: ClusterEvent[] = []
+    for (const [at, cid] of cids.entries()) {
+      const [record, info] = [records[at], infos[at]]
+      if (info === undefined || record?.pin.shards !== undefined) continue
+
+      const isHidden = record === undefined ? removedShards.has(cidKey(cid)) : isShard(record)
+      if (!isHidden) events.push(statusEvent({ peerId, cid }, record, info))
+
+      const roots = record === undefined ? [] : rootsOfShard(record)
+      if (roots.length === 0) continue
+      for (const root of (await consensus.find(roots, { signal })).records) {
+        if (root === undefined) continue
+        events.push({ ...statusEvent({ peerId, cid: root.pin.cid }, root, info), kind: 'shard' })
+      }
+    }
+    report(events)
     return last
   }
   const watch = (peerId: PeerId): void => {
@@ -65,7 +92,7 @@ function statusEvent(
   pin: { readonly peerId: PeerId; readonly cid: CID },
   record: PinRecord | undefined,
   { status, error, progress }: PinInfoResponse,
-): ClusterEvent {
+): Extract<ClusterEvent, { kind: 'status' }> {
   const named = record === undefined ? { name: '' } : { name: record.pin.name, requests: record.requests }
   return { kind: 'status', ...pin, ...named, status, error, ...(progress === undefined ? {} : { progress }) }
 }

@@ -47,7 +47,7 @@ export async function compareMembers(
     await using view = await consensus.state({ signal })
     return {
       revision: compared,
-      pins: view.count,
+      pins: view.count - view.shardCount,
       members: members.map(({ peerId, name }) => ({ peerId, peerName: name, pinset: pinsetOf(peerId) })),
     }
   }

@@ -1,6 +1,14 @@
 /** People see a sharded pin as one pin. */
-import { type PinRecord, type PinsetView, type PinsOptions, SHARD_OWNER } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type Consensus,
+  type PinRecord,
+  type PinsetView,
+  type PinsOptions,
+  SHARD_OWNER,
+} from '@pinset/interface'
 import { isShard } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 /** A view whose lists and `count` leave out the shards. `find` still finds a shard, and `held` counts it. */
 export function withoutShards(view: PinsetView): PinsetView {
@@ -25,6 +33,16 @@ export function withoutShards(view: PinsetView): PinsetView {
     close: () => view.close(),
     [Symbol.asyncDispose]: () => view.close(),
   }
+}
+
+/** For each CID, the pins that keep its content: its shards, or the CID itself. */
+export async function findStoredCids(
+  consensus: Pick<Consensus, 'find'>,
+  cids: readonly CID[],
+  options: AbortOptions,
+): Promise<readonly (readonly CID[])[]> {
+  const { records } = await consensus.find(cids, options)
+  return cids.map((cid, at) => records[at]?.pin.shards ?? [cid])
 }
 
 async function* readPages(

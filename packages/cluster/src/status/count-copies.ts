@@ -5,17 +5,37 @@
  * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated
  * peers responds.
  */
-import type { AbortOptions, CopyCounts, Member, PeerId, PinsetView } from '@pinset/interface'
-import { cidKey, countCopies, countNodes, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
+import type { AbortOptions, CopyCounts, GlobalPinInfo, Member, PeerId, Pin, PinsetView } from '@pinset/interface'
+import {
+  cidKey,
+  countCopies,
+  countNodes,
+  FETCHING_STATUSES,
+  isAllocatedTo,
+  isShard,
+  visibleCidsOf,
+} from '@pinset/model'
 
 import type { PeerResponse } from '../rpc/methods.ts'
-import { listStatuses, type StatusComponents } from './pin-status.ts'
+import { listStoredStatuses, type StatusComponents } from './pin-status.ts'
 
 /**
  * The web page asks about once a second while something changes. These limits keep one response below half a second of
  * work.
  */
 const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
+
+const PROBLEMS = ['incomplete', 'unfinished', 'failed', 'withoutCopy', 'unreachable'] as const
+type Problem = (typeof PROBLEMS)[number]
+
+/** What the members have responded. */
+interface Survey {
+  /** The unfinished pins, by `cidKey`. */
+  readonly infos: ReadonlyMap<string, GlobalPinInfo>
+  readonly isSilent: (peerId: PeerId) => boolean
+  /** Whether a member is silent that may not be away. */
+  readonly isOneMissing: boolean
+}
 
 type Counts = { -readonly [Name in keyof CopyCounts]: CopyCounts[Name] }
 
@@ -35,8 +55,13 @@ export async function summarizeCopies(
   await using view = await consensus.state({ signal })
   const counts = await countOnSilent(view, members, isSilent, maxScannedPins, signal)
   const responding = members.filter(({ peerId }) => !isSilent(peerId))
-  const unfinished = listStatuses(components, { statuses: [...FETCHING_STATUSES, 'unpin_queued'], signal }, responding)
+  const unfinished = listStoredStatuses(
+    components,
+    { statuses: [...FETCHING_STATUSES, 'unpin_queued'], signal },
+    responding,
+  )
   const uncopied = new Set<string>()
+  const infos = new Map<string, GlobalPinInfo>()
   let seen = 0
   for await (const info of unfinished) {
     const { peers, allocations } = info
@@ -45,6 +70,7 @@ export async function summarizeCopies(
       counts.isExact = false
       break
     }
+    if (view.shardCount > 0) infos.set(cidKey(info.cid), info)
     if (peers.some(({ status }) => FETCHING_STATUSES.includes(status))) {
       counts.unfinished += 1
       const isCounted = allocations.length === 0 ? isOneMissing : allocations.some(isSilent)
@@ -63,14 +89,72 @@ export async function summarizeCopies(
   const dependsOnOneDisk = nodes === 1 && members.length > 1 && !isOneMissing
   if (dependsOnOneDisk && view.count <= maxScannedPins) {
     const away = members.flatMap((each) => (isSilent(each.peerId) ? awayCopies.describe(each, view.revision) : []))
-    counts.onOneDisk = 0
+    const onOneDisk = new Set<string>()
     for await (const record of view.pins({ signal })) {
       const isHere = responding.some(({ peerId }) => isAllocatedTo(record.pin, peerId))
       const isAway = away.some((describe) => describe(record).seenWithCopyMs !== undefined)
-      if (isHere && !isAway && !uncopied.has(cidKey(record.pin.cid))) counts.onOneDisk += 1
+      if (isHere && !isAway && !uncopied.has(cidKey(record.pin.cid))) {
+        for (const cid of visibleCidsOf(record)) onOneDisk.add(cidKey(cid))
+      }
     }
+    counts.onOneDisk = onOneDisk.size
   }
-  return withCounters(counts, view, reports)
+
+  const stored = withCounters(counts, view, reports)
+  if (view.shardCount === 0) return stored
+  return await countRoots(stored, view, { infos, isSilent, isOneMissing }, { limit: maxScannedPins, signal })
+}
+
+/** Replaces the shards in these counts with their roots. A root has each problem of any of its shards. */
+async function countRoots(
+  stored: CopyCounts,
+  view: PinsetView,
+  survey: Survey,
+  { limit, signal }: AbortOptions & { readonly limit: number },
+): Promise<CopyCounts> {
+  const counts = { ...stored, total: view.count - view.shardCount }
+  if (counts.incomplete === 0) return counts
+
+  const seen = new Set<string>()
+  for await (const { pin: root } of view.pins({ select: { by: 'sharded' }, signal })) {
+    if (seen.size >= limit) {
+      counts.isExact = false
+      break
+    }
+
+    const ofRoot = new Set<Problem>()
+    for (const [at, shard] of (await view.find(root.shards ?? [])).entries()) {
+      if (shard === undefined) continue
+      const problems = listProblems(shard.pin, survey)
+      for (const problem of problems) {
+        if (isShard(shard) && !seen.has(cidKey(shard.pin.cid))) counts[problem] -= 1
+        // As in the status, a silent peer does not matter for the top.
+        if (at > 0 || problems.includes('unfinished')) ofRoot.add(problem)
+      }
+      seen.add(cidKey(shard.pin.cid))
+    }
+    for (const problem of ofRoot) counts[problem] += 1
+  }
+
+  for (const problem of PROBLEMS) counts[problem] = Math.max(0, Math.min(counts[problem], counts.total))
+  return counts
+}
+
+function listProblems({ cid, allocations }: Pin, { infos, isSilent, isOneMissing }: Survey): readonly Problem[] {
+  const info = infos.get(cidKey(cid))
+  const statuses = info?.peers.map(({ status }) => status) ?? []
+  const isReachable = info !== undefined && countCopies(info).isReachable
+  const unfinished = statuses.some((status) => FETCHING_STATUSES.includes(status))
+  const unreachable = allocations.length > 0 && allocations.every(isSilent) && !isReachable
+
+  const has = {
+    incomplete: unfinished || (allocations.length === 0 ? isOneMissing : allocations.some(isSilent)),
+    unfinished,
+    failed: statuses.includes('pin_error'),
+    withoutCopy: unreachable || (unfinished && !isReachable),
+    unreachable,
+  }
+  return PROBLEMS.filter((problem) => has[problem])
 }
 
 /**

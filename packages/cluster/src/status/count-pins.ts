@@ -4,7 +4,8 @@ import type { AbortOptions, Consensus, PeerId, PinCounts } from '@pinset/interfa
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 
 /**
- * Counts all pins (`total`), and the pins with each status on this peer (`here`). Reads no pins.
+ * Counts all pins (`total`), and the pins with each status on this peer (`here`). Only `here` counts
+ * shards. Reads no pins.
  *
  * @throws the same errors as `Consensus.state`.
  */
@@ -16,5 +17,5 @@ export async function countPins(
   await using view = await components.consensus.state(options)
   const { allocated, everywhere } = view.held(peerId)
   const held = allocated + everywhere
-  return { total: view.count, here: await components.tracker.counts(held, view.count - held) }
+  return { total: view.count - view.shardCount, here: await components.tracker.counts(held, view.count - held) }
 }

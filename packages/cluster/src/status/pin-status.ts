@@ -84,10 +84,19 @@ interface Page {
  */
 export function listStatuses(
   components: StatusComponents,
-  filter: Omit<StatusFilter, 'local'> = {},
+  filter: StatusFilter = {},
   members = components.consensus.peers().membership.members,
 ): AsyncIterable<GlobalPinInfo> {
   return new Listing(components, members, filter).infos()
+}
+
+/** Like `listStatuses`, for the pins that peers store: it has the shards instead of their roots. */
+export function listStoredStatuses(
+  components: StatusComponents,
+  filter: StatusFilter,
+  members = components.consensus.peers().membership.members,
+): AsyncIterable<GlobalPinInfo> {
+  return new Listing(components, members, filter).storedInfos()
 }
 
 class Listing {
@@ -104,9 +113,7 @@ class Listing {
   }
 
   async *infos(): AsyncGenerator<GlobalPinInfo> {
-    const { cids, statuses } = this.#filter
-    const isWanted = ({ peers }: GlobalPinInfo): boolean =>
-      statuses === undefined || peers.some(({ status }) => statuses.includes(status))
+    const { cids } = this.#filter
     /** The sharded pins that have come in a page, and those whose shards have. */
     const listed = new Set<string>()
     const roots = new Map<string, CID>()
@@ -119,20 +126,38 @@ class Listing {
       }
 
       const subjects = page.subjects.filter((subject) => !isHidden(subject))
-      for (const info of (await this.#describe({ ...page, subjects })).filter(isWanted)) yield info
+      for (const info of await this.#describe({ ...page, subjects })) yield info
     }
 
     const rest = [...roots].flatMap(([key, root]) => (listed.has(key) ? [] : root))
-    for await (const page of this.#lookUp(rest)) yield* (await this.#describe(page)).filter(isWanted)
+    for await (const page of this.#lookUp(rest)) yield* await this.#describe(page)
   }
 
-  async #describe(page: Page): Promise<readonly GlobalPinInfo[]> {
-    const infos = [...(await this.#infosOf(page))]
+  async *storedInfos(): AsyncGenerator<GlobalPinInfo> {
+    for await (const page of this.#pages()) {
+      const subjects = page.subjects.filter(({ record }) => record?.pin.shards === undefined)
+      for (const info of await this.#describe({ ...page, subjects })) yield info
+    }
+  }
 
-    for (const [at, { record }] of page.subjects.entries()) {
-      if (record?.pin.shards === undefined) continue
-      for await (const shards of this.#lookUp(record.pin.shards, record.pin.shards.length)) {
-        infos[at] = withWeakestShard(infos[at] as GlobalPinInfo, await this.#infosOf(shards))
+  /** Only the pins that fit the filter. */
+  async #describe(page: Page): Promise<readonly GlobalPinInfo[]> {
+    const { statuses } = this.#filter
+    const unfinished = statuses?.filter((status) => UNFINISHED_STATUSES.includes(status))
+    const isLocal = this.#filter.local === true && this.#components.consensus.peers().membership.members.length > 1
+    const infos: GlobalPinInfo[] = []
+
+    for (const [at, own] of (await this.#infosOf(page)).entries()) {
+      const cids = page.subjects[at]?.record?.pin.shards
+      if (cids === undefined) {
+        if (hasStatus(own, statuses)) infos.push(own)
+        continue
+      }
+
+      for await (const found of this.#lookUp(cids, cids.length)) {
+        const shards = await this.#infosOf(found)
+        const info = withWeakestShard(own, shards, { isLocal })
+        if (hasStatus(info, statuses) || shards.some((shard) => hasStatus(shard, unfinished))) infos.push(info)
       }
     }
     return infos.map(withSilentHolders)
@@ -281,6 +306,10 @@ class Listing {
     if (response === null) this.#fail(peerId, error)
     return response
   }
+}
+
+function hasStatus({ peers }: GlobalPinInfo, statuses: StatusFilter['statuses']): boolean {
+  return statuses === undefined || peers.some(({ status }) => statuses.includes(status))
 }
 
 /** A node only knows that nobody has sent private content. The likely reason is a member that is off. */

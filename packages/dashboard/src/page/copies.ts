@@ -1,6 +1,15 @@
 /** The copy of a pin on one machine, in the words of the page. */
 import { type GlobalPinInfo, type MemberStatus, type Pin, type PinInfo } from '@pinset/interface'
-import { bytesText, countCopies, isAllocatedTo, lastSeenText, nameOf, SAFE_COPIES } from '@pinset/model'
+import {
+  bytesText,
+  countCopies,
+  heldShardsText,
+  isAllocatedTo,
+  lastSeenText,
+  nameOf,
+  SAFE_COPIES,
+  withOwnShards,
+} from '@pinset/model'
 
 import { allOf, timeText } from './text.ts'
 
@@ -39,13 +48,18 @@ export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info:
   const { complete, wanted, away, known, onlyOn } = counted
   const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
   const [worst] = copies.toSorted((a, b) => BY_URGENCY.indexOf(a.mark) - BY_URGENCY.indexOf(b.mark))
-  const { mark = 'off', share = null } = worst ?? {}
+  // All peers of a shard may have left the cluster, while the other peers have their parts.
+  const isPartLost = info.shards !== undefined && complete === 0 && worst?.mark === 'done'
+  const { mark = 'off', share = null } = (isPartLost ? undefined : worst) ?? {}
   const checks = copies.flatMap(({ checkedMs }) => checkedMs ?? [])
-  const departed = pin.allocations.filter((peerId) => !members.some((member) => member.peerId === peerId))
+  const departed = (info.shards ? info : pin).allocations.filter(
+    (peerId) => !members.some((member) => member.peerId === peerId),
+  )
   let text = `${complete} of ${wanted + departed.length}`
   if (mark === 'failed') text += `, ${worst?.text.toLowerCase()}`
   else if (away.length > 0) text = lastSeenText(counted, timeText)
   else if (onlyOn.length > 0 && info.away !== undefined) text = `only on ${allOf(onlyOn.map(nameOf))}`
+  if (info.shards !== undefined) text += ', sharded'
   return {
     // Nobody has to act for a machine that is away with its copy.
     mark: mark === 'off' && complete === wanted && known >= SAFE_COPIES ? 'done' : mark,
@@ -58,6 +72,18 @@ export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info:
 }
 
 export function copyOn(member: MemberStatus, pin: Allocated, info: GlobalPinInfo | undefined): Copy {
+  if (info?.shards === undefined) return describeCopy(member, pin, info)
+
+  const { holders } = info.shards
+  const allocations = info.allocations.length === 0 ? [] : holders.map(({ peerId }) => peerId)
+  const peers = info.peers.map((peer) => withOwnShards(peer, info))
+  const copy = describeCopy(member, { allocations }, { ...info, peers, away: undefined })
+  const held = holders.find(({ peerId }) => peerId === member.peerId)
+  if (held === undefined || copy.mark === 'off' || copy.mark === 'failed') return copy
+  return { ...copy, text: heldShardsText(held) }
+}
+
+function describeCopy(member: MemberStatus, pin: Allocated, info: GlobalPinInfo | undefined): Copy {
   if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
   const seenMs = info?.away?.find(({ peerId }) => peerId === member.peerId)?.seenWithCopyMs
   if (seenMs !== undefined) return plain('off', `Complete, last seen ${timeText(seenMs)}`)

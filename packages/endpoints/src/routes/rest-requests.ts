@@ -24,6 +24,7 @@ export const LISTED_REQUEST: Json<ListedRequest> = message('Request', {
   successor: z.nullable(text),
   bytes: z.nullable(integer),
   allocations: peerIds,
+  sharded: ['isSharded', optional(z.boolean())],
 })
 
 /** One removal of a pin request. */
@@ -49,6 +50,7 @@ const LISTED_NAME: Json<ListedName> = message('Name', {
   partial: ['isPartial', z.boolean()],
   bytes: z.nullable(integer),
   allocations: peerIds,
+  sharded: ['isSharded', optional(z.boolean())],
   visibility: z.enum(['private', 'public']),
 })
 

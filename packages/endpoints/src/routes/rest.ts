@@ -182,6 +182,7 @@ export const STATUS = {
       ...READ_OPTIONS,
       ...LOCAL,
       'peer-timeout': named('peerTimeoutMs', about('Wait at most this long for each peer', DURATION)),
+      'missing-paths': about('Name up to 20 files in the missing shards, if you may read the content', FLAG),
     },
     response: json(PIN_STATUS),
   }),

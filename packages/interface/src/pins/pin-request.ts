@@ -187,7 +187,7 @@ export interface OwnerUsage extends SizeSum {
 
 /** The pins of one owner that have the same allocations. */
 export interface AllocationSum extends SizeSum {
-  /** Sorted. Empty: all peers. */
+  /** Sorted. Empty: the pins for all peers, and the sharded pins. */
   readonly allocations: readonly PeerId[]
   /** The number of CIDs, at least 1. */
   readonly pins: number

@@ -27,14 +27,26 @@ export interface Placement {
   readonly shards?: readonly Shard[] | undefined
 }
 
-/** The state of all shards of a pin, without its top. */
+/** The part of a sharded pin that one peer has to keep. */
+export interface ShardHolder {
+  readonly peerId: PeerId
+  /** The number of its shards, and their size. */
+  readonly total: number
+  readonly bytes: number
+  /** How much of them it has. 0 if it has not responded. */
+  readonly complete: number
+  readonly arrivedBytes: number
+}
+
+/** The state of all shards of a pin, without its top. With `local`, only the copies of one peer count. */
 export interface ShardCounts {
   readonly total: number
   /** The shards that have all their copies. */
   readonly complete: number
-  /** The shards of which no peer that responds has a copy, and their size. */
-  readonly missing: number
+  /** The shards of which no peer that responds has a copy, and their size. Empty with `local`. */
+  readonly missing: readonly CID[]
   readonly missingBytes: number
-  /** Some of the files and folders in these shards. Only a request for a single CID gets them. */
+  /** Some of the files and folders that have blocks in these shards. See `PinStatusOptions.missingPaths`. */
   readonly missingPaths?: readonly string[] | undefined
+  readonly holders: readonly ShardHolder[]
 }

@@ -255,6 +255,8 @@ export interface PinStatusOptions extends ReadOptions {
   readonly local?: boolean
   /** A slower member gets the status `cluster_error`. Can only shorten the usual limit of some seconds. */
   readonly peerTimeoutMs?: number | undefined
+  /** Only for `status`: find `ShardCounts.missingPaths`. This may take some seconds. */
+  readonly missingPaths?: boolean | undefined
 }
 
 /** The options of `ClusterPins.statusAll`. */

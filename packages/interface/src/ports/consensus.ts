@@ -115,6 +115,8 @@ export type PinSelection =
   | { readonly by: 'due'; readonly beforeMs: number }
   /** Pins that have a request with the visibility `undecided`. Uses an index. */
   | { readonly by: 'undecided' }
+  /** Pins that have shards. Reads one key of an index for each shard. */
+  | { readonly by: 'sharded' }
 
 /** The number of private pins that are allocated to one peer, and have the same number of holders. */
 export interface PrivatePinCount {

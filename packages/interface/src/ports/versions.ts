@@ -24,8 +24,10 @@ export interface ListedRequest
   readonly successor: string | null
   /** The size of all blocks. Null: not known yet. */
   readonly bytes: number | null
-  /** The peers that must have the content, for all requests of this CID. Empty: all peers. */
+  /** The peers that must have the content, for all requests of this CID. Empty: all peers, unless it is sharded. */
   readonly allocations: readonly PeerId[]
+  /** True: each peer keeps only parts of the content. Otherwise missing. */
+  readonly isSharded?: boolean
 }
 
 /**
@@ -34,7 +36,7 @@ export interface ListedRequest
  */
 export interface ListedName extends Pick<
   ListedRequest,
-  'name' | 'owner' | 'id' | 'cid' | 'createdMs' | 'isPartial' | 'bytes' | 'allocations'
+  'name' | 'owner' | 'id' | 'cid' | 'createdMs' | 'isPartial' | 'bytes' | 'allocations' | 'isSharded'
 > {
   /** The number of requests, from 1. */
   readonly versions: number

@@ -96,6 +96,11 @@ async function* named(
 
 function toListedName({ request, record: { pin } }: FoundRequest, versions: number): ListedName {
   const { name, owner, cid, createdMs, isPartial } = request
-  const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations, visibility: visibilityOf(pin) }
+  const ofContent = {
+    bytes: pin.bytes ?? null,
+    allocations: pin.allocations,
+    ...(pin.shards && { isSharded: true }),
+    visibility: visibilityOf(pin),
+  }
   return { name, owner, versions, id: requestIdOf(request), cid, createdMs, isPartial, ...ofContent }
 }

@@ -203,7 +203,7 @@ export function toListedRequest(
   version: number,
 ): ListedRequest {
   const { successor = null } = request
-  const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations }
+  const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations, ...(pin.shards && { isSharded: true }) }
   return { ...request, id: requestIdOf(request), version, keep, source, nameVisibility, successor, ...ofContent }
 }
 

@@ -27,6 +27,7 @@ export class Statuses {
 
   handle(event: ClusterEvent): void {
     if (event.kind === 'missed' || event.kind === 'members') this.#askSoon()
+    if (event.kind === 'shard' && this.#cids.includes(event.cid.toString())) this.#askSoon()
     if (event.kind !== 'status' || !this.#cids.includes(event.cid.toString())) return
     const { cid, peerId, ...change } = event
     const info = this.all.value.get(cid.toString())

@@ -1,6 +1,6 @@
 /** The copies of a pin on each machine, and why a copy has failed. */
 import type { ListedRequest } from '@pinset/client'
-import { nameOf } from '@pinset/model'
+import { nameOf, shardsText } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { client, cluster, notices, session, statuses } from '../../app.ts'
@@ -23,6 +23,7 @@ export function CopyList({ pin }: { readonly pin: ListedRequest }): JSX.Element 
   return (
     <section class="panel card stack small" aria-labelledby="copies-title">
       <h2 id="copies-title">Copies</h2>
+      {info?.shards && <p class="soft">Each machine keeps only parts: {shardsText(info.shards)}.</p>}
       <ul class="copy-list">
         {copies.map(({ member, mark, share, text, reason, checkedMs }) => (
           <li key={member.peerId}>
