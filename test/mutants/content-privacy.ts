@@ -335,7 +335,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-gateway-serves-private-pins',
     file: `${cluster}/privacy/public-content.ts`,
-    find: "record && visibilityOf(record.pin) === 'public' ?",
+    find: 'record && listPublicRoots(record, denylist).length > 0 ?',
     replace: 'record ?',
     harm: 'The public gateway serves private pins.',
     test: gateway,

@@ -1,5 +1,6 @@
 /** Tells shards from other pins, and describes them. */
 import {
+  type Denylist,
   type GlobalPinInfo,
   type ListedRequest,
   type Pin,
@@ -14,6 +15,7 @@ import type { CID } from 'multiformats/cid'
 import { bytesText, countText } from './amounts.ts'
 import { FETCHING_STATUSES } from './copies.ts'
 import { parseCid } from './parsers/cid.ts'
+import { visibilityOf } from './pin.ts'
 
 /** Whether this pin exists only as a part of other pins, so that people do not see it. */
 export function isShard({ requests }: Pick<PinRecord, 'requests'>): boolean {
@@ -56,4 +58,19 @@ export function withOwnShards(peer: PinInfo, { shards }: Pick<GlobalPinInfo, 'sh
 
   const { copy: _, ...rest } = peer
   return held.complete === held.total ? { ...rest, status: 'pinned' } : { ...rest, status: 'pin_queued', progress }
+}
+
+/**
+ * The pins through which this pin is public: the pin itself, and the roots that have it as a shard. Nothing is public
+ * through a denied CID.
+ */
+export function listPublicRoots(
+  { pin, requests }: Pick<PinRecord, 'pin' | 'requests'>,
+  denylist?: Pick<Denylist, 'denies'>,
+): readonly CID[] {
+  if (visibilityOf(pin) !== 'public' || denylist?.denies(pin.cid) === true) return []
+
+  const publishing = requests.filter((request) => visibilityOf(request) === 'public')
+  const roots = rootsOfShard({ requests: publishing }).filter((root) => denylist?.denies(root) !== true)
+  return isShard({ requests: publishing }) ? roots : [pin.cid, ...roots]
 }

@@ -14,7 +14,7 @@ import {
   type PeerId,
   type Rpc,
 } from '@pinset/interface'
-import { bothVersionsOf } from '@pinset/model'
+import { bothVersionsOf, isShard } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -128,10 +128,10 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     return members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? peerId : []))
   }
 
-  /** A CID without a pin may be inside of a sharded pin. */
+  /** A CID without a pin may be inside of a sharded pin. Volunteers ask for single shards. */
   async #mayBeSharded(root: CID, { signal }: AbortOptions): Promise<boolean> {
     const { records } = await this.#components.consensus.find(bothVersionsOf(root), { signal })
-    return records.every((record) => record === undefined || record.pin.shards !== undefined)
+    return records.every((record) => record === undefined || record.pin.shards !== undefined || isShard(record))
   }
 
   /** Neighbouring blocks are usually on the same member, so the last source gets each read first. */

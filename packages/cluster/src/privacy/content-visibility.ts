@@ -1,16 +1,18 @@
 /**
  * Finds out whether the content of a CID is public. Only the members that hold a public folder know what it contains.
  */
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { ClusterVisibility, Consensus, PeerId, Rpc } from '@pinset/interface'
-import { bothVersionsOf, nameOf, visibilityOf } from '@pinset/model'
+import { bothVersionsOf, listPublicRoots, nameOf, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 
+import { readDenylist } from '../deny/deny-table.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { PUBLIC_PARENT } from '../rpc/methods.ts'
 
 interface VisibilityComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'peers' | 'status'>
+  readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'peers' | 'status'>
   readonly rpc: Pick<Rpc, 'call'>
 }
 
@@ -19,7 +21,9 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
     async visibility(cid, options = {}) {
       const firstPublic = async (cids: readonly CID[]): Promise<CID | undefined> => {
         const { records } = await consensus.find(cids, options)
-        return records.find((record) => record !== undefined && visibilityOf(record.pin) === 'public')?.pin.cid
+        const found = records.find((record) => record !== undefined && visibilityOf(record.pin) === 'public')
+        // People know only the root of a shard.
+        return found && (listPublicRoots(found, readDenylist(consensus))[0] ?? listPublicRoots(found)[0])
       }
       const same = await firstPublic([...bothVersionsOf(cid), CID.createV1(raw.code, cid.multihash)])
       if (same !== undefined) return { visibility: 'public', reason: 'pin', publicPin: same }

@@ -21,7 +21,7 @@ import {
   type ReadOptions,
   type Startable,
 } from '@pinset/interface'
-import { bothVersionsOf, cidKey, parseCid, visibilityOf } from '@pinset/model'
+import { bothVersionsOf, cidKey, listPublicRoots, parseCid } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
@@ -33,11 +33,12 @@ import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 import type { PublicRoots } from './public-roots.ts'
+import { PublicTops } from './public-tops.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
   readonly consensus: Pick<
     Consensus & ExtensionHost,
-    'all' | 'events' | 'find' | 'isDiverged' | 'ready' | 'state' | 'status'
+    'all' | 'events' | 'find' | 'hasShards' | 'isDiverged' | 'ready' | 'state' | 'status'
   >
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
@@ -72,6 +73,7 @@ const PROBE = parseCid('bafkqaaa')
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents
   readonly #blocks: PublicBlocks
+  readonly #tops: PublicTops
   readonly #members: MemberSearch
   readonly #ends: (() => void)[] = []
   readonly #limit = pLimit(MAX_NODE_LOOKUPS)
@@ -88,6 +90,7 @@ export class PublicContent implements Startable {
   constructor(components: PublicContentComponents, limits?: Partial<WalkLimits>) {
     this.#components = components
     this.#blocks = new PublicBlocks(components, limits)
+    this.#tops = new PublicTops(components, this.#stopped.signal)
     this.#members = new MemberSearch(components)
   }
 
@@ -114,6 +117,7 @@ export class PublicContent implements Startable {
       watchDenylist(consensus, () => {
         this.#denyChanges += 1
         this.#blocks.forget()
+        this.#tops.forget()
         invalidate()
       }),
       consensus.events.on('status:change', onStatus),
@@ -276,12 +280,16 @@ export class PublicContent implements Startable {
    * @param earlier - pins that are known to contain it.
    */
   async #findKnownPin(cid: CID, options: AbortOptions, earlier: readonly CID[] = []): Promise<CID | undefined> {
-    const { access } = this.#components
+    const { access, consensus } = this.#components
     const remembered = await this.#findRecursive([...this.#blocks.pinsAbove(cid), ...earlier], options)
     if (remembered !== undefined || access === undefined) return remembered
     // With older rules, the node may name a pin above a denied block, and the cache would keep it.
     if ((await this.#components.roots?.hasDenyRules()) === false) throw stillSearching()
-    return await this.#findRecursive(await this.#limit(() => access.publicPins(cid, options)), options)
+    const indexed = await this.#findRecursive(await this.#limit(() => access.publicPins(cid, options)), options)
+    if (indexed !== undefined || cid.code === RAW || !consensus.hasShards()) return indexed
+
+    const withBytes = await this.#limit(() => access.publicPins(CID.createV1(RAW, cid.multihash), options))
+    return await this.#findRecursive(await this.#tops.rootsAbove(cid, withBytes, options), options)
   }
 
   async #findRecursive(pins: readonly CID[], options: AbortOptions): Promise<CID | undefined> {
@@ -293,9 +301,9 @@ export class PublicContent implements Startable {
   async #widest(cids: readonly CID[], options: AbortOptions): Promise<Grant | undefined> {
     if (cids.length === 0) return undefined
     const { consensus } = this.#components
-    const allowed = cids.filter((cid) => !readDenylist(consensus).denies(cid))
-    const { records } = await consensus.find(allowed, options)
-    const pins = records.flatMap((record) => (record && visibilityOf(record.pin) === 'public' ? record.pin : []))
+    const { records } = await consensus.find(cids, options)
+    const denylist = readDenylist(consensus)
+    const pins = records.flatMap((record) => (record && listPublicRoots(record, denylist).length > 0 ? record.pin : []))
     const pin = pins.find(({ mode }) => mode === 'recursive') ?? pins[0]
     return pin && { cid: pin.cid, mode: pin.mode }
   }

@@ -10,17 +10,20 @@
  * private pin only makes the node forget that it has read this CID from outside; `untilPrivate` waits for that.
  */
 import { type ExtensionHost, type PinsetPage, pinsetPages } from '@pinset/consensus/internal'
-import type {
-  Consensus,
-  IpfsAccess,
-  IpfsRoot,
-  Logger,
-  Pin,
-  PinsetChange,
-  PinsetPosition,
-  Startable,
+import {
+  type Consensus,
+  type Denylist,
+  type IpfsAccess,
+  type IpfsRoot,
+  type Logger,
+  type Pin,
+  type PinRecord,
+  type PinsetChange,
+  type PinsetPosition,
+  SHARD_OWNER,
+  type Startable,
 } from '@pinset/interface'
-import { cidFromBytes, cidKey, visibilityOf } from '@pinset/model'
+import { cidFromBytes, cidKey, inBatches, listPublicRoots, parseCid, visibilityOf } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -49,10 +52,12 @@ const MAX_CHANGES = 100_000
  */
 const MAX_LAG = 256
 
+type RequestedPin = Pick<PinRecord, 'pin' | 'requests'>
+
 export interface PublicRootsComponents {
   readonly consensus: Pick<
     Consensus & ExtensionHost,
-    'all' | 'changedPins' | 'events' | 'find' | 'isDiverged' | 'isOnHold' | 'position' | 'ready' | 'state'
+    'all' | 'changedPins' | 'events' | 'find' | 'hasShards' | 'isDiverged' | 'isOnHold' | 'position' | 'ready' | 'state'
   >
   readonly access: IpfsAccess
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
@@ -84,6 +89,8 @@ export class PublicRoots implements Startable {
   #isOnHold = false
   /** The deny rules that this instance has. */
   #denyRows: ReadonlyMap<string, string> = new Map()
+  /** The deny rules under which this instance has got the sharded pins. */
+  #shardRules: Denylist | undefined
   /** Resolves when the node has the present deny rules. Undefined: nobody waits. */
   #rulesSent: PromiseWithResolvers<void> | undefined
   /** The revision at which a pin has last stopped being public, and the last such revision that the node knows. */
@@ -202,6 +209,8 @@ export class PublicRoots implements Startable {
         const cid = change.kind === 'pin' ? change.pin.cid : change.cid
         const wasSent = change.before === undefined ? change.kind !== 'pin' : isDecided(change.before.pin)
         if (wasSent) this.#change({ cid, state: endsPublicPin(change) ? 'foreign' : 'unpinned', mode: 'recursive' })
+      } else if (isRootOrShard(change)) {
+        this.#change(this.#allowedRootOf({ pin: change.pin, requests: change.requests ?? [] }))
       } else if (change.isNew && (change.isUpload !== true || change.pin.visibility === 'private')) {
         this.#gather(change.pin)
       } else {
@@ -280,8 +289,11 @@ export class PublicRoots implements Startable {
 
     // The node must get all changes from before the end of the hold first.
     const isResumed = this.#isOnHold && !consensus.isOnHold()
+    const denylist = readDenylist(consensus)
     await this.#sendDenyRules(signal)
     await this.#sendUrgent(signal)
+    if (denylist !== this.#shardRules && consensus.hasShards()) await this.#sendSharded(signal)
+    this.#shardRules = denylist
     if (instance !== this.#instance || consensus.isDiverged()) return 0
 
     if (this.#isCatchingUp) {
@@ -301,6 +313,7 @@ export class PublicRoots implements Startable {
     this.#instance = instance
     this.#isCatchingUp = true
     this.#denyRows = new Map()
+    this.#shardRules = undefined
     this.#isOnHold ||= consensus.isOnHold()
     this.#position = consensus.position()
     this.#lag = Infinity
@@ -316,11 +329,37 @@ export class PublicRoots implements Startable {
       return
     }
 
-    for (const cids of splitList(missed, BATCH_ROOTS)) {
-      const { records } = await consensus.find(cids, { signal })
-      const roots = cids.map((cid, at) => missedRootOf(cid, records[at]?.pin))
-      await access.setRoots(roots, 'next', { signal })
+    for (const cids of splitList(missed, BATCH_ROOTS)) await this.#sendCurrent(cids, signal)
+  }
+
+  /** Call this after `#sendUrgent`, because a waiting change may rest on older deny rules. */
+  async #sendSharded(signal: AbortSignal): Promise<void> {
+    await using view = await this.#components.consensus.state({ signal })
+    const requests = view.requests({ by: 'owner', owner: SHARD_OWNER }, { signal })
+
+    for await (const batch of inBatches(requests, BATCH_ROOTS / 2)) {
+      const roots = Array.from(new Set(batch.map(({ name }) => name)), (name) => parseCid(name))
+      await this.#sendCurrent([...roots, ...batch.map(({ cid }) => cid)], signal)
     }
+  }
+
+  /** The log does not say whether a removed pin was private. So a missed removal never makes a CID foreign. */
+  async #sendCurrent(cids: readonly CID[], signal: AbortSignal): Promise<void> {
+    const { access, consensus } = this.#components
+    const { records } = await consensus.find(cids, { signal })
+
+    const roots = cids.map((cid, at) => {
+      const record = records[at]
+      return record !== undefined && isDecided(record.pin) ? this.#allowedRootOf(record) : notPublic(cid)
+    })
+    await access.setRoots(roots, 'next', { signal })
+  }
+
+  /** The node applies the deny rules along links, but no link leads from a root to its shards. */
+  #allowedRootOf(record: RequestedPin): IpfsRoot {
+    const root = rootOf(record.pin)
+    if (root.state !== 'public' || !isRootOrShard(record)) return root
+    return listPublicRoots(record, readDenylist(this.#components.consensus)).length > 0 ? root : notPublic(root.cid)
   }
 
   /** @returns when the next batch is due, in milliseconds. */
@@ -399,7 +438,9 @@ export class PublicRoots implements Startable {
     const pages = this.#pages
     if (pages === 'none' || pages === 'all') return
 
-    const roots = (await pages.next()).value?.records.flatMap(({ pin }) => (isDecided(pin) ? rootOf(pin) : []))
+    const roots = (await pages.next()).value?.records.flatMap((record) =>
+      isDecided(record.pin) ? this.#allowedRootOf(record) : [],
+    )
     if (roots !== undefined) await access.setRoots(roots, 'next', { signal })
     else if (this.#pages === pages) this.#pages = 'none'
   }
@@ -429,7 +470,10 @@ function rootOf(pin: Pin): IpfsRoot {
   return { cid: pin.cid, state: visibilityOf(pin), mode: pin.mode }
 }
 
-/** The log does not say whether a removed pin was private. So a missed removal never makes a CID foreign. */
-function missedRootOf(cid: CID, pin: Pin | undefined): IpfsRoot {
-  return pin !== undefined && isDecided(pin) ? rootOf(pin) : { cid, state: 'not-public', mode: 'recursive' }
+function isRootOrShard({ pin, requests }: Partial<RequestedPin>): boolean {
+  return pin?.shards !== undefined || requests?.some(({ owner }) => owner === SHARD_OWNER) === true
+}
+
+function notPublic(cid: CID): IpfsRoot {
+  return { cid, state: 'not-public', mode: 'recursive' }
 }

@@ -4,6 +4,8 @@
  * difference.
  *
  * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
+ *
+ * The list has the shards of a pin instead of its root, so that small volunteers can take parts.
  */
 import { readDenylist } from '@pinset/cluster'
 import { LIST_NAME } from '@pinset/endpoints'
@@ -11,11 +13,20 @@ import {
   type Denylist,
   MAX_CIDS_ASKED,
   messageOf,
+  type Pin,
   type PinRecord,
   type PinsetChange,
   type Startable,
 } from '@pinset/interface'
-import { cidText, inBatches, isReservedOwner, parseCid, visibilityOf } from '@pinset/model'
+import {
+  cidText,
+  inBatches,
+  isReservedOwner,
+  listPublicRoots,
+  parseCid,
+  rootsOfShard,
+  visibilityOf,
+} from '@pinset/model'
 import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -93,8 +104,7 @@ export class ListBuilder implements Startable {
 
     for (const change of changes) {
       if (this.#endsList(change)) this.#noteAll()
-      else if (change.kind === 'unpin') this.#note(change.cid)
-      else if (publicBytes(change.before) !== publicBytes(change)) this.#note(change.pin.cid)
+      else for (const cid of listChanged(change)) this.#note(cid)
     }
   }
 
@@ -147,12 +157,13 @@ export class ListBuilder implements Startable {
     }
   }
 
-  /** The public pins that only one of these lists denies. */
+  /** The public pins that only one of these lists denies, and their shards. */
   async *#findAffected(before: Denylist, after: Denylist, signal: AbortSignal): AsyncGenerator<CID> {
+    const isAffected = (cid: CID): boolean => before.denies(cid) !== after.denies(cid)
     await using view = await this.#peer.consensus.state({ signal })
     for await (const page of view.pages({ signal })) {
-      const cids = page.flatMap((record) => (publicBytes(record) === null ? [] : record.pin.cid))
-      yield* cids.filter((cid) => before.denies(cid) !== after.denies(cid))
+      const pins = page.flatMap((record) => (publicBytes(record) === null ? [] : record.pin))
+      yield* pins.flatMap((pin) => (isAffected(pin.cid) ? withShards(pin) : (pin.shards?.filter(isAffected) ?? [])))
     }
   }
 
@@ -161,7 +172,8 @@ export class ListBuilder implements Startable {
     for await (const names of inBatches(changed, MAX_CIDS_ASKED)) {
       const cids = names.map((name) => parseCid(name))
       const { records } = await this.#peer.consensus.find(cids, { signal })
-      for (const [at, name] of names.entries()) changes.set(name, listedBytes(records[at], denylist))
+      const roots = await this.#findOfferedRoots(records, signal)
+      for (const [at, name] of names.entries()) changes.set(name, listedBytes(records[at], roots, denylist))
       await pause()
     }
     return changes
@@ -171,20 +183,54 @@ export class ListBuilder implements Startable {
     const changes: ListChanges = new Map()
     await using view = await this.#peer.consensus.state({ consistency: 'linearizable', signal })
     for await (const page of view.pages({ signal })) {
+      const roots = await this.#findOfferedRoots(page, signal)
       for (const record of page) {
-        const bytes = listedBytes(record, denylist)
+        const bytes = listedBytes(record, roots, denylist)
         if (bytes !== null) changes.set(cidText(record.pin.cid), bytes)
       }
       checkSize({ pins: changes.size })
     }
     return changes
   }
+
+  /** The roots of these shards that are for volunteers, by the text of their CIDs. */
+  async #findOfferedRoots(
+    shards: readonly (PinRecord | undefined)[],
+    signal: AbortSignal,
+  ): Promise<ReadonlySet<string>> {
+    const cids = new Map(
+      shards.flatMap((shard) => (shard ? rootsOfShard(shard) : [])).map((cid) => [cidText(cid), cid]),
+    )
+    const { records } = await this.#peer.consensus.find([...cids.values()], { signal })
+    return new Set([...cids.keys()].filter((_, at) => publicBytes(records[at]) !== null))
+  }
+}
+
+/** The CIDs whose entries this change may affect. */
+function listChanged(change: PinsetChange): readonly CID[] {
+  const { before } = change
+  if (change.kind !== 'pin') return withShards(before?.pin ?? change)
+
+  const bytes = publicBytes(change)
+  const hasNewShards = bytes !== null && before?.pin.shards?.length !== change.pin.shards?.length
+  return hasNewShards || publicBytes(before) !== bytes ? withShards(change.pin) : []
+}
+
+function withShards({ cid, shards = [] }: Pick<Pin, 'cid' | 'shards'>): readonly CID[] {
+  return [cid, ...shards]
 }
 
 /** Null if the pin is not in the list. */
-function listedBytes(record: PinRecord | undefined, denylist: Denylist): number | null {
-  const bytes = publicBytes(record)
-  return record === undefined || bytes === null || denylist.denies(record.pin.cid) ? null : bytes
+function listedBytes(
+  record: PinRecord | undefined,
+  offeredRoots: ReadonlySet<string>,
+  denylist: Denylist,
+): number | null {
+  if (record?.pin.bytes === undefined || record.pin.shards !== undefined) return null
+
+  const isOfferedItself = publicBytes(record) !== null && !denylist.denies(record.pin.cid)
+  const isOffered = (root: CID): boolean => offeredRoots.has(cidText(root))
+  return isOfferedItself || listPublicRoots(record, denylist).some(isOffered) ? record.pin.bytes : null
 }
 
 /**

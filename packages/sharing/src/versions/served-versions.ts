@@ -5,9 +5,10 @@
  */
 import { COMPLETE, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
 import type { DomainStatus } from '@pinset/endpoints'
-import type { Consensus, ListedRequest, OwnedName, PeerId, PinsetChange, Rpc, Startable } from '@pinset/interface'
-import { cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import type { Consensus, ListedRequest, OwnedName, PeerId, Pin, PinsetChange, Rpc, Startable } from '@pinset/interface'
+import { cidKey, countNodes, inBatches, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
+import type { CID } from 'multiformats/cid'
 
 import { nameCommand } from './name-command.ts'
 
@@ -21,7 +22,7 @@ const CATCH_UP_WAIT_MS = 5_000
 const MAX_CACHED_NAMES = 20_000
 
 export interface ServedVersionsComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'ready' | 'state' | 'status'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'hasShards' | 'ready' | 'state' | 'status'>
   readonly tracker: Pick<PinTracker, 'complete'>
   readonly reports: Pick<MemberReports, 'get'>
   readonly rpc: Pick<Rpc, 'call'>
@@ -39,6 +40,16 @@ interface CachedName {
   chosenCreatedMs: number
   changes: number
 }
+
+/** The copies of a version, or of one of its shards. */
+interface Copies {
+  readonly complete: number
+  /** The reachable nodes that should have a copy. */
+  readonly holders: number
+  readonly hasSilentHolder: boolean
+}
+
+type Part = Pick<Pin, 'allocations' | 'cid'>
 
 /** Whether the whole folder of a version is pinned. */
 export function isWhole({ isPartial, mode }: ListedRequest): boolean {
@@ -156,38 +167,80 @@ export class ServedVersions implements Startable {
   }
 
   async #newestWithCopy(versions: readonly ListedRequest[], chosenMs: number): Promise<ListedRequest | undefined> {
-    const { consensus, reports, rpc, tracker } = this.#components
+    const { tracker } = this.#components
     const here = new Set((await tracker.complete(versions.map(({ cid }) => cid))).map(cidKey))
     const own = versions.find(({ cid }) => here.has(cidKey(cid)))
     const newer = own === undefined ? versions : versions.slice(0, versions.indexOf(own))
     if (newer.length === 0) return own
 
+    const silent = new Set<PeerId>()
+    const whole = await this.#countCopies(newer, here, silent)
+    let fallback = own
+    for (const [at, version] of newer.entries()) {
+      const parts = (await this.#countShardCopies(version, silent)) ?? whole.slice(at, at + 1)
+      if (parts.every(version.createdMs === chosenMs ? mayStay : isSafe)) return version
+      if (parts.every(({ complete }) => complete > 0)) fallback ??= version
+    }
+    return fallback
+  }
+
+  /** Undefined: the version has no shards. */
+  async #countShardCopies({ cid }: ListedRequest, silent: Set<PeerId>): Promise<readonly Copies[] | undefined> {
+    const { consensus, tracker } = this.#components
+    const cids = consensus.hasShards() ? (await consensus.find([cid])).records[0]?.pin.shards : undefined
+    if (cids === undefined) return undefined
+
+    const [{ records }, here] = await Promise.all([consensus.find(cids), tracker.complete(cids)])
+    const shards = cids.map((shard, at) => ({ cid: shard, allocations: records[at]?.pin.allocations ?? [] }))
+    return await this.#countCopies(shards, new Set(here.map(cidKey)), silent)
+  }
+
+  /**
+   * @param here - the keys of the CIDs that this peer has.
+   * @param silent - gets the members that do not respond, so that one choice waits for each only once.
+   */
+  async #countCopies(
+    parts: readonly Part[],
+    here: ReadonlySet<string>,
+    silent: Set<PeerId>,
+  ): Promise<readonly Copies[]> {
+    const { consensus, reports, rpc } = this.#components
     const { members, peerId: self } = consensus.status()
     const reachable = members.flatMap(({ peerId, reachable }) => (reachable || peerId === self ? peerId : []))
-    const holdersOf = ({ allocations }: ListedRequest): readonly PeerId[] =>
+    const holdersOf = ({ allocations }: Part): readonly PeerId[] =>
       reachable.filter((peerId) => allocations.length === 0 || allocations.includes(peerId))
 
-    const cids = newer.map(({ cid }) => cid)
+    const cids = parts.map(({ cid }) => cid)
     const signal = AbortSignal.timeout(MEMBER_WAIT_MS)
     const copies = new Map([[self, here]])
-    const asked = [...new Set(newer.flatMap(holdersOf))].filter((peerId) => peerId !== self)
-    await Promise.allSettled(
-      asked.map(async (id) => copies.set(id, new Set((await rpc.call(id, COMPLETE, cids, { signal })).map(cidKey)))),
-    )
+    const asked = [...new Set(parts.flatMap(holdersOf))].filter((peerId) => peerId !== self && !silent.has(peerId))
+    const ask = async (peerId: PeerId): Promise<void> => {
+      const found: CID[] = []
+      for await (const page of inBatches(cids, MAX_CIDS_PER_REQUEST)) {
+        found.push(...(await rpc.call(peerId, COMPLETE, page, { signal })))
+      }
+      copies.set(peerId, new Set(found.map(cidKey)))
+    }
+    await Promise.all(asked.map((peerId) => ask(peerId).catch(() => silent.add(peerId))))
 
-    const withCopy = (version: ListedRequest): readonly PeerId[] =>
-      holdersOf(version).filter((peerId) => copies.get(peerId)?.has(cidKey(version.cid)))
     const count = (peers: readonly PeerId[]): number =>
       countNodes(peers.map((peerId) => ({ peerId, ipfsPeerId: reports.get(peerId).node?.id })))
-    const isSafe = (version: ListedRequest): boolean => {
-      const [holders, complete] = [holdersOf(version), count(withCopy(version))]
-      // A site must not go back to an older version because one of its peers is lost or slow.
-      if (version.createdMs === chosenMs) return complete > 0 || holders.some((peerId) => !copies.has(peerId))
-      // Without a copy of its own, a peer waits for as many as `pinset add`.
-      return complete >= Math.max(1, Math.min(SAFE_COPIES, count(holders)))
-    }
-    return newer.find(isSafe) ?? own ?? newer.find((version) => withCopy(version).length > 0)
+    return parts.map((part) => {
+      const holders = holdersOf(part)
+      const complete = count(holders.filter((peerId) => copies.get(peerId)?.has(cidKey(part.cid))))
+      return { complete, holders: count(holders), hasSilentHolder: holders.some((peerId) => silent.has(peerId)) }
+    })
   }
+}
+
+/** A site must not go back to an older version because one of its peers is lost or slow. */
+function mayStay({ complete, hasSilentHolder }: Copies): boolean {
+  return complete > 0 || hasSilentHolder
+}
+
+/** Without a copy of its own, a peer waits for as many as `pinset add`. */
+function isSafe({ complete, holders }: Copies): boolean {
+  return complete >= Math.max(1, Math.min(SAFE_COPIES, holders))
 }
 
 function isUsable(version: ListedRequest): boolean {
