@@ -11,6 +11,7 @@ import {
   type PinProgress,
   QuotaExceededError,
 } from '@pinset/interface'
+import { listPublicRoots } from '@pinset/model'
 
 import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-row.ts'
 import { beganIn, type Job, type JobContext } from './jobs.ts'
@@ -238,7 +239,8 @@ export class Attempts {
     if (isTight) await waitForUnpins(this.#context, signal)
 
     const { origins, visibility, pinUpdate: oldVersion } = pin
-    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion, size }], {
+    const shardOf = listPublicRoots(job.record).find((root) => !root.equals(pin.cid))
+    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion, size, shardOf }], {
       sources: row.source === '' ? [] : [row.source],
       onProgress,
       onSearch: (found) => {

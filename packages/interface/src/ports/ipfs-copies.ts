@@ -31,6 +31,8 @@ export interface StoredPin extends PinToMake {
 export interface FetchedPin extends PinToMake, Pick<Pin, 'visibility'> {
   /** Addresses of IPFS nodes and gateways that are likely to have the content. No gateway hears of a private pin. */
   readonly origins?: readonly MultiaddrText[] | undefined
+  /** The pin is a shard of this public root. Outsiders announce the root, and do not have the list of the shard. */
+  readonly shardOf?: CID | undefined
   /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. */
   readonly oldVersion?: CID | null | undefined
   /** With this, the node refuses content that cannot fit before it fetches more than some blocks near the root. */

@@ -116,7 +116,12 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly fetch: IpfsConnector['fetch'] = async (wanted, { sources = [], onProgress, onSearch, signal } = {}) => {
     if (this.#owner === '') throw noCluster()
-    const pins = wanted.map((pin) => ({ ...toNodePin(pin), origins: pin.origins, size: pin.size }))
+    const pins = wanted.map((pin) => ({
+      ...toNodePin(pin),
+      origins: pin.origins,
+      size: pin.size,
+      shardOf: pin.shardOf,
+    }))
     let reportedBlocks = 0
     const report: CallOptions['onProgress'] = ({ searched, blocks = 0, bytes = 0, ...total }) => {
       if (searched !== undefined) onSearch?.(searched)

@@ -33,6 +33,7 @@ import type { FileRange } from './range-reader.ts'
 export interface NodePin {
   readonly cid: CID
   readonly mode: PinMode
+  readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   readonly origins?: readonly MultiaddrText[] | undefined

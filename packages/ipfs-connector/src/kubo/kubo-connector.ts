@@ -293,7 +293,9 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return await this.#limit.pin({
       run: async (running) => {
         const fetching = { onProgress, originErrors, signal: running }
-        const failures = sources.length > 0 ? [] : await importFromGateways(this.#parts, this.gateways, pin, fetching)
+        // Each member has the first block of a shard, so this says nothing about its other blocks.
+        const isAtMember = sources.length > 0 && pin.shardOf === undefined
+        const failures = isAtMember ? [] : await importFromGateways(this.#parts, this.gateways, pin, fetching)
         if (failures.length > 0) onSearch?.(failures.join('; '))
         originErrors.push(...failures.map((failure) => `${failure}.`))
         return await this.#copies.fetch(pin, fetching)

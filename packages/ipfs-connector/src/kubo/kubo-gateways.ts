@@ -87,8 +87,10 @@ export async function importFromGateways(
   }
   const failures: string[] = []
   for (const gateway of findGateways(pin)) {
+    // Only members have the list of a shard.
+    const offline = pin.shardOf === undefined
     // A CAR response cannot resume, and some gateways send none.
-    const isNew = isDag && (await blocks.read(pin.cid, signal)) === 'missing'
+    const isNew = isDag && (await blocks.read(pin.cid, signal, { offline })) === 'missing'
     if (isNew && (await store(gateways.dag(gateway, pin.cid, signal))) === undefined) return []
     const failure = await store(missingBlocks(gateway))
     if (failure === undefined) return []

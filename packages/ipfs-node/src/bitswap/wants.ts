@@ -42,8 +42,11 @@ export class Session {
   takeOver: ((peer: string) => boolean) | undefined
   /** Undefined for a download. `upload`: the blocks have no pin yet, so only members are asked. */
   readonly pin: CID | 'upload' | undefined
+  /** See `FetchedPin.shardOf`. */
+  readonly shardOf: CID | undefined
 
-  constructor(pin?: CID | 'upload') {
+  constructor(pin?: CID | 'upload', shardOf?: CID) {
+    this.shardOf = shardOf
     this.pin = pin
   }
 
@@ -366,7 +369,7 @@ export class Wants {
     want.searchAtMs = Number.POSITIVE_INFINITY
     if (want.session.searched === ONLY_MEMBERS) want.session.searched = ''
     want.search = new AbortController()
-    want.session.searched = await this.#search(want.cid, want.search.signal)
+    want.session.searched = await this.#search(want.session.shardOf ?? want.cid, want.search.signal)
     want.searchAtMs = performance.now() + SEARCH_AGAIN_MS
   }
 

@@ -37,6 +37,8 @@ const NOT_FOUND = 'Maybe no IPFS node that can be reached has it'
 
 /** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
+  /** See `FetchedPin.shardOf`. */
+  readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   /** Addresses of nodes that are likely to have the content. */
@@ -219,7 +221,7 @@ export class Pins {
   }
 
   async #addAlone(pin: PinToAdd, call: Call): Promise<Fetched> {
-    const session = new Session(pin.cid)
+    const session = new Session(pin.cid, pin.shardOf)
     const unreachable: string[] = []
     for (const address of pin.origins ?? []) {
       const url = parseGateway(address)?.url

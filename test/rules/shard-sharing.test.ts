@@ -1,0 +1,220 @@
+/** Sharded pins and outsiders: deny rules, gateways, volunteers and sources. */
+import { CID } from 'multiformats/cid'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+
+import { cidOf as hashBlock, dagCbor } from '../../packages/dag/src/index.ts'
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import {
+  cidOf,
+  type Files,
+  folderToCar,
+  readPinset,
+  startCluster,
+  startPeer,
+  type TestCluster,
+  type TestPeer,
+  until,
+} from '../peers/index.ts'
+import { findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
+
+const MB = 1e6
+
+async function untilSharded(peer: TestPeer, root: string): Promise<void> {
+  await until(async () => (await findShards(peer, root)).length > 0)
+  await peer.untilPinned(root)
+}
+
+/** With the top. */
+async function listShards({ cluster }: TestPeer, root: string): Promise<readonly string[]> {
+  return (await cluster.find([CID.parse(root)])).records[0]?.pin.shards?.map(String) ?? []
+}
+
+async function addSharded(peer: TestPeer, query: string, files: Files): ReturnType<TestPeer['add']> {
+  const cids = await peer.add('root', `replication=2&shard=true&shard-size=300000&${query}`, files)
+  await untilSharded(peer, cids[''])
+  return cids
+}
+
+describe('a sharded pin @long', { timeout: 180_000 }, () => {
+  let pool: TestCluster
+  let peer: TestPeer
+  let other: TestPeer
+
+  beforeAll(async () => {
+    pool = await startPool([50, 50, 50])
+    ;[peer, other] = pool.peers as [TestPeer, TestPeer]
+  }, 120_000)
+  afterAll(() => pool.stop())
+
+  const deny = (cid: string, remove = false): Promise<unknown> =>
+    peer.cluster.changeDenyRules({ rules: [`/ipfs/${cid}`], remove })
+  const statusOf = async (cid: CID | string): Promise<number> => (await peer.visit(`/ipfs/${String(cid)}`)).status
+
+  /** The visibility that a new pin by CID gets. */
+  async function tryPin(cid: CID | string): Promise<string> {
+    await peer.admin.pin(cid, { owner: 'bob' })
+    const [record] = (await peer.cluster.find([CID.parse(String(cid))])).records
+    await peer.cluster.unpin(CID.parse(String(cid)), { owner: 'bob' })
+    return record?.pin.visibility ?? 'public'
+  }
+
+  it('leaves no announcement of its upload, so foreign content does not wait for a peer that is off', async () => {
+    await addSharded(other, 'visibility=public', randomFiles(5, 200_000))
+    const folder = await other.writeFiles(randomFiles(5, MB))
+    await other.must(['add', '--public', '--replication', '1', '--allocations', 'p2', '--wait', folder])
+
+    for (const off of pool.peers.slice(1)) {
+      await off.restart({ whileStopped: async () => expect(await tryPin(await cidOf(off.peerId))).toBe('public') })
+    }
+  })
+
+  it('publishes nothing through a denied root, also at a peer that was off, but keeps shared shards public', async () => {
+    const shared = randomFiles(3, 200_000)
+    const own = { ...shared, large: randomBytes(1.5 * MB) }
+    const { '': root } = await addSharded(peer, 'name=denied&visibility=public', own)
+    const { 'file-0': sharedFile = '' } = await addSharded(peer, 'name=denied', shared)
+    const kept = new Set((await folderToCar(shared)).blocks.map(({ cid }) => String(cid)))
+    const hidden = (await folderToCar(own)).blocks.flatMap(({ cid }) => (kept.has(String(cid)) ? [] : cid))
+    const countPublic = (): number =>
+      pool.peers.flatMap(({ node }) => hidden.filter((cid) => node.access.isPublic(cid))).length
+    await until(() => countPublic() >= 2 * hidden.length)
+
+    // A start stores the position of the node, so the next start repeats no earlier change.
+    const { '': marker } = await peer.add('root', 'visibility=public', { marker: 'public' })
+    await until(async () => other.node.access.isPublic(CID.parse(marker)))
+    await other.restart()
+    await other.restart({ whileStopped: () => deny(root) })
+    await until(() => other.node.access.isPublic(CID.parse(marker)))
+    expect(hidden.filter((cid) => other.node.access.isPublic(cid))).toEqual([])
+    await until(() => countPublic() === 0)
+    expect(new Set(await Promise.all(hidden.map(statusOf)))).toEqual(new Set([404, 410]))
+    expect(await statusOf(sharedFile)).toBe(200)
+    expect(pool.peers.some(({ node }) => node.access.isPublic(CID.parse(sharedFile)))).toBe(true)
+
+    await other.restart({ whileStopped: () => deny(root, true) })
+    await until(() => countPublic() >= 2 * hidden.length)
+    expect(new Set(await Promise.all(hidden.slice(0, -1).map(statusOf)))).toEqual(new Set([200]))
+  })
+
+  it('serves a large inner file by its CID, follows no links of another codec, and names the root', async () => {
+    const { secret = '' } = await peer.add('root', '', { secret: 'a private file' })
+    const files = { large: randomBytes(1.5 * MB), trap: dagCbor.encode({ link: CID.parse(secret) }) }
+    const { '': root, large = '', trap = '' } = await addSharded(peer, 'visibility=public', files)
+    await peer.cluster.collectGarbage()
+
+    for (const { urls } of pool.peers) {
+      expect(files.large.equals(await (await fetch(`${urls.gateway}/ipfs/${large}`)).bytes())).toBe(true)
+    }
+    const confused = `/ipfs/${String(hashBlock(files.trap, 'dag-cbor', 'sha2-256', 1))}?format=car`
+    expect(await peer.visit(confused).then(({ text }) => text, String)).not.toContain('a private file')
+    for (const cid of [large, trap])
+      expect(String((await peer.cluster.visibility(CID.parse(cid))).publicPin)).toBe(root)
+
+    await peer.must(['pin', 'set', root, '--private'])
+    expect(await statusOf(large)).toBe(404)
+  })
+
+  it('keeps its inner blocks, its top and its lists private for a new pin', async () => {
+    const {
+      '': root,
+      large = '',
+      small = '',
+    } = await addSharded(peer, '', { large: randomBytes(1.5 * MB), small: 'hidden' })
+    await peer.cluster.collectGarbage()
+    const lists = (await listShards(peer, root)).slice(0, 2)
+    const asRaw = [root, large, ...lists].map((cid) => CID.createV1(0x55, CID.parse(cid).multihash))
+
+    for (const cid of [...asRaw, small, large, ...lists]) expect(await tryPin(cid), String(cid)).toBe('private')
+  })
+
+  it('is served under a domain and an IPNS name', async () => {
+    await addSharded(peer, 'name=site', { ...randomFiles(4, 200_000), page: 'the page' })
+    await peer.admin.publish('site', { domain: 'site.test' })
+    const { ipnsName } = (await peer.admin.addPublication({ name: 'site' })).publication
+
+    for (const { visit } of pool.peers) {
+      await until(async () => (await visit('/page', { headers: { host: 'site.test' } })).text === 'the page')
+      await until(async () => (await visit(`/ipns/${ipnsName}/page`)).text === 'the page')
+      await until(async () => (await visit(`/routing/v1/ipns/${ipnsName}`)).status === 200)
+    }
+  })
+
+  it('reaches volunteers as shards, until its root is denied', async () => {
+    const { ipnsName } = (await peer.admin.addPublication({ isList: true })).publication
+    await until(async () => (await peer.visit(`/routing/v1/ipns/${ipnsName}`)).status === 200)
+    const { '': root } = await addSharded(peer, 'visibility=public', randomFiles(4, 200_000))
+    const shards = await listShards(peer, root)
+    await using volunteer = await startPeer()
+
+    const url = `${peer.urls.gateway}/ipns/${ipnsName}`
+    await volunteer.must([
+      'follow',
+      url,
+      '--name',
+      'maps',
+      '--every',
+      '1s',
+      '--keep-removed',
+      '1s',
+      '--max-bytes',
+      '50MB',
+    ])
+    await until(() => shards.every((cid) => volunteer.node.store.isComplete(CID.parse(cid))))
+    expect((await readPinset(volunteer.cluster)).has(root)).toBe(false)
+
+    await deny(root)
+    await until(() => readPinset(volunteer.cluster).then((pins) => !shards.some((cid) => pins.has(cid))))
+  })
+})
+
+describe('content that is larger than any peer @long', { timeout: 180_000 }, () => {
+  const files = randomFiles(12, MB)
+  let source: TestPeer
+  let root: string
+
+  beforeAll(async () => {
+    source = await startPeer()
+    root = (await source.add('root', 'visibility=public', files))['']
+  })
+  afterAll(() => source.stop())
+
+  it('comes from a provider that announces only the root', async () => {
+    const { ipfs } = await source.cluster.id()
+    const provider = {
+      Schema: 'peer',
+      ID: ipfs?.id,
+      Addrs: ipfs?.addresses.map((address) => address.split('/p2p/')[0]),
+    }
+    const server = createServer(({ url = '' }, response) => {
+      response.setHeader('content-type', 'application/json')
+      response.end(JSON.stringify({ Providers: url.includes(root) ? [provider] : [] }))
+    })
+    onTestFinished(() => server.close().closeAllConnections())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const routing = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`]
+    await using pool = await startPool([7, 7, 7], { 'ipfs.routing': routing })
+    const [peer] = pool.peers
+
+    await peer.ask('root', `POST /pins/${root}?replication=1`)
+    await untilSharded(peer, root)
+
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+
+  it.skipIf(!hasKubo)('comes from a gateway to a Kubo', async () => {
+    await using kubo = await TestKubo.start()
+    await using pool = await startCluster([{}, { 'ipfs.api': await kubo.url() }], {
+      settings: { 'ipfs.storageMax': '10MB' },
+    })
+    const [peer] = pool.peers
+
+    await peer.ask('root', `POST /pins/${root}?replication=1&origins=${source.urls.gateway}`)
+    await untilSharded(peer, root)
+
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+})
