@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { cidOf as hashBlock, dagCbor } from '../../packages/dag/src/index.ts'
@@ -19,7 +20,7 @@ import {
   type TestPeer,
   until,
 } from '../peers/index.ts'
-import { findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
+import { bytesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
 
 const MB = 1e6
 
@@ -215,6 +216,79 @@ describe('content that is larger than any peer @long', { timeout: 180_000 }, () 
     await peer.ask('root', `POST /pins/${root}?replication=1&origins=${source.urls.gateway}`)
     await untilSharded(peer, root)
 
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+})
+
+describe('a copy from a source, at a peer that is too small @long', { timeout: 180_000 }, () => {
+  const files = randomFiles(12, MB)
+  let source: TestPeer
+  let root: string
+
+  beforeAll(async () => {
+    source = await startPeer()
+    root = (await source.add('root', 'name=data', files))['']
+  })
+  afterAll(() => source.stop())
+
+  async function importPins(peer: TestPeer, ...flags: readonly string[]): Promise<string> {
+    const token = `${await peer.writeFiles({ token: source.tokens.root })}/token`
+    return await peer.must(['state', 'import', '--from', source.urls.api, '--token-file', token, ...flags])
+  }
+
+  it('passes an import on to its holder', async () => {
+    await using pool = await startPool([5, 20])
+    const [laptop] = pool.peers
+
+    await importPins(laptop, '--replication', '1')
+    await laptop.untilPinned(root)
+
+    expect(await findShards(laptop, root)).toEqual([])
+    expect(bytesOnDisk(laptop)).toBeLessThan(MB)
+  })
+
+  it('shards the pin of a follow', async () => {
+    await using pool = await startPool([10, 10, 10])
+    const [peer] = pool.peers
+    await peer.cluster.setReplication({ min: 2, max: 2 })
+
+    await peer.admin.addFollow({ name: 'home', source: source.urls.api, token: source.tokens.reader })
+    await untilSharded(peer, root)
+
+    expect(await Array.fromAsync(peer.admin.follows())).toMatchObject([{ problem: '' }])
+    expect(await peer.cluster.retry([CID.parse(root)], { dryRun: true })).toEqual([])
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+
+  it('shards an import', async () => {
+    await using pool = await startPool([8, 8])
+    const [peer] = pool.peers
+
+    await importPins(peer, '--replication', '1')
+    await untilSharded(peer, root)
+
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+})
+
+describe('a restore @long', { timeout: 180_000 }, () => {
+  it('keeps the shards of a pin, and gets them back from the old disks', async () => {
+    await using old = await startPool([8, 8])
+    const [first, second] = old.peers as [TestPeer, TestPeer]
+    const files = randomFiles(6, 200_000)
+    const { '': root } = await first.add('root', 'replication=1&shard=true', files)
+    await untilSharded(first, root)
+    await first.cluster.collectGarbage()
+    const shards = await listShards(first, root)
+    const backup = await buffer(first.cluster.backup())
+    for (const { shutDown } of old.peers) await shutDown()
+
+    await using peer = await startPeer({ backup, tokens: first.tokens })
+    expect(await listShards(peer, root)).toEqual(shards)
+    await expect(peer.must(['state', 'import-blocks', first.directory])).rejects.toThrow('cannot copy 1 pin')
+    await peer.must(['state', 'import-blocks', second.directory])
+
+    await peer.untilPinned(root)
     expect(await findWrongFiles(peer, root, files)).toEqual([])
   })
 })

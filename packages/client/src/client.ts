@@ -289,11 +289,12 @@ export interface PinCalls {
   /**
    * Lets the peers look for the content of up to 512 pins now. With `dryRun`, it only asks.
    *
+   * @param options.shards - in the result, each sharded pin is followed by its shards without a copy.
    * @returns the CIDs that have no verified copy yet.
    */
   retry(
     pins: readonly PinInput[],
-    options?: AbortOptions & OwnerOption & { readonly dryRun?: boolean },
+    options?: AbortOptions & OwnerOption & { readonly dryRun?: boolean; readonly shards?: boolean },
   ): Promise<readonly CID[]>
   /** Like `recover`, for all failed pins. Needs the scope `pin`. */
   recoverAll(options?: AbortOptions & { readonly local?: boolean }): Operation<GlobalPinInfo>

@@ -26,14 +26,15 @@ import { Adoption } from './pins/adoption.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
+import { retryPins } from './pins/retry-pins.ts'
 import { StoredSizes } from './pins/stored-sizes.ts'
-import { findStoredCids, withoutShards } from './pins/visible-pins.ts'
+import { withoutShards } from './pins/visible-pins.ts'
 import { WriteThrottle } from './pins/write-throttle.ts'
 import { withMissingPaths } from './pool/missing-paths.ts'
 import { isHidden } from './privacy/private-content.ts'
 import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
-import { COLLECT_GARBAGE, RECOVER, RETRY, splitList, VERIFY } from './rpc/methods.ts'
+import { COLLECT_GARBAGE, RECOVER, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
 import { listStatuses } from './status/pin-status.ts'
 import { clusterVersions, unpinAfter } from './versions/cluster-versions.ts'
@@ -76,16 +77,9 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
       await askAll(RECOVER, cid, null, options)
       return await status(cid, options)
     },
-    async retry(all, { dryRun = false, signal } = {}) {
-      const findLacking = async (cids: typeof all): Promise<typeof all> => {
-        const responses = await askMembers(components.rpc, selectMembers({}), RETRY, { cids, dryRun }, { signal })
-        return cids.filter((_, at) => !responses.some(({ response }) => response?.[at]))
-      }
-      for (const cid of all) checkCid(cid)
-
-      const stored = consensus.hasShards() ? await findStoredCids(consensus, all, { signal }) : all.map((cid) => [cid])
-      const lacking = new Set((await Promise.all(splitList(stored.flat()).map(findLacking))).flat())
-      return all.filter((_, at) => stored[at]?.some((cid) => lacking.has(cid)))
+    async retry(cids, options) {
+      for (const cid of cids) checkCid(cid)
+      return await retryPins(components, selectMembers({}), cids, options)
     },
     content: guardContent(components),
     collectGarbage: (options) => askAll(COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),

@@ -12,6 +12,9 @@ import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
 import { endUpload } from './end-upload.ts'
 
+/** Without these options, the default of the cluster could send the blocks to other members. */
+const STAYS_HERE = { replicationFactorMin: -1, replicationFactorMax: -1 }
+
 export interface RemoteSource extends Source {
   /**
    * Copies the content of recorded pins.
@@ -45,7 +48,9 @@ export async function copyPins(
   const uploadId = randomUUID()
   const destination: Destination = {
     ...client,
-    store: async (car) => await client.addCar(car, { uploadId }),
+    // Not every user may see a shard.
+    find: async (cid) => (await client.get(cid).catch(() => undefined))?.pin,
+    store: async (car, route) => await client.addCar(car, { pin: STAYS_HERE, ...route, uploadId }),
     // Not every user may see the disk.
     storage: async () => (await client.id().catch(() => undefined))?.storage ?? undefined,
   }

@@ -140,12 +140,12 @@ export class PoolMembers implements Startable {
   async store(
     peerId: PeerId,
     sections: AsyncIterable<Uint8Array>,
-    { signal, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes'>,
+    { signal, isFeature = false, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes'>,
   ): Promise<ImportStats> {
     return await this.#components.bulk.upload(
       peerId,
       STORE,
-      { ...request, hasRoots: false, isFeature: false },
+      { ...request, hasRoots: false, isFeature },
       toCar([], sections),
       { signal },
     )

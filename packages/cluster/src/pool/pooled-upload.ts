@@ -93,6 +93,7 @@ export class PooledUpload implements UploadRoute {
               ...(await members.store(peerId, sections, {
                 uploadId: this.#uploadId,
                 expectedBytes: restBytes,
+                isFeature: this.#options.isFeature === true,
                 signal,
               })),
               lease: undefined,

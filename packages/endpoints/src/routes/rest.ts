@@ -1,5 +1,5 @@
 /** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
-import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED } from '@pinset/interface'
+import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED, MAX_SHARDS } from '@pinset/interface'
 import { cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
@@ -195,9 +195,12 @@ export const STATUS = {
   retry: post('/pins/retry', {
     summary: `Look for the content of up to ${MAX_CIDS_ASKED} pins now. The response has those without any verified copy`,
     scope: 'add',
-    query: { 'dry-run': about('Only report what would change', FLAG) },
+    query: {
+      'dry-run': about('Only report what would change', FLAG),
+      shards: about('After each sharded pin, list its shards without a copy', FLAG),
+    },
     body: CIDS,
-    response: json(CIDS),
+    response: json(format(z.object({ cids: cidList(MAX_CIDS_ASKED * (1 + MAX_SHARDS)) }))),
   }),
   recoverAll: post('/pins/recover', {
     summary: 'Try every failed pin again',

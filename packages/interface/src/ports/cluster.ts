@@ -394,11 +394,12 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * Lets the members look for the missing content of these pins now, for example after an upload of their blocks. With
    * `dryRun`, it only asks.
    *
+   * @param options.shards - in the result, each sharded pin is followed by its shards without a copy.
    * @returns the CIDs of which no responding member has a verified copy yet.
    */
   retry(
     cids: readonly CID[],
-    options?: AbortOptions & { readonly dryRun?: boolean | undefined },
+    options?: AbortOptions & { readonly dryRun?: boolean | undefined; readonly shards?: boolean | undefined },
   ): Promise<readonly CID[]>
 
   /**

@@ -43,8 +43,9 @@ export async function copyPins(
   const source = { title, getBlock: async (cid: CID, pin: CID) => await meter.read(cid, pin, getBlock) }
   const destination: Destination = {
     retry: (cids, options) => peer.cluster.retry(cids, { ...options, signal }),
-    has: (cids) => peer.cluster.content.has(cids, { signal }),
-    store: (car) => poll.store(car),
+    has: (cids, options) => peer.cluster.content.has(cids, { ...options, signal }),
+    find: async (cid) => (await peer.consensus.find([cid], { signal })).records[0]?.pin,
+    store: (car, route) => poll.store(car, route),
     storage: async () => (await peer.cluster.id({ signal })).storage ?? undefined,
   }
 

@@ -13,6 +13,7 @@ import {
 } from '@pinset/interface'
 import { countText, decidedVisibilityOf, inBatches } from '@pinset/model'
 import type { Table } from '@pinset/replica'
+import type { Destination } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 
 import type { PeerParts } from '../feature.ts'
@@ -98,9 +99,9 @@ export class Poll {
   }
 
   /** Stores a CAR file without roots. */
-  async store(content: readonly Uint8Array[]): Promise<void> {
+  async store(...[content, route]: Parameters<Destination['store']>): Promise<void> {
     const { peer, signal } = this
-    const options = { format: 'car', isFeature: true, signal } as const
+    const options = { ...route, format: 'car', isFeature: true, signal } as const
     await Array.fromAsync(peer.cluster.createImportStream([{ path: '', content }], options))
   }
 

@@ -4,6 +4,8 @@
  *
  * The copy skips each part of a DAG that the peer stores. So it resumes after any interruption, and a new version costs
  * only its changes.
+ *
+ * The peer passes shards on to other members, and also the pins with a replication factor for which it has no room.
  */
 import {
   carHeader,
@@ -18,10 +20,13 @@ import {
   sumDeclaredBytes,
 } from '@pinset/dag'
 import {
+  type HasOptions,
   type IpfsStorage,
   MAX_CIDS_ASKED,
   messageOf,
+  NoSpaceError,
   type Pin,
+  type PinOptions,
   QuotaExceededError,
   SourceError,
 } from '@pinset/interface'
@@ -35,19 +40,27 @@ import { StatusError } from './server.ts'
 const PARALLEL_READS = 8
 const UPLOAD_BYTES = 8 << 20
 const MAX_WAITING_BLOCKS = 1_000_000
+const STORED_ANYWHERE = { blocks: true, members: true }
 
 export type PinToCopy = Pick<Pin, 'cid' | 'mode'>
 
 /** The cluster that gets the content. Each list has at most `MAX_CIDS_ASKED` CIDs. */
 export interface Destination {
   /** See `ClusterPins.retry`. */
-  retry(cids: readonly CID[], options: { readonly dryRun: boolean }): Promise<readonly CID[]>
+  retry(cids: readonly CID[], options: { readonly dryRun: boolean; readonly shards?: boolean }): Promise<readonly CID[]>
   /** See `IpfsContent.has`. */
-  has(cids: readonly CID[]): Promise<readonly boolean[]>
-  /** Stores a CAR file without roots. */
-  store(car: readonly Uint8Array[]): Promise<unknown>
+  has(cids: readonly CID[], options?: HasOptions): Promise<readonly boolean[]>
+  find(cid: CID): Promise<Pin | undefined>
+  /** Stores a CAR file without roots. With a route, its blocks may go to other members. */
+  store(car: readonly Uint8Array[] | AsyncIterable<Uint8Array>, route?: Route): Promise<unknown>
   /** The space of the node that stores the files. Undefined: it is not known. */
   storage(): Promise<IpfsStorage | undefined>
+}
+
+/** See `ImportOptions`. */
+interface Route {
+  readonly pin: Partial<PinOptions>
+  readonly expectedBytes: number
 }
 
 export interface CopyProgress {
@@ -59,6 +72,20 @@ export interface CopyProgress {
 }
 
 type BlockSource = Required<Pick<Source, 'title' | 'getBlock'>>
+
+interface Copy {
+  readonly source: BlockSource
+  readonly destination: Destination
+  readonly progress: CopyProgress
+  readonly onProgress: (progress: Readonly<CopyProgress>) => void
+}
+
+/** Where a walk puts its blocks. */
+interface Sink {
+  has(cids: readonly CID[]): Promise<readonly boolean[]>
+  /** @param car - the first chunk is the header. */
+  store(car: readonly Uint8Array[]): Promise<unknown>
+}
 
 interface Wanted {
   readonly cid: CID
@@ -80,35 +107,69 @@ export async function copyContent(
 ): Promise<Readonly<CopyProgress>> {
   const progress: CopyProgress = { pins: 0, bytes: 0, failures: new Map() }
   if (getBlock === undefined) return progress
+
+  const copy = { source: { title, getBlock }, destination, progress, onProgress }
   while (progress.pins < pins.length) {
     const batch = pins.slice(progress.pins, progress.pins + MAX_CIDS_ASKED)
-    const cids = await destination.retry(
-      batch.map(({ cid }) => cid),
-      { dryRun: true },
-    )
-    const lacking = new Set(cids.map(cidKey))
-    const wanted = batch.filter(({ cid }) => lacking.has(cidKey(cid)))
-    if (wanted.length > 0) await copyFitting({ title, getBlock }, wanted, destination, progress, onProgress)
-    if (cids.length > 0) await destination.retry(cids, { dryRun: false })
+    const lacking = await findLacking(batch, destination)
+    const whole = batch.filter(({ cid }) => lacking.get(cidKey(cid))?.length === 0)
+    const tooLarge = whole.length === 0 ? [] : await copyFitting(copy.source, whole, destination, progress, onProgress)
+    const wanted = whole.filter((pin) => !tooLarge.includes(pin))
+    if (wanted.length > 0)
+      await destination.retry(
+        wanted.map(({ cid }) => cid),
+        { dryRun: false },
+      )
     await checkKept(wanted, destination, progress)
+
+    for (const pin of batch) {
+      const shards = lacking.get(cidKey(pin.cid)) ?? []
+      if (shards.length > 0 || tooLarge.includes(pin)) await passOn(copy, pin.cid, shards)
+    }
     progress.pins += batch.length
   }
   return progress
 }
 
-/** First copies the pins that fit together. Each other pin is checked afterwards, because it may share their blocks. */
+/** The pins without a copy, by `cidKey`, each with its shards without a copy. */
+async function findLacking(
+  pins: readonly PinToCopy[],
+  destination: Destination,
+): Promise<ReadonlyMap<string, readonly CID[]>> {
+  const cids = pins.map(({ cid }) => cid)
+  const asked = new Set(cids.map(cidKey))
+
+  const lacking = new Map<string, CID[]>()
+  let shards: CID[] = []
+  for (const cid of await destination.retry(cids, { dryRun: true, shards: true })) {
+    if (asked.has(cidKey(cid))) {
+      shards = []
+      lacking.set(cidKey(cid), shards)
+    } else {
+      shards.push(cid)
+    }
+  }
+  return lacking
+}
+
+/**
+ * First copies the pins that fit together. Each other pin is checked afterwards, because it may share their blocks.
+ *
+ * @returns the pins that do not fit, and that other members may keep.
+ */
 async function copyFitting(
   source: BlockSource,
   pins: readonly PinToCopy[],
   destination: Destination,
   progress: CopyProgress,
   onProgress: (progress: Readonly<CopyProgress>) => void,
-): Promise<void> {
+): Promise<readonly PinToCopy[]> {
   const storage = await destination.storage()
   const bytesBefore = progress.bytes
   const together = new Walk(source, destination, progress, pins, storage && spaceOf(storage).roomBytes)
   while (await together.step()) onProgress(progress)
 
+  const tooLarge: PinToCopy[] = []
   for (const pin of together.postponed) {
     const node: DagSpaceComponents = {
       // The peer reports the copied bytes as reclaimable until they have their pins.
@@ -123,10 +184,13 @@ async function copyFitting(
     if (refusal === undefined) {
       const alone = new Walk(source, destination, progress, [pin])
       while (await alone.step()) onProgress(progress)
+    } else if (((await destination.find(pin.cid))?.replicationFactorMin ?? 0) > 0) {
+      tooLarge.push(pin)
     } else {
       progress.failures.set(pin.cid.toString(), refusal.message)
     }
   }
+  return tooLarge
 }
 
 function addPinned(storage: IpfsStorage, bytes: number): IpfsStorage {
@@ -153,12 +217,106 @@ async function checkKept(
   }
 }
 
+/** Copies one pin to any members. Its holders then gather the blocks, or shard the pin. */
+async function passOn(copy: Copy, root: CID, shards: readonly CID[]): Promise<void> {
+  const { destination, progress } = copy
+  const source = { ...copy.source, getBlock: (cid: CID) => copy.source.getBlock(cid, root) }
+
+  let shardFailure: string | undefined
+  for (const shard of shards) shardFailure = (await sendDag({ ...copy, source }, shard)) ?? shardFailure
+
+  // Only a disk of this cluster has the lists of the shards. Other sources have their blocks below the root.
+  let failure = shards.length === 0 || shardFailure !== undefined ? await sendDag(copy, root) : undefined
+  const hasLists = shardFailure === undefined || !(await destination.has(shards, STORED_ANYWHERE)).includes(false)
+  failure ??= hasLists ? undefined : shardFailure
+
+  await destination.retry([root], { dryRun: false })
+  if (failure !== undefined) progress.failures.set(root.toString(), failure)
+}
+
+/**
+ * Sends what all members lack as one upload, so that the peer can divide it.
+ *
+ * @returns why the members still lack blocks.
+ */
+async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
+  const { source, destination, progress, onProgress } = copy
+  const read: Uint8Array[] = []
+  const sink: Sink = {
+    has: (cids) => destination.has(cids, { members: true }),
+    store: async (car) => read.push(...car.slice(1)),
+  }
+  const own: CopyProgress = { ...progress, failures: new Map() }
+  const walk = new Walk(source, sink, own, [{ cid, mode: 'recursive' }])
+
+  await walk.step()
+  const firstBlock = read.splice(0)
+  if (firstBlock.length === 0) return own.failures.get(cid.toString())
+
+  // An error of the source must not look like an error of the peer.
+  let step = Promise.resolve(true)
+  async function* writeCar(): AsyncGenerator<Uint8Array> {
+    yield carHeader([])
+    for (step = walk.step(); await step.catch(() => false); step = walk.step()) {
+      yield* read.splice(0)
+      progress.bytes = own.bytes
+      onProgress(progress)
+    }
+    // The holders begin when they find the first block. The other blocks must be in place by then.
+    yield* await step.then(
+      () => firstBlock,
+      () => [],
+    )
+  }
+
+  try {
+    await destination.store(writeCar(), chooseRoute(await destination.find(cid), walk.declaredBytes))
+  } catch (error) {
+    if (error instanceof NoSpaceError) return error.message
+    throw error
+  }
+  await step
+  progress.bytes = own.bytes
+  return own.failures.get(cid.toString()) ?? (await findLoss(copy, cid))
+}
+
+function chooseRoute(pin: Pin | undefined, declaredBytes: number): Route {
+  const { allocations = [], bytes, replicationFactorMin = 1 } = pin ?? {}
+  // A pin with a size has its space already, and may lack only a part.
+  const copies = bytes === undefined ? Math.max(1, replicationFactorMin) : 1
+  const userAllocations = allocations.slice(0, copies)
+  const expectedBytes = allocations.length === 0 ? 0 : (bytes ?? declaredBytes)
+  return { pin: { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }, expectedBytes }
+}
+
+/** Like `checkKept`, for a DAG on several members. Reads only the blocks above the parts that a member has whole. */
+async function findLoss({ source, destination }: Copy, root: CID): Promise<string | undefined> {
+  let isLost = false
+  const sink: Sink = {
+    async has(cids) {
+      const stored = cids.filter((cid) => cid.multihash.code !== IDENTITY)
+      isLost ||= (await destination.has(stored, STORED_ANYWHERE)).includes(false)
+      return isLost ? cids.map(() => true) : await destination.has(cids, { members: true })
+    },
+    store: async () => {},
+  }
+
+  const failures = new Map<string, string>()
+  const walk = new Walk(source, sink, { pins: 0, bytes: 0, failures }, [{ cid: root, mode: 'recursive' }])
+  while (await walk.step()) {
+    if (isLost) return `the peers lack blocks of ${root.toString()} after the copy; check their free space`
+  }
+  return failures.get(root.toString())
+}
+
 /** Walks the DAGs of some pins together, depth first. */
 class Walk {
   /** The pins that declare more than the other pins have left of the room. Nothing of them is copied. */
   readonly postponed: PinToCopy[] = []
+  /** The sum of the sizes in the first blocks of the pins. */
+  declaredBytes = 0
   readonly #source: BlockSource
-  readonly #destination: Destination
+  readonly #destination: Sink
   readonly #progress: CopyProgress
   readonly #waiting: Wanted[]
   readonly #linked = new CidSet()
@@ -168,7 +326,7 @@ class Walk {
 
   constructor(
     source: BlockSource,
-    destination: Destination,
+    destination: Sink,
     progress: CopyProgress,
     pins: readonly PinToCopy[],
     roomBytes = Infinity,
@@ -244,6 +402,7 @@ class Walk {
     if (pin.mode === 'direct') return true
 
     const bytes = sumDeclaredBytes(pin.cid, root)
+    this.declaredBytes += bytes
     const fits = bytes <= this.#roomBytes
     if (fits) this.#roomBytes -= bytes
     else this.postponed.push(pin)

@@ -1,0 +1,34 @@
+import type { ClusterPins, Member } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import type { ClusterComponents } from '../components.ts'
+import { askMembers } from '../rpc/ask-members.ts'
+import { RETRY, splitList } from '../rpc/methods.ts'
+
+/** See `ClusterPins.retry`. A sharded pin has a copy if each of its shards has one. */
+export async function retryPins(
+  { consensus, rpc }: Pick<ClusterComponents, 'consensus' | 'rpc'>,
+  members: readonly Member[],
+  pins: readonly CID[],
+  { dryRun = false, shards: namesShards = false, signal }: Parameters<ClusterPins['retry']>[1] = {},
+): Promise<readonly CID[]> {
+  const askPage = async (cids: readonly CID[]): Promise<readonly CID[]> => {
+    const responses = await askMembers(rpc, members, RETRY, { cids, dryRun }, { signal })
+    return cids.filter((_, at) => !responses.some(({ response }) => response?.[at]))
+  }
+  const findLacking = async (cids: readonly CID[]): Promise<readonly CID[]> =>
+    (await Promise.all(splitList(cids).map(askPage))).flat()
+  if (!consensus.hasShards()) return await findLacking(pins)
+
+  const { records } = await consensus.find(pins, { signal })
+  const whole = pins.filter((_, at) => records[at]?.pin.shards === undefined)
+  const lackingWhole = new Set((await findLacking(whole)).map(cidKey))
+
+  const lacking: CID[] = []
+  for (const [at, cid] of pins.entries()) {
+    const shards = await findLacking(records[at]?.pin.shards ?? [])
+    if (shards.length > 0 || lackingWhole.has(cidKey(cid))) lacking.push(cid, ...(namesShards ? shards : []))
+  }
+  return lacking
+}
