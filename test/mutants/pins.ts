@@ -67,7 +67,7 @@ export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-pins-of-old-holders-are-counted',
     file: `${consensus}/machine/pin-table.ts`,
-    find: '    if (before !== undefined) countPin(rows, before.pin, -1)\n',
+    find: '    if (before !== undefined) countPin(rows, before, -1)\n',
     replace: '',
     harm: 'A peer that leaves never seems to be free of pins, so `pinset peers rm` does not end.',
   },

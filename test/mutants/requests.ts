@@ -22,7 +22,7 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-removal-ignores-the-owner',
     file: `${machine}/pin-row.ts`,
-    find: 'owner === undefined || request.owner === owner',
+    find: 'each.owner === (owner ?? each.owner)',
     replace: 'true',
     harm: 'One user removes the pins of another.',
   },

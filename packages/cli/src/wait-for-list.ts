@@ -11,8 +11,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { visible } from './output/format.ts'
-import { MOST_IDLE_MS, retryFailed } from './wait.ts'
 import { countArrived, problemsOf } from './views/status-list.ts'
+import { MOST_IDLE_MS, retryFailed } from './wait.ts'
 
 /** The CIDs of a batch are in the URL, and a reverse proxy may limit it to 8 KiB. */
 const BATCH_CHARACTERS = 7500

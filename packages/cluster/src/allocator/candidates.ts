@@ -14,7 +14,7 @@ const FIRST_ANSWER_MS = 1_000
 /** After this time, a member has learned of a pin, and has measured its node again. See `IpfsWatch`. */
 const RESERVE_MS = 6_000
 
-const MIN_FREE_BYTES = 100_000_000
+const MIN_FREE_BYTES = 32_000_000
 const MIN_FREE_SHARE = 0.01
 
 export interface CandidatesComponents {

@@ -44,6 +44,8 @@ describe('stored bytes', () => {
         sums: [{ peerId: 'a', pins: 1, bytes: 2, unknownSizes: 3 }],
         privatePins: [],
         privateRemovals: [],
+        shards: 0,
+        shardsIndex: 0,
       }),
       '080112090a0161100118022003',
     ],

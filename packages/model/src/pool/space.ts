@@ -1,7 +1,7 @@
 /** The space of an IPFS node. */
 import { type IpfsStorage, NoSpaceError } from '@pinset/interface'
 
-import { bytesText } from './amounts.ts'
+import { bytesText } from '../amounts.ts'
 
 /** In bytes. */
 export interface Space {

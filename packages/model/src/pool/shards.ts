@@ -12,10 +12,10 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { bytesText, countText } from './amounts.ts'
-import { FETCHING_STATUSES } from './copies.ts'
-import { parseCid } from './parsers/cid.ts'
-import { visibilityOf } from './pin.ts'
+import { bytesText, countText } from '../amounts.ts'
+import { FETCHING_STATUSES } from '../copies.ts'
+import { parseCid } from '../parsers/cid.ts'
+import { visibilityOf } from '../pin.ts'
 
 /** Whether this pin exists only as a part of other pins, so that people do not see it. */
 export function isShard({ requests }: Pick<PinRecord, 'requests'>): boolean {
