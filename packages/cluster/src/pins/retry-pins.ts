@@ -1,14 +1,13 @@
-import type { ClusterPins, Member } from '@pinset/interface'
+import type { ClusterPins, Consensus, Member, Rpc } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { ClusterComponents } from '../components.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { RETRY, splitList } from '../rpc/methods.ts'
 
 /** See `ClusterPins.retry`. A sharded pin has a copy if each of its shards has one. */
 export async function retryPins(
-  { consensus, rpc }: Pick<ClusterComponents, 'consensus' | 'rpc'>,
+  { consensus, rpc }: { readonly consensus: Consensus; readonly rpc: Rpc },
   members: readonly Member[],
   pins: readonly CID[],
   { dryRun = false, shards: namesShards = false, signal }: Parameters<ClusterPins['retry']>[1] = {},

@@ -128,7 +128,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     return members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? peerId : []))
   }
 
-  /** A CID without a pin may be inside of a sharded pin. Volunteers ask for single shards. */
+  /** A CID without a pin may be inside of a sharded pin. Other clusters ask for single shards. */
   async #mayBeSharded(root: CID, { signal }: AbortOptions): Promise<boolean> {
     const { records } = await this.#components.consensus.find(bothVersionsOf(root), { signal })
     return records.every((record) => record === undefined || record.pin.shards !== undefined || isShard(record))
