@@ -112,8 +112,9 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     }
     const confused = `/ipfs/${String(hashBlock(files.trap, 'dag-cbor', 'sha2-256', 1))}?format=car`
     expect(await peer.visit(confused).then(({ text }) => text, String)).not.toContain('a private file')
-    for (const cid of [large, trap])
+    for (const cid of [large, trap]) {
       expect(String((await peer.cluster.visibility(CID.parse(cid))).publicPin)).toBe(root)
+    }
 
     await peer.must(['pin', 'set', root, '--private'])
     expect(await statusOf(large)).toBe(404)
@@ -139,8 +140,8 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
     for (const { visit } of pool.peers) {
       await until(async () => (await visit('/page', { headers: { host: 'site.test' } })).text === 'the page')
-      await until(async () => (await visit(`/ipns/${ipnsName}/page`)).text === 'the page')
       await until(async () => (await visit(`/routing/v1/ipns/${ipnsName}`)).status === 200)
+      expect((await visit(`/ipns/${ipnsName}/page`)).text).toBe('the page')
     }
   })
 

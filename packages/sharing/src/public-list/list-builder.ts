@@ -104,7 +104,7 @@ export class ListBuilder implements Startable {
 
     for (const change of changes) {
       if (this.#endsList(change)) this.#noteAll()
-      else for (const cid of listChanged(change)) this.#note(cid)
+      for (const cid of listChanged(change)) this.#note(cid)
     }
   }
 

@@ -115,11 +115,8 @@ export async function copyContent(
     const whole = batch.filter(({ cid }) => lacking.get(cidKey(cid))?.length === 0)
     const tooLarge = whole.length === 0 ? [] : await copyFitting(copy.source, whole, destination, progress, onProgress)
     const wanted = whole.filter((pin) => !tooLarge.includes(pin))
-    if (wanted.length > 0)
-      await destination.retry(
-        wanted.map(({ cid }) => cid),
-        { dryRun: false },
-      )
+    const cids = wanted.map(({ cid }) => cid)
+    if (cids.length > 0) await destination.retry(cids, { dryRun: false })
     await checkKept(wanted, destination, progress)
 
     for (const pin of batch) {
