@@ -74,8 +74,9 @@ async function startPeers(cluster: TestCluster, limits: readonly number[]): Prom
 function writeFolder(directory: string): string {
   const folder = join(directory, 'data')
   mkdirSync(folder)
-  for (let n = 0; n < files; n += 1)
+  for (let n = 0; n < files; n += 1) {
     writeFileSync(join(folder, `file-${n}`), randomBytes(Math.floor((megabytes * 1e6) / files)))
+  }
   return folder
 }
 

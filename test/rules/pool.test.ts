@@ -103,8 +103,9 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
     const target = join(await peer.writeFiles({}), 'copy')
     await peer.must(['get', folder, '-o', target], { user: 'alice' })
-    for (const [path, content] of Object.entries(files))
+    for (const [path, content] of Object.entries(files)) {
       expect(content.equals(await readFile(join(target, path)))).toBe(true)
+    }
     for (const { urls, tokens } of pool.peers) {
       const headers = { authorization: `Bearer ${tokens.root}`, range: `bytes=${6 * MB}-${15 * MB - 1}` }
       const response = await fetch(`${urls.api}/ipfs/${file}`, { headers })

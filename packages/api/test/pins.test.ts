@@ -207,7 +207,7 @@ describe('endpoints/pins.ts', () => {
 
     expect(limited).toMatchObject({ status: 400, headers: { 'x-pinset-error': 'ERR_INVALID_REQUEST' } })
     expect(json(limited)['message']).toBe(
-      'there is no option "limit"; GET /pins/:cid takes min-revision, consistency, local, peer-timeout',
+      'there is no option "limit"; GET /pins/:cid takes min-revision, consistency, local, peer-timeout, missing-paths',
     )
     expect(json(await get('/version?local=true'))['message']).toBe(
       'there is no option "local"; GET /version takes none',

@@ -222,7 +222,7 @@ describe('commands/add.ts', () => {
     await once(proxy, 'listening')
     await writeFile(join(directory, 'lost.txt'), 'x')
     const { port } = proxy.address() as AddressInfo
-    const ran = await pinset(['add', join(directory, 'lost.txt'), '--api', `127.0.0.1:${port}`])
+    const ran = await pinset(['add', join(directory, 'lost.txt'), '--replication', 'all', '--api', `127.0.0.1:${port}`])
     proxy.close()
 
     expect(ran).toMatchObject({

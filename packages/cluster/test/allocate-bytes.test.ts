@@ -58,11 +58,11 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
         .join()
     },
     /** Writes versions of a name. With `areAlike`, they share all their blocks. */
-    async put(pins: number, size: number, on: string, { name = '', owner = '', areAlike = true } = {}): Promise<void> {
+    async put(pins: number, size: number, on: string, { name = '', areAlike = true } = {}): Promise<void> {
       for (let n = 0; n < pins; n++) {
         const pin = pinOf(`${count++}`, { name, bytes: size * GB, allocations: on.split(',').map(idOf) })
         samples.set(pin.cid.toString(), [areAlike ? 0 : count])
-        await consensus.put({ ...pin, owner })
+        await consensus.put(pin)
       }
     },
     /** The number of pins, by their peers. */
@@ -248,9 +248,9 @@ describe('Allocator: moves', () => {
     expect(await leader.placements('site')).toEqual({ a: 10 })
   })
 
-  it.each([{ areAlike: false }, { owner: 'pinset:shard' }])('spreads pins of one name with %j', async (options) => {
+  it('spreads pins of one name that share no blocks', async () => {
     const leader = await leaderOf({ a: { free: 100 }, b: { free: 200 } })
-    await leader.put(24, 10, 'removed', { name: 'label', ...options })
+    await leader.put(24, 10, 'removed', { name: 'label', areAlike: false })
     await leader.pass(3)
     expect(await leader.placements()).toEqual({ a: 8, b: 16 })
   })

@@ -108,7 +108,7 @@ describe('Candidates', () => {
 
   it.each([
     ['its IPFS node does not answer', { ipfs: null }],
-    ['its disk is full', { storage: { usedBytes: 0, freeBytes: 99_999_999 } }],
+    ['its disk is full', { storage: { usedBytes: 0, freeBytes: 31_999_999 } }],
     ['its disk is full', { storage: { usedBytes: 99_100_000_000, freeBytes: 900_000_000 } }],
     [null, { storage: { usedBytes: 98_900_000_000, freeBytes: 1_100_000_000 } }],
     [null, { storage: null }],

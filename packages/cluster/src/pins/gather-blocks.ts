@@ -29,7 +29,7 @@ export async function* gatherBlocks(
   for (const pending = [root]; pending.length > 0;) {
     const incomplete = await findLacking(pending.splice(-BATCH_BLOCKS), false)
     if (incomplete.length === 0) continue
-    const missing = (await findLacking(incomplete, true)).filter((cid) => findEmptyBlock(cid) === undefined)
+    const missing = new Set((await findLacking(incomplete, true)).filter((cid) => findEmptyBlock(cid) === undefined))
 
     const reads = incomplete.map(async (cid) => ({ cid, bytes: await reader.getBlock(cid) }))
     const blocks = await Promise.all(reads).catch((err: unknown) => {
@@ -41,7 +41,7 @@ export async function* gatherBlocks(
       for (const link of readableLinks(block.cid, block.bytes)) {
         if (seen.add(link)) pending.push(link)
       }
-      if (missing.includes(block.cid)) yield* carSection(block)
+      if (missing.has(block.cid)) yield* carSection(block)
     }
   }
 }

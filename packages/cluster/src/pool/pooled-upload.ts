@@ -48,8 +48,9 @@ export class PooledUpload implements UploadRoute {
     const options = { uploadId: this.#uploadId, isFeature: this.#options.noPin === true, signal: this.#options.signal }
     const abandon = (): Promise<void> => this.end({ isCovered: false })
     try {
-      for (const root of roots)
+      for (const root of roots) {
         this.#placements.set(cidKey(root), await placeContent(this.#context, root, wish, options))
+      }
     } catch (err) {
       await abandon()
       throw err

@@ -10,6 +10,8 @@ import {
   NotImplementedError,
   type OwnCollections,
   type ResolveOptions,
+  type ImportedBlocks,
+  type BlockImport,
 } from '@pinset/interface'
 import { NameResolver, type NameResolverInit } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
@@ -17,7 +19,7 @@ import { randomUUID } from 'node:crypto'
 
 import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent, type SourceOptions } from '../content/node-content.ts'
-import { addContent, type Imported, type Upload } from '../content/uploads.ts'
+import { addContent } from '../content/uploads.ts'
 import { noCluster, stopped } from '../errors.ts'
 import { CallClient, type CallClientInit, type CallOptions } from './call-client.ts'
 import type { CallName, CallRequest, CallResult, NodePin, ReadMode } from './calls.ts'
@@ -220,7 +222,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
    * An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes
    * nothing until then.
    */
-  async #import({ sections, roots, expectedBytes, signal }: Upload): Promise<Imported> {
+  async #import({ sections, roots, expectedBytes, signal }: BlockImport): Promise<ImportedBlocks> {
     const { stallMs, abandonedMs } = this.limits
     const request = { lease: randomUUID(), expectedBytes }
     async function* car(): AsyncGenerator<Uint8Array> {

@@ -10,9 +10,9 @@ import {
   type AddedEntry,
   type AddEntry,
   type AddOptions,
-  type BlockImport as Upload,
+  type BlockImport,
   type ImportBlocks,
-  type ImportedBlocks as Imported,
+  type ImportedBlocks,
   IncompleteDagError,
   InvalidRequestError,
   type IpfsAddOptions,
@@ -24,9 +24,7 @@ import { addAbortListener, once } from 'node:events'
 import { PassThrough, Readable } from 'node:stream'
 import { raceSignal } from 'race-signal'
 
-export type { Imported, ImportBlocks, Upload }
-
-type Store = (blocks: Omit<Upload, 'signal'>) => Promise<Imported>
+type Store = (blocks: Omit<BlockImport, 'signal'>) => Promise<ImportedBlocks>
 
 /** A root, and the first file that names it. */
 type CarRoot = Pick<AddedEntry, 'path' | 'cid'>
@@ -71,9 +69,9 @@ export async function* addContent(
  */
 export async function importAndLease(
   importBlocks: ImportBlocks,
-  upload: Upload,
+  upload: BlockImport,
   onLease: (lease: Lease) => void,
-): Promise<Imported> {
+): Promise<ImportedBlocks> {
   const { signal } = upload
   signal.throwIfAborted()
   const sending = new AbortController()

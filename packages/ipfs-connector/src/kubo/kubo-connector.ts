@@ -30,6 +30,8 @@ import {
   type PinProgress,
   type ResolveOptions,
   StoppedError,
+  type ImportedBlocks,
+  type BlockImport,
 } from '@pinset/interface'
 import { encodeUpload, parseCid } from '@pinset/model'
 import { NameResolver } from '@pinset/sources'
@@ -40,7 +42,7 @@ import pLimit from 'p-limit'
 
 import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
-import { addContent, type Imported, type Upload } from '../content/uploads.ts'
+import { addContent } from '../content/uploads.ts'
 import { limitText, NoResponseError, NOT_FOUND, stopped } from '../errors.ts'
 import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
@@ -267,7 +269,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return this.#parts.blocks.stream(cids, { ...options, onDamaged })
   }
 
-  async #import(upload: Upload): Promise<Imported> {
+  async #import(upload: BlockImport): Promise<ImportedBlocks> {
     if (upload.expectedBytes !== undefined) await this.#limit.admitUpload(upload.expectedBytes)
     return await importToKubo(this.#parts, upload)
   }

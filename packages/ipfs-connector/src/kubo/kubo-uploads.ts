@@ -12,13 +12,15 @@ import {
   InvalidRequestError,
   IpfsError,
   type Lease,
+  type ImportedBlocks,
+  type BlockImport,
 } from '@pinset/interface'
 import { encodeUpload } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { Readable } from 'node:stream'
 
-import { importAndLease, type Imported, type Upload } from '../content/uploads.ts'
+import { importAndLease } from '../content/uploads.ts'
 import { incompleteDag } from '../errors.ts'
 import { findMissingBlock, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
 import type { KuboLeases } from './kubo-leases.ts'
@@ -49,7 +51,7 @@ interface ImportLine {
  *
  * @throws {IncompleteDagError}
  */
-export async function importToKubo(components: KuboUploadsComponents, upload: Upload): Promise<Imported> {
+export async function importToKubo(components: KuboUploadsComponents, upload: BlockImport): Promise<ImportedBlocks> {
   const { rpc, pins, leases, stallMs: idleTimeoutMs } = components
   const { isComplete, signal } = upload
   const pinName = pins.leaseName()
