@@ -91,6 +91,13 @@ describe('a full store', () => {
     expect(await peer.admin.has([cid, removed])).toEqual([false, true])
   })
 
+  it('takes repeated blocks that exceed the whole store with `expected-bytes=0`', async () => {
+    const files = { image: new Uint8Array(3 << 20) }
+    await expect(peer.add('bob', '', files)).rejects.toThrow('needs 3.1 MB')
+
+    await remove((await peer.add('bob', 'expected-bytes=0', files))[''])
+  })
+
   it('deletes no upload without a pin for an upload that cannot fit', async () => {
     const { '': draft } = await peer.add('bob', 'no-pin=true', { draft: randomBytes(100 * KB) })
     await expect(peer.add('bob', '', { film: randomBytes(1500 * KB) })).rejects.toThrow('needs 1.5 MB')

@@ -110,6 +110,40 @@ describe('a pin', () => {
     await peer.untilPinned(root)
   })
 
+  it('deletes no removed content after `pinset retry` if it is really too large', async () => {
+    const film = await pinFolder({ film: randomBytes(2500 * KB) })
+    await untilRefused(film)
+
+    await peer.run(['retry', film])
+    await until(async () => (await untilRefused(film))?.includes('needs') === false)
+    expect(await peer.admin.has([thesis])).toEqual([true])
+  })
+
+  it('finds the stored files deep in many changed folders', async () => {
+    const files = Array.from({ length: 20 }, () => randomBytes(60 * KB))
+    for (const version of [1, 2]) {
+      const entries = files.flatMap((file, at) => [
+        [`${at}/data/file`, file] as const,
+        [`${at}/data/note`, Buffer.from(`${at} ${version}`)] as const,
+      ])
+      await peer.untilPinned(await pinFolder(Object.fromEntries(entries)))
+    }
+
+    expect(await peer.admin.has([thesis])).toEqual([true])
+  })
+
+  it('deletes no removed content, and fails only for now, if another fetch has reserved the room', async () => {
+    using other = peer.node.store.begin(leaf(KB).cid)
+    await other.reserve(1200 * KB)
+    const film = await pinFolder({ film: randomBytes(1800 * KB) })
+
+    await until(async () => {
+      await other.reserve(1200 * KB) // Otherwise, it counts as stalled on a slow machine.
+      return (await peer.admin.status(film)).peers.some(({ error }) => error?.includes('Other downloads'))
+    })
+    expect(await peer.admin.has([thesis])).toEqual([true])
+  })
+
   it('gives up its blocks if it declares too little', async () => {
     const leaves = Array.from({ length: 25 }, () => leaf(100 * KB))
     await untilRefused(await pinBlocks([...leaves, declare(...leaves.map((each) => [each, 1] as const))]))

@@ -19,6 +19,8 @@ export interface DagSpaceComponents {
   has(cids: readonly CID[]): Promise<readonly boolean[]>
   /** Gets a block from any source. Undefined: it has not come, so the DAG is not refused. */
   read(cid: CID): Promise<Uint8Array | undefined>
+  /** Gets each better estimate of the bytes to fetch. It may be too high. */
+  onEstimate?(bytes: number): void
 }
 
 /** A DAG and its declared size. */
@@ -45,6 +47,7 @@ export async function findDagRefusal(
   }
   if (bytes === undefined) return undefined
 
+  node.onEstimate?.(bytes)
   const storage = await node.measure(bytes)
   if (storage === undefined || findSpaceRefusal(storage, bytes) === undefined) return undefined
   if ((await node.has([root]))[0] === true) return undefined
@@ -58,7 +61,10 @@ export function sumDeclaredBytes(cid: CID, block: Uint8Array): number {
   return readParts(cid, block).reduce((sum, { bytes }) => sum + bytes, block.length)
 }
 
-/** Replaces the largest missing part with its links, until the rest fits. */
+/**
+ * Replaces the largest missing part with its links, until the rest fits. Below a block with only new links, it goes
+ * deeper first. Otherwise, the tops of many similar folders would use up `MAX_FRUITLESS`.
+ */
 async function searchTop(
   node: DagSpaceComponents,
   root: Part,
@@ -84,6 +90,7 @@ async function searchTop(
     sum.storedBytes = Math.min(sum.storedBytes + storedBytes, storage.usedBytes)
     sum.links += links.length
     lastMissing = missing.at(-1) ?? lastMissing
+    node.onEstimate?.(sum.missingBytes)
 
     refusal = findSpaceRefusal(storage, sum.missingBytes + sum.storedBytes, sum.storedBytes)
     if (refusal === undefined || sum.links > MAX_LINKS) break
@@ -94,8 +101,9 @@ async function searchTop(
         : { blocks: fruitless.blocks + 1, bytes: fruitless.bytes + block.length }
     if (fruitless.blocks >= MAX_FRUITLESS.blocks || fruitless.bytes >= MAX_FRUITLESS.bytes) break
 
-    for (const link of missing.filter(({ cid }) => cid.code === dagPb.code)) unread.push(link)
-    unread.sort((a, b) => a.bytes - b.bytes)
+    const below = missing.filter(({ cid }) => cid.code === dagPb.code).sort((a, b) => a.bytes - b.bytes)
+    for (const link of below) unread.push(link)
+    if (fruitless.blocks === 0 || below.length === 0) unread.sort((a, b) => a.bytes - b.bytes)
   }
 
   // A DAG whose other blocks are lost needs no room, and the node may have the last copy of its stored part.

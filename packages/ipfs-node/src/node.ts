@@ -91,7 +91,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
         garbage.blockAdded()
         bitswap.offer(cid, bytes)
       },
-      freeUpSpace: (bytes, uploadBytes) => garbage.freeUpSpace(bytes, uploadBytes),
+      freeUpSpace: (...need) => garbage.freeUpSpace(...need),
     })
     closers.push(() => store.close())
     const privateKey = await loadKey(join(directory, 'key'))

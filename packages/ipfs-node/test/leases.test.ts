@@ -134,6 +134,30 @@ describe('a write that does not fit', () => {
   })
 })
 
+describe('a reservation', () => {
+  it('lets the later of two fetches fail before removed content is deleted', async () => {
+    await start({ maxBytes: 1000 * KB })
+    const [removed, first, second] = [remove(await pin(createDag(200 * KB))), createDag(600 * KB), createDag(600 * KB)]
+    using early = node.store.begin(first.cid)
+    using late = node.store.begin(second.cid)
+    await Promise.all([early.reserve(600 * KB), late.reserve(600 * KB)])
+    await Promise.allSettled([upload(first.blocks.toReversed(), early), upload(second.blocks.toReversed(), late)])
+
+    expect(areComplete(removed, first, second)).toEqual([true, true, false])
+  })
+
+  it('does not count while its fetch stalls', async () => {
+    await start({ maxBytes: 1000 * KB })
+    using stalled = node.store.begin(createLeaf().cid)
+    using next = node.store.begin(createLeaf().cid)
+    await stalled.reserve(600 * KB)
+    skippedMs += MINUTE_MS
+    await next.reserve(600 * KB)
+
+    expect(next.isOverbooked()).toBe(false)
+  })
+})
+
 describe('the reclaimable bytes', () => {
   /** In kB, without the bytes of roots and headers. */
   async function report(): Promise<number> {
@@ -169,6 +193,21 @@ describe('the reclaimable bytes', () => {
     expect(await report()).toBe(20)
   })
 
+  it('are counted once for many refusals, and again after an unpin', async () => {
+    await start({ maxBytes: 1000 * KB })
+    const measure = async (): Promise<number | undefined> => (await node.store.measure(2000 * KB))?.reclaimableBytes
+    const pinned = await pin(createDag(50 * KB))
+    remove(await pin(createDag(30 * KB)))
+    await measure()
+    await upload([createLeaf()])
+
+    const all = vi.spyOn(node.store.db, 'all')
+    expect(await measure()).toBeCloseTo(40 * KB, -4)
+    expect(all.mock.calls.filter(([sql]) => sql.includes('links'))).toEqual([])
+    await node.pins.table.change(() => remove(pinned))
+    expect(await measure()).toBeCloseTo(90 * KB, -4)
+  })
+
   it('are not counted again while nothing changes', async () => {
     await start()
     remove(await pin(createDag(30 * KB)))
@@ -189,6 +228,17 @@ describe('an almost full disk', () => {
     expect(areComplete(removed, unpinned)).toEqual([true, true])
     await pass(10 * MINUTE_MS)
     expect(areComplete(removed, unpinned)).toEqual([true, false])
+  })
+
+  it('keeps removed content while a tentative fetch has the space', async () => {
+    await start({ maxBytes: 1000 * KB })
+    const [removed, film] = [remove(await pin(createDag(100 * KB))), createDag(860 * KB)]
+    using fetch = node.store.begin(film.cid)
+    fetch.makeTentative()
+    for (const { cid, bytes } of film.blocks) await fetch.put(cid, bytes)
+    await fetch.flush()
+    await pass(DAY_MS)
+    expect(areComplete(removed)).toEqual([true])
   })
 
   it('loses the oldest removed content, but no upload of the last minutes', async () => {

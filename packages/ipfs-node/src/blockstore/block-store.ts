@@ -10,7 +10,7 @@
 import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
 import { type IpfsStorage, isErrno, type Logger, NoSpaceError } from '@pinset/interface'
 import { limitText } from '@pinset/ipfs-connector'
-import { createNoSpaceError, findSpaceRefusal } from '@pinset/model'
+import { createNoSpaceError, findSpaceRefusal, spaceOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdirSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
@@ -46,6 +46,8 @@ const SPARE_PACK_SHARE = 0.1
 const LONG_TRANSFER_MS = 60_000
 /** After a longer pause, an upload in several requests counts as abandoned. */
 const MAX_PART_PAUSE_MS = 600_000
+/** After a longer pause, the reservation of a fetch does not count. */
+const MAX_FETCH_PAUSE_MS = 10_000
 /** These errors of a read say nothing about the block. */
 const RESOURCE_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
 
@@ -76,9 +78,10 @@ export interface BlockStoreInit {
    *
    * @param bytes - how much is needed. Infinity: the blocks of the transfer that has just failed, and no others.
    * @param uploadBytes - see `CollectOptions.uploadBytes`.
+   * @param sparesRemoved - see `CollectOptions.sparesRemoved`.
    * @returns false if there was none.
    */
-  readonly freeUpSpace?: (bytes: number, uploadBytes: number) => Promise<boolean>
+  readonly freeUpSpace?: (bytes: number, uploadBytes: number, sparesRemoved?: boolean) => Promise<boolean>
 }
 
 /** One pin, upload or download. */
@@ -95,6 +98,15 @@ export interface Transfer {
   flush(): Promise<void>
   /** Announces the size of an upload. If it cannot fit, nothing is deleted for it. */
   expect(bytes: number): void
+  /**
+   * Announces the missing bytes of a fetch that fits the room. If other fetches have reserved this room, it becomes
+   * tentative. So a false size keeps nobody from the free space.
+   */
+  reserve(bytes: number): Promise<void>
+  /** Whether `reserve` has found the room reserved. */
+  isOverbooked(): boolean
+  /** For a fetch that is not expected to fit. It fails before removed content is deleted. */
+  makeTentative(): void
   /** Blocks that do not fit into the free space are dropped, without an error. Nothing is deleted for them. */
   makeOptional(): void
   /** Says that a later request will name the root of these blocks. See `BlockStore.recentParts`. */
@@ -112,6 +124,10 @@ interface TransferState {
   readonly hasRoot: boolean
   bytes: number
   expectedBytes?: number
+  /** A fetch has room until `bytes` reaches `endBytes`. `usedMs` is the time of its last block. */
+  reservation?: { readonly endBytes: number; usedMs: number }
+  /** Why the fetch is tentative. */
+  doubt?: 'overbooked' | 'too-large'
   isPart?: boolean
   isOptional?: boolean
   written: Promise<void>
@@ -177,7 +193,9 @@ export class BlockStore {
     // The peer reports only the rest of a running fetch as coming, so the part that has arrived is not reclaimable.
     const isHeld = (row: RowKeys): boolean =>
       this.#findTransfers(row).some(({ hasRoot, bytes }) => hasRoot && bytes > 0)
-    this.#meter = new SpaceMeter({ db: this.db, index: this.index, isHeld })
+    const countHeldBytes = (): number =>
+      [...this.#transfers].reduce((sum, { hasRoot, bytes }) => sum + (hasRoot ? bytes : 0), 0)
+    this.#meter = new SpaceMeter({ db: this.db, index: this.index, isHeld, countHeldBytes })
   }
 
   async close(): Promise<void> {
@@ -253,6 +271,11 @@ export class BlockStore {
       flush: () => transfer.written.then(() => throwIfFailed(transfer)),
       expect: (bytes) => {
         transfer.expectedBytes = bytes
+      },
+      reserve: (bytes) => this.#reserve(transfer, bytes),
+      isOverbooked: () => transfer.doubt === 'overbooked',
+      makeTentative: () => {
+        transfer.doubt = 'too-large'
       },
       makeOptional: () => {
         transfer.isOptional = true
@@ -346,8 +369,10 @@ export class BlockStore {
     return Math.min(freeBytes - ALMOST_FULL_SHARE * (bytes + freeBytes), (await this.#diskBytes()) - ALMOST_FULL_BYTES)
   }
 
-  /** The bytes to free so that the disk is no longer almost full. 0 if it is not. */
+  /** The bytes to free so that the disk is no longer almost full. 0 if it is not, or a tentative fetch fills it. */
   async lackingBytes(): Promise<number> {
+    if ([...this.#transfers].some(({ doubt, bytes }) => doubt !== undefined && bytes > 0)) return 0
+
     const spareBytes = await this.spareBytes()
     return spareBytes < 0 ? SPARE_SHARE * this.index.usage().bytes - spareBytes : 0
   }
@@ -355,6 +380,18 @@ export class BlockStore {
   /** See `Database.createBallast`. Does nothing while the disk is full. */
   async createBallast(): Promise<void> {
     if ((await this.#diskBytes()) > RESERVED_BYTES) this.db.createBallast()
+  }
+
+  async #reserve(transfer: TransferState, bytes: number): Promise<void> {
+    const others = [...this.#transfers].filter((other) => other !== transfer)
+    const reservedBytes = others.reduce((sum, other) => sum + countReservedBytes(other), 0)
+    transfer.reservation = { endBytes: transfer.bytes + bytes, usedMs: performance.now() }
+    // Small pins beside a large one are not worth a measurement each.
+    if (reservedBytes === 0 || bytes < SPARE_SHARE * reservedBytes) return
+
+    const allBytes = reservedBytes + bytes
+    if (allBytes <= this.#freeBytes || allBytes <= (await this.#readStorage()).freeBytes) return
+    if (allBytes > spaceOf(await this.reportStorage()).roomBytes) transfer.doubt = 'overbooked'
   }
 
   #findTransfers({ id, multihash }: RowKeys): TransferState[] {
@@ -409,6 +446,7 @@ export class BlockStore {
     batch.blocks.push({ cid, bytes, transfer })
     batch.bytes += bytes.byteLength + WAITING_BYTES
     transfer.bytes += bytes.byteLength
+    if (transfer.reservation !== undefined) transfer.reservation.usedMs = performance.now()
     transfer.written = batch.promise
     this.#waiting.set(multihashKey(cid.multihash), bytes)
     if (batch.bytes > MAX_WAITING_BYTES) await batch.promise
@@ -434,8 +472,8 @@ export class BlockStore {
   }
 
   /**
-   * If the batch does not fit, the largest growing transfer fails. Its blocks become garbage, which makes space for the
-   * rest.
+   * If the batch does not fit, the largest growing transfer fails, but tentative fetches fail first. Its blocks become
+   * garbage, which makes space for the rest.
    */
   async #write(batch: Batch): Promise<void> {
     const { freeUpSpace = async () => false } = this.#init
@@ -453,9 +491,10 @@ export class BlockStore {
       const { bytes } = this.index.usage()
       const spareBytes = Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
       const uploadBytes = this.#countUploadBytes(batch, lackingBytes)
-      if (await freeUpSpace(lackingBytes + spareBytes, uploadBytes)) continue
+      const tentative = this.#findGrowing(batch).filter(({ doubt }) => doubt !== undefined)
+      if (await freeUpSpace(lackingBytes + spareBytes, uploadBytes, tentative.length > 0)) continue
 
-      const largest = findLargest(this.#findGrowing(batch))
+      const largest = findLargest(tentative.length > 0 ? tentative : this.#findGrowing(batch))
       largest.failure = { cause: await this.#noSpace(largest.expectedBytes) }
       // The earlier parts of a failed upload must not outlast removed content.
       if (!largest.hasRoot) this.#parts = undefined
@@ -547,6 +586,11 @@ export class BlockStore {
 
 function countAllBytes({ bytes, expectedBytes = 0 }: TransferState): number {
   return Math.max(bytes, expectedBytes)
+}
+
+function countReservedBytes({ reservation, bytes, doubt }: TransferState): number {
+  if (reservation === undefined || doubt !== undefined) return 0
+  return performance.now() - reservation.usedMs > MAX_FETCH_PAUSE_MS ? 0 : Math.max(0, reservation.endBytes - bytes)
 }
 
 function findLargest(transfers: readonly TransferState[]): TransferState {

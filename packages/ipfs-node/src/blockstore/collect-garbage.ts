@@ -50,6 +50,8 @@ export interface CollectOptions {
    * if all leases together have fewer bytes.
    */
   readonly uploadBytes?: number
+  /** The waiting write gets only the space of content that never had a pin. */
+  readonly sparesRemoved?: boolean
   /** Called whenever the disk has got more free space. */
   readonly onFreed?: () => void
 }
@@ -172,7 +174,7 @@ class Collection {
    * @param firstBytes - what the leases that end first have just given.
    */
   async #countSparedBytes(firstBytes: number): Promise<number> {
-    const { neededBytes, uploadBytes, signal } = this.#options
+    const { neededBytes, uploadBytes, sparesRemoved = false, signal } = this.#options
     if (this.#bytesToDelete <= 0) return 0
 
     // Nobody waits. The leases that end first are too young now, but will give their space in some minutes.
@@ -181,7 +183,7 @@ class Collection {
     }
 
     // The write may fit now. If not, it asks again.
-    return firstBytes > 0 || neededBytes === Infinity ? Infinity : 0
+    return firstBytes > 0 || sparesRemoved || neededBytes === Infinity ? Infinity : 0
   }
 
   /**

@@ -8,7 +8,11 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { type BlockIndex, PAGE_IDS } from './block-index.ts'
 import { HAS_ONLY_LEASE, LEASED, type Leased, type MeasuredStore, sumLeases } from './measure-leases.ts'
 
-type Store = MeasuredStore & { readonly index: BlockIndex }
+interface Store extends MeasuredStore {
+  readonly index: BlockIndex
+  /** What the running fetches have stored. */
+  countHeldBytes(): number
+}
 
 /** A report waits this long for a new count. A later result goes into the next report. */
 const WAIT_MS = 200
@@ -24,6 +28,8 @@ export class SpaceMeter {
   /** The rows after this id are new. */
   #lastId = 0
   #last = { state: '', leasedBytes: 0, deletedBytes: 0 }
+  /** What was not reclaimable at the last `count` that has read all garbage. */
+  #kept: { readonly state: string; readonly bytes: number } | undefined
   #counting: Promise<void> | undefined
   #idleUntilMs = 0
 
@@ -31,9 +37,19 @@ export class SpaceMeter {
     this.#store = store
   }
 
-  /** Counts now, but may stop at `maxBytes`. */
+  /** Counts now, but may stop at `maxBytes`. A series of refusals reads the garbage only once. */
   async count(maxBytes: number): Promise<number> {
-    return (await sumLeases(this.#store, this.#findLeases(), { maxBytes })) + this.#countDeadBytes()
+    const { db, index } = this.#store
+    const pinChanges = db.get('SELECT count FROM pinChanges')
+    const state = JSON.stringify([pinChanges, index.counts.deletedBytes, this.#store.countHeldBytes()])
+    const usedBytes = index.usage().bytes
+    // In the same state, all new blocks are reclaimable, such as the top of a refused pin.
+    if (state === this.#kept?.state) return Math.max(0, usedBytes - this.#kept.bytes)
+
+    const deadBytes = this.#countDeadBytes()
+    const leasedBytes = await sumLeases(this.#store, this.#findLeases(), { maxBytes })
+    if (leasedBytes < maxBytes) this.#kept = { state, bytes: usedBytes - leasedBytes - deadBytes }
+    return leasedBytes + deadBytes
   }
 
   /** Counts only after a change. With much garbage, the result may be some minutes old. */

@@ -40,7 +40,7 @@ const LATE_SHARE = 0.01
  */
 const PERMIT_MS = 30_000
 
-type Goal = Pick<CollectOptions, 'expiredMs' | 'neededBytes' | 'protectedMs' | 'uploadBytes'>
+type Goal = Pick<CollectOptions, 'expiredMs' | 'neededBytes' | 'protectedMs' | 'sparesRemoved' | 'uploadBytes'>
 type Permit = Pick<CollectOptions, 'findWanted' | 'signal'>
 
 export interface GarbageCollectorComponents {
@@ -149,10 +149,10 @@ export class GarbageCollector {
    *
    * @returns true if space was freed. The write may need more, so call this again.
    */
-  async freeUpSpace(neededBytes: number, uploadBytes = 0): Promise<boolean> {
+  async freeUpSpace(neededBytes: number, uploadBytes = 0, sparesRemoved = false): Promise<boolean> {
     // An upload is not retried, so always collect for it: the peer may have unpins that have not reached the node.
     if (neededBytes === Infinity || uploadBytes > 0) this.#hasGarbage = 'yes'
-    const goal = { expiredMs: -Infinity, neededBytes, uploadBytes }
+    const goal = { expiredMs: -Infinity, neededBytes, uploadBytes, sparesRemoved }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
     const isDue = this.#running !== undefined || isPromising
     const free = (): Promise<boolean> => Promise.race([this.#freed.promise, this.#start(goal)])

@@ -33,6 +33,7 @@ const FETCH_CONCURRENCY = 256
 const STALL_MS = 120_000
 const ASK_ORIGINS_MS = 2_000
 const FOUND = new Error('a member has the block')
+const OVERBOOKED = 'Other downloads need the room on the IPFS node. This pin is tried again later.'
 const NOT_FOUND = 'Maybe no IPFS node that can be reached has it'
 
 /** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
@@ -263,7 +264,8 @@ export class Pins {
     } catch (err) {
       // After a pin that does not fit, the caller measures the free space.
       if (!signal.aborted) await store.settled()
-      throw err
+      // The other fetches may need less than they have reserved, so this failure is not final.
+      throw err instanceof NoSpaceError && transfer.isOverbooked() ? new Error(OVERBOOKED, { cause: err }) : err
     }
   }
 
@@ -297,8 +299,13 @@ export class Pins {
     transfer.makeOptional()
     if (sources.length === 0) await this.#findSource(root, { ...fetch, transfer })
     await transfer.flush()
+    if (size === undefined) return
 
+    let missingBytes = 0
     const node: DagSpaceComponents = {
+      onEstimate(bytes) {
+        missingBytes = bytes
+      },
       measure: (bytes) => store.measure(bytes),
       has: async (cids) => cids.map((cid) => store.isComplete(cid)),
       async read(cid) {
@@ -307,8 +314,12 @@ export class Pins {
         return block
       },
     }
-    const refusal = size && (await findDagRefusal(node, root, size))
+    const refusal = await findDagRefusal(node, root, size)
     if (refusal !== undefined) throw refusal
+
+    const ignored = size.ignoresDeclared && (await findDagRefusal(node, root, { ...size, ignoresDeclared: false }))
+    if (ignored instanceof NoSpaceError) fetch.transfer.makeTentative()
+    else await fetch.transfer.reserve(missingBytes)
   }
 
   /**
