@@ -1,7 +1,7 @@
 /** The disks of a cluster are one pool. The packs and a Kubo are the oracles. */
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
@@ -51,6 +51,17 @@ describe('an upload with a replication factor @long', { timeout: 180_000 }, () =
     )
 
     expect(bytesOnDisk(...pool.peers)).toBe(0)
+  })
+
+  it('takes a sparse file that is larger than all disks together', async () => {
+    await using pool = await startPool([6, 6])
+    const [peer] = pool.peers
+    const image = join(await peer.writeFiles({ image: randomBytes(MB) }), 'image')
+    await truncate(image, 20 * MB)
+
+    await add(peer, image)
+
+    expect(bytesOnDisk(peer)).toBeLessThan(2 * MB)
   })
 
   it('continues after an interruption, which leaves nothing in the pinset', async () => {

@@ -28,6 +28,8 @@ const PART_BYTES = [32 << 20, 4 << 20, 256 << 10]
 /** One smaller file is read faster than its cache. */
 const MIN_CACHED_BYTES = 1 << 20
 const MAX_ESTIMATED_ENTRIES = 500
+/** The unit of `Stats.blocks`. */
+const STAT_BLOCK_BYTES = 512
 
 export interface UploaderInit {
   readonly unixfs: UnixfsOptions
@@ -214,18 +216,20 @@ export class Uploader {
   }
 
   /**
-   * Never too high. A second pass over a large folder slows the upload. So only its first entries count, unless the
+   * A second pass over a large folder slows the upload. So only its first entries count, unless the
    * size decides which members get it.
    */
   #estimateBytes({ paths, isPooled }: Upload): number {
-    if (this.uploads.length === 1 && this.#totalBytes !== undefined) return this.#totalBytes
+    // After the pass for the progress line, the system has all entries in its cache.
+    const maxEntries = isPooled || this.#totalBytes !== undefined ? Infinity : MAX_ESTIMATED_ENTRIES
 
     let bytes = 0
     let entries = 0
     for (const { stats } of this.#source.walk(paths)) {
-      if (stats.isFile()) bytes += stats.size
+      // The holes of a sparse file become one block.
+      if (stats.isFile()) bytes += Math.min(stats.size, stats.blocks * STAT_BLOCK_BYTES)
       entries += 1
-      if (entries === MAX_ESTIMATED_ENTRIES && !isPooled) break
+      if (entries === maxEntries) break
     }
     return bytes
   }
