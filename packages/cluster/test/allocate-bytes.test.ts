@@ -49,6 +49,7 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
   return {
     allocator,
     consensus,
+    rpc,
     /** The names of the peers for a new pin. */
     place(size: number, { min = 1, max = 1, related = [] as string[] } = {}): string {
       const request = { cid: cidOf(`${count++}`), min, max, userAllocations: [], present: [] }
@@ -58,10 +59,15 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
         .join()
     },
     /** Writes versions of a name. With `areAlike`, they share all their blocks. */
-    async put(pins: number, size: number, on: string, { name = '', areAlike = true } = {}): Promise<void> {
+    async put(
+      pins: number,
+      size: number,
+      on: string,
+      { name = '', areAlike = true, factors = {}, newBlocks = 0 } = {},
+    ): Promise<void> {
       for (let n = 0; n < pins; n++) {
-        const pin = pinOf(`${count++}`, { name, bytes: size * GB, allocations: on.split(',').map(idOf) })
-        samples.set(pin.cid.toString(), [areAlike ? 0 : count])
+        const pin = pinOf(`${count++}`, { ...factors, name, bytes: size * GB, allocations: on.split(',').map(idOf) })
+        samples.set(pin.cid.toString(), [areAlike ? 0 : count, ...Array<number>(newBlocks).fill(count)])
         await consensus.put(pin)
       }
     },
@@ -110,6 +116,22 @@ describe('Allocator: pins of known size', () => {
     const leader = await leaderOf({ a: { free: 400, used: 600, queued: 3 * 600 } })
     expect(leader.place(1)).toBe('a')
     expect(() => leader.place(500)).toThrow('a: it has room for 400 GB')
+  })
+
+  it('needs no room on the peer that has received an upload, but does not prefer it', async () => {
+    const { allocator } = await leaderOf({ kubo: { free: 40, used: 60 }, b: { free: 100 } })
+    const upload = { cid: cidOf('x'), userAllocations: [], present: [], bytes: 60 * GB, holder: idOf('kubo') }
+    expect(allocator.plan({ ...upload, min: 2, max: 2 }).holders).toHaveLength(2)
+    expect(allocator.plan({ ...upload, min: 1, max: 1 }).holders).toEqual([idOf('b')])
+  })
+
+  it('reserves nothing for the shards of a refused pin', async () => {
+    const leader = await leaderOf({ a: { free: 80, used: 20 }, b: { free: 15 } })
+    const root = { cid: cidOf('root'), bytes: 20 * GB }
+    const shard = { root, needsRoom: true, min: 2, max: 2, userAllocations: [], present: [idOf('a')], bytes: 10 * GB }
+    leader.allocator.allocate({ ...shard, cid: cidOf('first') })
+    expect(() => leader.allocator.allocate({ ...shard, cid: cidOf('second') })).toThrow('b has room for 15')
+    expect(leader.freeOf('b')).toBe(15)
   })
 
   it('plans without reserving', async () => {
@@ -253,6 +275,37 @@ describe('Allocator: moves', () => {
     await leader.put(24, 10, 'removed', { name: 'label', areAlike: false })
     await leader.pass(3)
     expect(await leader.placements()).toEqual({ a: 8, b: 16 })
+  })
+
+  it('takes no copy from a full peer that lacks one version', async () => {
+    const leader = await leaderOf({ a: { free: 90, used: 10 }, b: { free: 0, used: 10 } })
+    const site = { name: 'site', factors: { replicationFactorMin: 1, replicationFactorMax: 2 } }
+    await leader.put(4, 10, 'a,b', site)
+    await leader.put(1, 10, 'a', site)
+    expect(await leader.rebalance()).toMatchObject({ pins: 0 })
+  })
+
+  it('spreads the versions in a repair if no peer has room for all', async () => {
+    const leader = await leaderOf({ a: { free: 12 }, b: { free: 12 }, c: { free: 12 } })
+    await leader.put(3, 10, 'removed', { name: 'site', newBlocks: 1 })
+    await leader.pass(3)
+    expect(await leader.placements()).toEqual({ a: 1, b: 1, c: 1 })
+  })
+
+  it('repairs while the samples do not come', async () => {
+    const leader = await leaderOf({ a: { free: 100 } })
+    leader.rpc.respond(idOf('a'), SAMPLE, () => new Promise<null>(() => {}))
+    await leader.put(3, 10, 'removed', { name: 'site' })
+    await leader.pass(4)
+    expect(await leader.placements()).toEqual({ a: 3 })
+  })
+
+  it('asks for no samples of pins that no peer can take', async () => {
+    const leader = await leaderOf({ a: { free: 100 } })
+    await leader.put(3, 10, 'a,removed', { name: 'site' })
+    await leader.pass(3)
+    expect(leader.allocator.unplacedCopies).toBe(3)
+    expect(leader.rpc.calls.join()).not.toContain(SAMPLE.name)
   })
 
   it('gives all versions of a name to the same peer in a repair, and reserves their blocks once', async () => {

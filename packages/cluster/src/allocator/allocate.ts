@@ -5,7 +5,7 @@
 import type { AllocationRequest } from '@pinset/consensus'
 import { hashToFraction } from '@pinset/dag'
 import { type PeerId, RefusedError } from '@pinset/interface'
-import { bytesText, countNodes, nameOf } from '@pinset/model'
+import { bytesText, countNodes, countText, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** A member of the cluster. */
@@ -46,8 +46,8 @@ const SHARE_STEP = 0.005
  * Peers are added only if the current allocations have fewer than `min` copies, or if the user has named them. A
  * current allocation is dropped only if there are more than `max`. `preferences` says which peers are chosen.
  *
- * A new pin needs peers that have room for it, or are named or related. An existing pin may get other peers too, but
- * only to reach `min`: they may have most of its blocks from other pins.
+ * With `needsRoom`, an added peer must have room, or be named or related. Otherwise the pin may get other peers too,
+ * but only to reach `min`: they may have most of its blocks from other pins.
  *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
  */
@@ -76,13 +76,13 @@ export function averageOf(values: readonly (number | null | undefined)[]): numbe
 
 function problemOf(candidate: Candidate, request: AllocationRequest): string | null {
   const { problem, freeBytes, roomBytes = 0, loadBytes = 0, capacityBytes = Infinity } = candidate
-  const { bytes = 0, present } = request
+  const { bytes = 0, present, needsRoom = present.length === 0 } = request
   if (problem !== null) return problem
   if (bytes > capacityBytes) return `it can store only ${bytesText(capacityBytes)}, and the pin has ${bytesText(bytes)}`
-  if (present.length > 0 || mayFit(candidate, request)) return null
+  if (!needsRoom || mayFit(candidate, request)) return null
 
   // Each version that a peer still fetches counts in full. So a load above the capacity proves no lack of room.
-  const leftBytes = loadBytes > capacityBytes ? roomBytes : (freeBytes ?? 0)
+  const leftBytes = loadBytes > capacityBytes && present.length === 0 ? roomBytes : (freeBytes ?? 0)
   return bytes <= leftBytes ? null : `it has room for ${bytesText(leftBytes)}, and the pin has ${bytesText(bytes)}`
 }
 
@@ -92,7 +92,8 @@ function mayStay({ problem, isLost }: Candidate): boolean {
 
 /** A related peer needs little space, because it has most blocks. */
 function mayFit(candidate: Candidate, request: AllocationRequest): boolean {
-  return hasRoom(candidate, request) || request.related?.includes(candidate.peerId) === true
+  const { peerId } = candidate
+  return hasRoom(candidate, request) || peerId === request.holder || request.related?.includes(peerId) === true
 }
 
 /** Chooses one peer after the other, because each chosen peer counts for the next choice. */
@@ -169,15 +170,29 @@ function fractionOf({ bytes }: CID, peerId: PeerId): number {
 }
 
 function tooFewPeers(request: AllocationRequest, candidates: readonly Candidate[]): RefusedError {
-  const { cid, min } = request
+  const { cid, min, present, root } = request
+  const isKept = (each: Candidate): boolean => present.includes(each.peerId) && mayStay(each)
+  const working = candidates.filter((each) => each.problem === null || isKept(each))
+  const lacksRoom = working.length >= min
+  if (lacksRoom && root !== undefined) {
+    const rooms = working.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
+    return new RefusedError(
+      `${countText(min, 'copy', 'copies')} of ${root.cid.toString()} cannot fit: each has ${bytesText(root.bytes)} (${rooms.sort().join('; ')}). ` +
+        'Add a peer, remove pins, or allow fewer copies with --replication',
+    )
+  }
+
   const problems = candidates.flatMap((candidate) => {
-    const problem = problemOf(candidate, request)
+    const problem = isKept(candidate) ? null : problemOf(candidate, request)
     return problem === null ? [] : `${nameOf(candidate)}: ${problem}`
   })
   const fitCount = candidates.length - problems.length
   const reasons = problems.length === 0 ? '' : ` (${problems.sort().join('; ')})`
+  // With only `min` peers, each of them would need all shards.
+  const shardsMayFit = lacksRoom && working.length > min
   return new RefusedError(
-    `not enough peers to allocate ${cid.toString()}: it needs ${min}, but ${fitCount} of ${candidates.length} can hold pins now${reasons}. ` +
-      'Add a peer, or allow fewer copies with --replication',
+    `not enough peers to allocate ${(root?.cid ?? cid).toString()}: it needs ${min}, but ${fitCount} of ${candidates.length} can hold ${lacksRoom ? 'all of it' : 'pins now'}${reasons}. ` +
+      'Add a peer, or allow fewer copies with --replication' +
+      (shardsMayFit ? '. To spread it over more peers as shards, upload it to POST /add?shard=true' : ''),
   )
 }

@@ -30,7 +30,7 @@ import { allocate, type Candidate, hasRoom } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
 import { Rebalancer } from './rebalance.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
-import { type FindGroup, type VersionGroup, VersionGroups } from './version-groups.ts'
+import { type FindGroup, lackingBytes, type VersionGroup, VersionGroups } from './version-groups.ts'
 
 export interface AllocatorComponents extends CandidatesComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logUpdates'>
@@ -95,6 +95,8 @@ interface Move {
 
 /** Null: the pin stays. */
 type FindMove = (record: PinRecord) => Move | null
+/** Called for each page of pins. */
+type PrepareMoves = (records: readonly PinRecord[]) => FindMove | Promise<FindMove>
 
 interface MoveResult {
   /** How many pins could not be reallocated. */
@@ -123,6 +125,8 @@ export class Allocator {
   readonly #expectedMs = new Map<PeerId, number>()
   /** By lost peer. */
   readonly #attempts = new Map<PeerId, Attempt>()
+  /** The space that the shards have got so far, by `AllocationRequest.root`. */
+  readonly #reservedByRoot = new WeakMap<object, (readonly [PeerId, number])[]>()
   #recent = NO_CANDIDATES
   #stuck: StuckPins
   #surveyMs = 0
@@ -139,9 +143,22 @@ export class Allocator {
 
   /** Chooses the allocations of a pin, for consensus. */
   allocate(asked: AllocationRequest): readonly PeerId[] {
-    const peers = allocate(this.#requestOf(asked), this.#recentCandidates())
-    this.#reserve(peers, asked.present, asked.bytes)
-    return peers
+    const { root, present, bytes } = asked
+    const reserved = (root && this.#reservedByRoot.get(root)) ?? []
+    if (root !== undefined) this.#reservedByRoot.set(root, reserved)
+
+    try {
+      const peers = allocate(this.#requestOf(asked), this.#recentCandidates())
+      for (const peerId of peers) {
+        if (bytes === undefined || present.includes(peerId)) continue
+        this.#reserve(peerId, bytes)
+        reserved.push([peerId, bytes])
+      }
+      return peers
+    } catch (error) {
+      for (const [peerId, reservedBytes] of reserved) this.#reserve(peerId, -reservedBytes)
+      throw error
+    }
   }
 
   /** Says what `allocate` would choose now, and from which members. Reserves nothing. */
@@ -248,25 +265,28 @@ export class Allocator {
       throw new RefusedError('a peer has failed or become full during the rebalance; run it again')
     }
 
-    // The size of a group is only an estimate, so it must not prevent a repair.
+    // The size of a group is only an estimate, so it must not prevent a repair. Without room, each version moves alone.
     const kept = candidates.filter(({ peerId, isLost }) => !isLost && present.includes(peerId))
-    const fitsWhole = group !== undefined && kept.length + spare.filter((each) => hasRoom(each, group)).length >= min
-    const { bytes } = fitsWhole ? group : pin
-    const related = group && [...group.holders]
+    const fitting = spare.flatMap((each) => (group !== undefined && fitsGroup(each, group) ? each.peerId : []))
+    const { bytes } = group !== undefined && kept.length + fitting.length >= min ? group : pin
+    const related = fitting.filter((peerId) => group?.lacking.has(peerId))
     const request = this.#requestOf({ cid, min, max, userAllocations, present, related, bytes })
     const peers = planned ?? allocate(request, candidates)
 
-    this.#reserve(peers, related ?? present, (group ?? pin).bytes)
-    for (const peerId of peers) group?.holders.add(peerId)
+    for (const peerId of peers.filter((peer) => !present.includes(peer))) {
+      if (group !== undefined && (planned ?? fitting).includes(peerId)) {
+        this.#reserve(peerId, lackingBytes(group, peerId))
+        group.lacking.set(peerId, 0)
+      } else if (pin.bytes !== undefined) {
+        this.#reserve(peerId, pin.bytes)
+      }
+    }
     return peers
   }
 
   /** The next pin does not get the space that this one needs. */
-  #reserve(peers: readonly PeerId[], holders: readonly PeerId[], bytes: number | undefined): void {
-    if (bytes === undefined) return
-    for (const peerId of peers) {
-      if (!holders.includes(peerId)) this.#members.reserve(peerId, bytes)
-    }
+  #reserve(peerId: PeerId, bytes: number): void {
+    this.#members.reserve(peerId, bytes)
     this.#recent = NO_CANDIDATES
   }
 
@@ -355,15 +375,18 @@ export class Allocator {
     if (last && clock.nowMs() < last.againMs && (last.failures === 0 || healthy.length <= last.healthy)) return
     if (last?.stalemate?.situation === situation && clock.nowMs() < last.stalemate.untilMs) return
 
-    const groupOf = await this.#groups.findAll({ members: this.#reachablePeers(), heldBy: peerId, signal })
+    const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
+    const mustMove = ({ pin }: PinRecord): boolean => leaves || this.#lacksCopies(pin)
+    const canMove = ({ pin }: PinRecord): boolean => healthy.some((member) => !pin.allocations.includes(member))
     let hasSpare = false
-    const moveOf: FindMove = (record) => {
-      const { pin } = record
-      if (!leaves && !this.#lacksCopies(pin)) return null
-      hasSpare ||= healthy.some((member) => !pin.allocations.includes(member))
-      return { group: groupOf(record) }
+    const prepare: PrepareMoves = async (records) => {
+      const due = new Set(records.filter(mustMove))
+      const movable = [...due].filter(canMove)
+      hasSpare ||= movable.length > 0
+      const groupOf = await findGroups(movable)
+      return (record) => (due.has(record) ? { group: groupOf(record) } : null)
     }
-    const result = await this.#movePins(peerId, moveOf, signal)
+    const result = await this.#movePins(peerId, prepare, signal)
 
     const againMs = result.failures === 0 && !leaves ? Infinity : clock.nowMs() + RETRY_MS
     const stalemate =
@@ -376,7 +399,7 @@ export class Allocator {
     const leadership = this.#leadership
     try {
       if (leadership !== null) {
-        const result = await this.#movePins(null, moveOf, leadership)
+        const result = await this.#movePins(null, () => moveOf, leadership)
         if (!leadership.aborted) return result
       }
     } catch (error) {
@@ -402,10 +425,8 @@ export class Allocator {
       avoidedByRecord.set(due.record, avoided)
     }
 
-    const groupOf = await this.#groups.findAmong([...avoidedByRecord.keys()], {
-      members: this.#reachablePeers(),
-      signal,
-    })
+    const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
+    const groupOf = await findGroups([...avoidedByRecord.keys()])
     let moved = 0
     for (const [record, avoided] of avoidedByRecord) {
       if ((await this.#move(record, { avoided, group: groupOf(record) }, signal)) === '') moved += 1
@@ -444,7 +465,7 @@ export class Allocator {
    *
    * @param peerId - only pins of this peer. Null: all pins.
    */
-  async #movePins(peerId: PeerId | null, moveOf: FindMove, signal: AbortSignal): Promise<MoveResult> {
+  async #movePins(peerId: PeerId | null, prepare: PrepareMoves, signal: AbortSignal): Promise<MoveResult> {
     const { clock, consensus, logger } = this.#components
     this.#recent = NO_CANDIDATES // An older list may still contain the lost peer.
     let problem = ''
@@ -452,6 +473,7 @@ export class Allocator {
     let moved = 0
     const select = peerId === null ? undefined : ({ by: 'allocation', peerId } as const)
     for await (const { records } of pinsetPages(consensus, { select, pagePins: PAGE_PINS, signal })) {
+      const moveOf = await prepare(records)
       const sinceMs = clock.nowMs()
       const moves = records.flatMap((record) => {
         const move = moveOf(record)
@@ -511,4 +533,9 @@ export class Allocator {
       }
     }
   }
+}
+
+function fitsGroup(candidate: Candidate, group: VersionGroup): boolean {
+  const { peerId, capacityBytes = Infinity } = candidate
+  return group.bytes <= capacityBytes && hasRoom(candidate, { bytes: lackingBytes(group, peerId) })
 }

@@ -134,7 +134,7 @@ export class Rebalancer {
   /**
    * Gives the unit its number of copies and the peers that the user has named. Keeps as many holders as possible.
    *
-   * @returns false if too few peers can hold the unit. Then it stays as it is.
+   * @returns false if too few peers can hold the unit, or if a version would lose a copy. Then it stays as it is.
    */
   #applyRules(unit: Unit): boolean {
     const { origin, holders } = unit
@@ -151,6 +151,8 @@ export class Rebalancer {
 
     try {
       const chosen = allocate({ cid, min, max, userAllocations, present: [], related, bytes: 0 }, candidates)
+      if (chosen.length < max && chosen.length < countMostCopies(origin, allowed)) return false
+
       const next = fitting.filter(({ candidate }) => chosen.includes(candidate.peerId))
       if (chosen.join() !== peerIdsOf(holders).join()) this.#assign(unit, next)
       else if (fitting.length === allowed.length) this.#correct.add(origin)
@@ -276,6 +278,13 @@ function shareOf({ loadBytes, capacityBytes }: Disk, addedBytes: number): number
 /** The part of the pins that this disk would have to fetch. */
 function lackingShare({ pins, pinsOn }: Origin, { candidate }: Disk): number {
   return 1 - (pinsOn.get(candidate.peerId) ?? 0) / pins
+}
+
+/** The highest number of copies that one of the pins has on these disks. */
+function countMostCopies({ placements }: Origin, disks: readonly Disk[]): number {
+  const peerIds = peerIdsOf(disks)
+  const count = (joined: string): number => peerIds.filter((peerId) => joined.split(',').includes(peerId)).length
+  return [...placements.keys()].reduce((most, joined) => Math.max(most, count(joined)), 0)
 }
 
 function peerIdsOf(disks: readonly Disk[]): readonly PeerId[] {

@@ -12,11 +12,12 @@ import {
   type StoredRequest,
   SHARD_OWNER,
 } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import { cidKey, take } from '@pinset/model'
+import type { Clock } from '@pinset/replica/internal'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
-import { SAMPLE, splitList } from '../rpc/methods.ts'
+import { SAMPLE, SMALL_PIN_BYTES, splitList } from '../rpc/methods.ts'
 import { averageOf } from './allocate.ts'
 
 /** Limits the memory. The versions of further names count as single pins. */
@@ -29,18 +30,26 @@ const CONCURRENT_NAMES = 4
 const MAX_NEW_SHARE = 0.75
 /** Without samples, at most this many numbered versions stay together. They count in full. */
 const MAX_UNSAMPLED_PINS = 100
+/** How long a repair waits for the groups of one page of pins. */
+const PAGE_MS = 2_000
+/** A repair that has waited this long in all asks for no more samples. */
+const SAMPLING_MS = 30_000
+/** In a repair, a name with so many pins counts as a label. */
+const MAX_VERSIONS = 10_000
+const PAGE_PINS = 1_000
 
 export interface VersionGroupsComponents {
   readonly consensus: Pick<Consensus, 'state'>
   readonly rpc: Pick<Rpc, 'call'>
+  readonly clock: Clock
 }
 
 /** Versions with the same owner, name, replication factors and preferred peers. They move together. */
 export interface VersionGroup {
   /** An estimate in which shared blocks count once. */
   readonly bytes: number
-  /** The peers to which some of the versions are allocated. Whoever moves a version adds its new peers. */
-  readonly holders: Set<PeerId>
+  /** The bytes that each peer with some versions needs for the others. Whoever reserves them sets this to 0. */
+  readonly lacking: Map<PeerId, number>
 }
 
 /** Undefined: the pin moves alone. */
@@ -49,8 +58,6 @@ export type FindGroup = (record: PinRecord) => VersionGroup | undefined
 export interface GroupOptions {
   /** The members that can be asked for samples. */
   readonly members: readonly PeerId[]
-  /** Only groups with a version on this peer. */
-  readonly heldBy?: PeerId
   readonly signal: AbortSignal
 }
 
@@ -62,10 +69,17 @@ interface NameSummary {
   isNumbered: boolean
   /** The newest first. */
   newest: readonly Pick<StoredRequest, 'cid' | 'createdMs'>[]
-  readonly holders: Set<PeerId>
+  /** The number of versions on each peer. */
+  readonly holders: Map<PeerId, number>
 }
 
+type Summaries = (readonly [key: string, NameSummary])[]
+type Groups = ReadonlyMap<string, VersionGroup | undefined>
 type Page = { readonly records: readonly PinRecord[] }
+
+export function lackingBytes({ bytes, lacking }: VersionGroup, peerId: PeerId): number {
+  return lacking.get(peerId) ?? bytes
+}
 
 export class VersionGroups {
   readonly #components: VersionGroupsComponents
@@ -84,13 +98,69 @@ export class VersionGroups {
     const { signal } = options
     const names = await this.#findRepeatedNames(signal)
     if (names.size === 0) return () => undefined
-    return await this.#group(pinsetPages(this.#components.consensus, { signal }), names, options)
+
+    const summaries = await summarize(pinsetPages(this.#components.consensus, { signal }), names)
+    const groups = await this.#group([...summaries], options)
+    signal.throwIfAborted()
+    return createFinder(names, groups)
   }
 
-  /** Looks only at these pins. */
-  async findAmong(records: readonly PinRecord[], options: GroupOptions): Promise<FindGroup> {
-    const names = new Set(records.flatMap(({ requests }) => requests.filter(isVersion).map(nameKey)))
-    return await this.#group([{ records }], names, options)
+  /**
+   * For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls.
+   * Small pins are not worth a read.
+   */
+  createSearch({ members, signal }: GroupOptions): (records: readonly PinRecord[]) => Promise<FindGroup> {
+    const { clock } = this.#components
+    const names = new Set<string>()
+    const groups = new Map<string, VersionGroup | undefined>()
+    const groupOf = createFinder(names, groups)
+    let waitedMs = 0
+
+    return async (records) => {
+      const unknown = records
+        .flatMap(({ pin, requests }) => ((pin.bytes ?? 0) > SMALL_PIN_BYTES ? requests : []))
+        .filter((request) => isVersion(request) && !names.has(nameKey(request)))
+      if (unknown.length === 0) return groupOf
+
+      const sinceMs = clock.nowMs()
+      const late = new AbortController()
+      const inTime = AbortSignal.any([signal, late.signal])
+      const cancel = clock.setTimer(PAGE_MS, () => late.abort())
+      try {
+        const summaries = await this.#readNames(unknown, names, inTime)
+        const found = await this.#group(summaries, { members: waitedMs < SAMPLING_MS ? members : [], signal: inTime })
+        for (const [key, group] of found) groups.set(key, group)
+      } finally {
+        cancel()
+      }
+      waitedMs += clock.nowMs() - sinceMs
+      signal.throwIfAborted()
+      return groupOf
+    }
+  }
+
+  /** Adds the repeated names to `names`. After an abort, it returns what it has read. */
+  async #readNames(requests: readonly StoredRequest[], names: Set<string>, signal: AbortSignal): Promise<Summaries> {
+    await using view = await this.#components.consensus.state()
+    const summaries: Summaries = []
+    for (const { owner, name } of requests) {
+      if (signal.aborted || names.size === MAX_NAMES) break
+      const key = nameKey({ owner, name })
+      if (names.has(key)) continue
+
+      const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }), MAX_VERSIONS))
+      if (versions.length < 2) continue
+      names.add(key)
+      if (versions.length === MAX_VERSIONS) continue
+
+      const cids = new Map(versions.map(({ cid }) => [cidKey(cid), cid]))
+      const pages: Page[] = []
+      for (const part of splitList([...cids.values()], PAGE_PINS)) {
+        pages.push({ records: (await view.find(part)).filter((record) => record !== undefined) })
+      }
+      summaries.push(...(await summarize(pages, new Set([key]))))
+    }
+    return summaries
   }
 
   async #findRepeatedNames(signal: AbortSignal): Promise<ReadonlySet<string>> {
@@ -106,14 +176,9 @@ export class VersionGroups {
     return names
   }
 
-  async #group(
-    pages: AsyncIterable<Page> | Iterable<Page>,
-    names: ReadonlySet<string>,
-    { members, heldBy, signal }: GroupOptions,
-  ): Promise<FindGroup> {
-    const summaries = [...(await summarize(pages, names))]
-      .filter(([, { pins, holders }]) => pins > 1 && (heldBy === undefined || holders.has(heldBy)))
-      .sort(([, a], [, b]) => b.totalBytes - a.totalBytes)
+  /** After an abort, it uses only the samples that it has. */
+  async #group(all: Summaries, { members, signal }: GroupOptions): Promise<Groups> {
+    const summaries = all.filter(([, { pins }]) => pins > 1).sort(([, a], [, b]) => b.totalBytes - a.totalBytes)
 
     const responding = new Set(members)
     const newShares: (number | undefined)[] = []
@@ -121,11 +186,7 @@ export class VersionGroups {
       newShares.push(...(await Promise.all(part.map(([, summary]) => this.#measure(summary, responding, signal)))))
     }
 
-    const groups = new Map(summaries.map(([key, summary], at) => [key, summaryToGroup(summary, newShares[at])]))
-    return (record) => {
-      const version = versionOf(record, names)
-      return version && groups.get(version.key)
-    }
+    return new Map(summaries.map(([key, summary], at) => [key, summaryToGroup(summary, newShares[at])]))
   }
 
   /** The average part of a version that the version before it lacks. Undefined: too few versions can be read. */
@@ -147,23 +208,29 @@ export class VersionGroups {
   /** During a move, only a former holder may have the content. A member that fails is not asked again. */
   async #ask(
     cid: CID,
-    holders: ReadonlySet<PeerId>,
+    holders: NameSummary['holders'],
     responding: Set<PeerId>,
     signal: AbortSignal,
   ): Promise<readonly number[] | undefined> {
-    for (const peerId of new Set([...holders, ...responding])) {
-      if (!responding.has(peerId)) continue
+    for (const peerId of new Set([...holders.keys(), ...responding])) {
+      if (signal.aborted || !responding.has(peerId)) continue
       try {
         const sample = await this.#components.rpc.call(peerId, SAMPLE, cid, { signal })
         if (sample === null) continue
         this.#samples.set(cidKey(cid), sample)
         return sample
       } catch {
-        signal.throwIfAborted()
         responding.delete(peerId)
       }
     }
     return undefined
+  }
+}
+
+function createFinder(names: ReadonlySet<string>, groups: Groups): FindGroup {
+  return (record) => {
+    const version = versionOf(record, names)
+    return version && groups.get(version.key)
   }
 }
 
@@ -188,21 +255,25 @@ async function summarize(
       summary.newest = [...summary.newest, { cid, createdMs: request.createdMs }]
         .sort((a, b) => b.createdMs - a.createdMs)
         .slice(0, SAMPLED_VERSIONS)
-      for (const peerId of allocations) summary.holders.add(peerId)
+      for (const peerId of allocations) summary.holders.set(peerId, (summary.holders.get(peerId) ?? 0) + 1)
     }
   }
   return summaries
 }
 
 function createSummary(): NameSummary {
-  return { pins: 0, totalBytes: 0, largestBytes: 0, isNumbered: true, newest: [], holders: new Set() }
+  return { pins: 0, totalBytes: 0, largestBytes: 0, isNumbered: true, newest: [], holders: new Map() }
 }
 
 function summaryToGroup(summary: NameSummary, newShare: number | undefined): VersionGroup | undefined {
   const { pins, totalBytes, largestBytes, isNumbered, holders } = summary
   const staysTogether = newShare === undefined ? isNumbered && pins <= MAX_UNSAMPLED_PINS : newShare <= MAX_NEW_SHARE
   if (!staysTogether) return undefined
-  return { bytes: Math.round(largestBytes + (newShare ?? 1) * (totalBytes - largestBytes)), holders }
+
+  const addedBytes = Math.round((newShare ?? 1) * (totalBytes - largestBytes))
+  const bytesFor = (held: number): number => Math.round((addedBytes * (pins - held)) / (pins - 1))
+  const lacking = new Map(Array.from(holders, ([peerId, held]) => [peerId, bytesFor(held)]))
+  return { bytes: largestBytes + addedBytes, lacking }
 }
 
 /** A pin with several of these names belongs to the first one. Nobody has the content of a pin without a size. */

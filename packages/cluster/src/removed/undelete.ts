@@ -17,6 +17,7 @@ import {
   type UndeleteOptions,
 } from '@pinset/interface'
 import { findRequests, isReservedOwner, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
 
 import type { ClusterComponents } from '../components.ts'
 import { HAS_BLOCKS, HAS_DAGS } from '../rpc/methods.ts'
@@ -28,6 +29,7 @@ import { findRemoved } from './removed-list.ts'
 type Components = Pick<ClusterComponents, 'consensus' | 'pool' | 'rpc'> & { readonly versions: VersionComponents }
 type Options = NonNullable<Parameters<Cluster['undelete']>[1]>
 
+const OTHER_HOLDERS_MS = 1_000
 const OTHER_NAME = 'bring it back under another name, with --name'
 
 /** See `ClusterRemoved.undelete`. */
@@ -40,9 +42,9 @@ export async function undelete(
     throw new NotFoundError('this owner has no such removed pin; `pinset ls --removed` lists those of the last 7 days')
   }
 
-  let holder: PeerId
+  let holders: readonly PeerId[]
   try {
-    holder = await findHolder(components, removed, options)
+    holders = await findHolders(components, removed, OTHER_HOLDERS_MS, options)
   } catch (notWhole) {
     if (removed.mode === 'direct') throw notWhole
 
@@ -55,10 +57,10 @@ export async function undelete(
     })
   }
 
-  const result = await writeRequest(components, removed, { ...renew(removed, target), holders: [holder] }, options)
+  const result = await writeRequest(components, removed, { ...renew(removed, target), holders }, options)
 
   // A garbage collection may have been faster than the pin.
-  await findHolder(components, removed, options).catch((cause: unknown) => {
+  await findHolders(components, removed, 0, options).catch((cause: unknown) => {
     options.signal?.throwIfAborted()
     throw new NotFoundError(`the pin is back, but ${messageOf(cause)}`, { cause })
   })
@@ -168,28 +170,32 @@ function nameIsTaken(name: string): RefusedError {
 }
 
 /**
- * The first member that reports all blocks.
+ * The first member that reports all blocks, and those that follow within `waitMs`.
  *
  * @throws {NotFoundError} when no member does.
  */
-async function findHolder(
+async function findHolders(
   { consensus, rpc }: Components,
   { cid, mode }: SizedRequest,
+  waitMs: number,
   options: AbortOptions,
-): Promise<PeerId> {
+): Promise<readonly PeerId[]> {
   const found = new AbortController()
   const signal = options.signal ? AbortSignal.any([options.signal, found.signal]) : found.signal
   const { members } = consensus.peers().membership
   const silent = new Set(members)
+  const holders: PeerId[] = []
   const calls = members.map(async (member) => {
     const [hasAll] = await rpc.call(member.peerId, mode === 'direct' ? HAS_BLOCKS : HAS_DAGS, [cid], { signal })
     silent.delete(member)
     if (hasAll !== true) throw new NotFoundError('this member lacks blocks')
-    return member.peerId
+    holders.push(member.peerId)
   })
 
   try {
-    return await Promise.any(calls)
+    await Promise.any(calls)
+    await waitBriefly(Promise.allSettled(calls), waitMs)
+    return [...holders]
   } catch {
     signal.throwIfAborted()
     const advice =

@@ -38,10 +38,14 @@ export async function allocateShards(
   // A change of other options must work while peers are lost.
   const isPlaced = (at: number): boolean => (rows[at]?.allocations.length ?? 0) >= min
 
+  const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0) }
+  // The room for a new root was checked before its cut.
+  const needsRoom = record?.pin.shards === undefined ? undefined : true
+
   // All first copies get their space before any second copy, so that no shard has to leave the peer that has it.
   const first = shards.map(({ cid, bytes, allocations: holders }, at): readonly PeerId[] => {
     if (at === 0 || rows[at] !== undefined || holders.length !== 1) return holders
-    return allocate({ cid, bytes, min: 1, max: 1, userAllocations: holders, related: holders, present: [] })
+    return allocate({ cid, bytes, root, min: 1, max: 1, userAllocations: holders, related: holders, present: [] })
   })
 
   return shards.map((shard, at) => {
@@ -49,6 +53,7 @@ export async function allocateShards(
     if (isPlaced(at)) return shard
 
     const { cid, bytes } = shard
-    return { ...shard, allocations: allocate({ cid, bytes, min, max, userAllocations: [], present: first[at] ?? [] }) }
+    const asked = { cid, bytes, root, needsRoom, min, max, userAllocations: [], present: first[at] ?? [] }
+    return { ...shard, allocations: allocate(asked) }
   })
 }

@@ -28,6 +28,12 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly related?: readonly PeerId[] | undefined
   /** The size of the pin. Missing: not known. */
   readonly bytes?: number | undefined
+  /** This peer has all blocks, so it needs no room. It is not preferred, or it would keep all its uploads. */
+  readonly holder?: PeerId | undefined
+  /** False: any peer may have the blocks, so a lack of room refuses nothing. Default: true if `present` is empty. */
+  readonly needsRoom?: boolean | undefined
+  /** Shards that are allocated in one turn with the same object are refused together, and then reserve no space. */
+  readonly root?: { readonly cid: CID; readonly bytes: number } | undefined
 }
 
 /**
@@ -122,11 +128,20 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
   const present = allocated.length > 0 || related !== undefined ? allocated : request.allocations
 
   const { cid, userAllocations, bytes = find(cid)?.pin.bytes } = request
+  const needsRoom = find(cid)?.pin.replicationFactorMax === -1 ? false : undefined
   return {
     ...request,
     replicationFactorMin,
     replicationFactorMax,
-    allocations: allocate({ ...factors, cid, userAllocations, bytes, related, present: [...new Set(present)] }),
+    allocations: allocate({
+      ...factors,
+      cid,
+      userAllocations,
+      bytes,
+      related,
+      needsRoom,
+      present: [...new Set(present)],
+    }),
   }
 }
 

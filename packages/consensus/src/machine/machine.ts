@@ -121,7 +121,11 @@ function prepareCommand(
   const isDenied = ({ cid }: PinRequest): boolean => extensions.some((each) => each.denies?.(cid, context))
   const denied = given.some(isDenied) && Uint8Array.from(given, (pin) => Number(isDenied(pin)))
   const checked = denied ? { ...command, denied } : command
-  const allocateWhole = command.shards === undefined ? allocate : () => []
+  const allocateWhole: Allocate = (asked) => {
+    if (command.shards !== undefined) return []
+    // A pin by CID may be a part of any other pin.
+    return allocate({ ...asked, holder: command.holder, needsRoom: command.isUpload && asked.needsRoom })
+  }
 
   return completePins<PinsetCommand>(given, context, allocateWhole, (pins, find) => {
     if (request.kind === 'pin-many') return { ...checked, request: { kind: 'pin-many', pins } }

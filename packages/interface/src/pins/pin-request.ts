@@ -39,9 +39,8 @@ export interface PinRequest extends PinOptions {
   /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
   readonly bytes?: number | undefined
   /**
-   * Peers whose IPFS nodes have the content. Without `bytes`, they get the allocations of a new pin. With `bytes`, the
-   * request is an upload, and these peers have an older version: the allocator only prefers them. Unlike
-   * `userAllocations`, this is not stored.
+   * Peers whose IPFS nodes have the content. Without `bytes`, they get the allocations of a new pin. With `bytes`, they
+   * may have another version instead, and the allocator only prefers them. Unlike `userAllocations`, it is not stored.
    */
   readonly holders?: readonly PeerId[] | undefined
   /**
