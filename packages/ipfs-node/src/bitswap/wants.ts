@@ -369,7 +369,14 @@ export class Wants {
     want.searchAtMs = Number.POSITIVE_INFINITY
     if (want.session.searched === ONLY_MEMBERS) want.session.searched = ''
     want.search = new AbortController()
-    want.session.searched = await this.#search(want.session.shardOf ?? want.cid, want.search.signal)
+    const { signal } = want.search
+    const { shardOf } = want.session
+    // A volunteer may have only the shard, and other providers may announce only the root.
+    const [ofRoot, ofBlock] = await Promise.all([
+      shardOf && this.#search(shardOf, signal),
+      this.#search(want.cid, signal),
+    ])
+    want.session.searched = ofRoot ?? ofBlock
     want.searchAtMs = performance.now() + SEARCH_AGAIN_MS
   }
 
