@@ -6,6 +6,7 @@ import {
   type CompleteCopy,
   DOES_NOT_FIT,
   type ExpectedSize,
+  type FetchedPin,
   NoSpaceError,
   NotArrivedError,
   type PinProgress,
@@ -13,6 +14,7 @@ import {
 } from '@pinset/interface'
 import { listPublicRoots } from '@pinset/model'
 
+import { RETRY } from '../rpc/methods.ts'
 import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-row.ts'
 import { beganIn, type Job, type JobContext } from './jobs.ts'
 import { type Attempt, nothingCame } from './pin-info.ts'
@@ -239,7 +241,7 @@ export class Attempts {
     if (isTight) await waitForUnpins(this.#context, signal)
 
     const { origins, visibility, pinUpdate: oldVersion } = pin
-    const shardOf = listPublicRoots(job.record).find((root) => !root.equals(pin.cid))
+    const shardOf = await this.#findShardOf(job, signal)
     const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion, size, shardOf }], {
       sources: row.source === '' ? [] : [row.source],
       onProgress,
@@ -251,6 +253,20 @@ export class Attempts {
     if (result instanceof NoSpaceError || !(result instanceof Error)) this.#insisted.delete(row.key)
     if (result === undefined || result instanceof Error) throw result ?? new Error('the IPFS node has sent no result')
     return result
+  }
+
+  /** See `FetchedPin.shardOf`. A shard that another member has whole needs no origin, like any other pin. */
+  async #findShardOf({ pin, record, row }: Job, signal: AbortSignal): Promise<FetchedPin['shardOf']> {
+    const { consensus, jobs, rpc } = this.#context
+    const root = listPublicRoots(record).find((each) => !each.equals(pin.cid))
+    if (root === undefined || pin.origins.length === 0 || row.source === '') return root
+
+    const others = consensus.status().members.filter(({ peerId, reachable }) => reachable && peerId !== jobs.peerId)
+    const request = { cids: [pin.cid], dryRun: true }
+    const responses = await Promise.all(
+      others.map(({ peerId }) => rpc.call(peerId, RETRY, request, { signal }).catch(() => [])),
+    )
+    return responses.some(([hasCopy]) => hasCopy === true) ? undefined : root
   }
 
   /** Undefined for a direct pin and for a repair, which need few blocks. */

@@ -9,6 +9,7 @@ import type { KuboPinOptions } from './kubo-pins.ts'
 import { importToKubo } from './kubo-uploads.ts'
 
 const READ_MS = 2_000
+const SHARD_LIST_MS = 10_000
 
 /** The gateways that may be asked for a pin. */
 export function findGateways({
@@ -87,14 +88,30 @@ export async function importFromGateways(
   }
   const failures: string[] = []
   for (const gateway of findGateways(pin)) {
-    // Only members have the list of a shard.
-    const offline = pin.shardOf === undefined
+    if (pin.shardOf !== undefined && !(await fetchShardList(components, pin, signal))) {
+      return ['no member has sent the list of the shard']
+    }
     // A CAR response cannot resume, and some gateways send none.
-    const isNew = isDag && (await blocks.read(pin.cid, signal, { offline })) === 'missing'
+    const isNew = isDag && (await blocks.read(pin.cid, signal)) === 'missing'
     if (isNew && (await store(gateways.dag(gateway, pin.cid, signal))) === undefined) return []
     const failure = await store(missingBlocks(gateway))
     if (failure === undefined) return []
     failures.push(failure)
   }
   return failures
+}
+
+/** Only members have the list of a shard, so no gateway is asked. */
+async function fetchShardList(
+  { blocks }: KuboCopiesComponents,
+  { cid }: FetchedPin,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const limit = AbortSignal.timeout(SHARD_LIST_MS)
+  try {
+    return typeof (await blocks.read(cid, AbortSignal.any([signal, limit]), { offline: false })) !== 'string'
+  } catch (err) {
+    if (limit.aborted) return false
+    throw err
+  }
 }
