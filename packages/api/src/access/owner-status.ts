@@ -18,7 +18,10 @@ const LARGE_SHARE = 0.25
 
 /** Like `Cluster.status`. */
 export async function ownStatus(owned: Owned, cid: CID, options: PinStatusOptions = {}): Promise<GlobalPinInfo> {
-  const [info] = await narrowed(owned, [await owned.cluster.status(cid, options)], options.signal)
+  // Only a recursive pin allows its owner to read the files.
+  const missingPaths =
+    options.missingPaths === true && (await findOwn(owned, [cid], options)).records[0]?.pin.mode === 'recursive'
+  const [info] = await narrowed(owned, [await owned.cluster.status(cid, { ...options, missingPaths })], options.signal)
   return info ?? unpinned(owned, cid, options)
 }
 
@@ -107,9 +110,7 @@ async function narrowed(
     const own = { cid, name, allocations, origins, metadata, createdMs, ...known, ...peers, revision }
     if (info.shards === undefined && pin.shards === undefined) return own
 
-    // A direct pin does not allow its owner to read the files.
-    const shards = pin.mode === 'recursive' ? info.shards : info.shards && { ...info.shards, missingPaths: undefined }
-    return { ...own, allocations: info.allocations, shards }
+    return { ...own, allocations: info.allocations, shards: info.shards }
   })
 }
 
