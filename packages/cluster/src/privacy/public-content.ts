@@ -289,7 +289,9 @@ export class PublicContent implements Startable {
     if (indexed !== undefined || cid.code === RAW || !consensus.hasShards()) return indexed
 
     const withBytes = await this.#limit(() => access.publicPins(CID.createV1(RAW, cid.multihash), options))
-    return await this.#findRecursive(await this.#tops.rootsAbove(cid, withBytes, options), options)
+    const roots = await this.#tops.rootsAbove(cid, withBytes, options)
+    if (roots === undefined) throw stillSearching()
+    return await this.#findRecursive(roots, options)
   }
 
   async #findRecursive(pins: readonly CID[], options: AbortOptions): Promise<CID | undefined> {

@@ -9,6 +9,8 @@ import { cidKey, listPublicRoots } from '@pinset/model'
 import { pause } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
+import { raceSignal } from 'race-signal'
 
 import { readDenylist } from '../deny/deny-table.ts'
 
@@ -18,10 +20,15 @@ interface PublicTopsComponents {
 }
 
 const MAX_CACHED_TOPS = 64
+const PARALLEL_WALKS = 2
+const MAX_WAITING_WALKS = 16
+/** The rest of a top may arrive later. */
+const FAILURE_TTL_MS = 5_000
 
 export class PublicTops {
   readonly #components: PublicTopsComponents
   readonly #stopped: AbortSignal
+  readonly #limit = pLimit(PARALLEL_WALKS)
   /** The results of `#walk`, by root and top. */
   readonly #walks = new LRUCache<string, Promise<ReadonlySet<string>>>({ max: MAX_CACHED_TOPS })
 
@@ -39,29 +46,36 @@ export class PublicTops {
    * A root that contains this CID. The caller checks that the root is still public.
    *
    * @param pins - contain the bytes of the CID as a raw block.
+   * @returns undefined if too many walks are waiting.
    */
-  async rootsAbove(cid: CID, pins: readonly CID[], options: AbortOptions): Promise<readonly CID[]> {
+  async rootsAbove(cid: CID, pins: readonly CID[], options: AbortOptions): Promise<readonly CID[] | undefined> {
     const { consensus } = this.#components
     const { records } = await consensus.find(pins, options)
     const roots = records.flatMap((record) => (record ? listPublicRoots(record, readDenylist(consensus)) : []))
 
     for (const record of (await consensus.find(roots, options)).records) {
       const top = pins.find((pin) => pin.equals(record?.pin.shards?.[0]))
-      if (record && top && (await this.#walkOnce(record.pin.cid, top)).has(dagKey(cid))) return [record.pin.cid]
+      if (record === undefined || top === undefined) continue
+
+      const walk = this.#walkOnce(record.pin.cid, top)
+      if (walk === undefined) return undefined
+      // Visitors share a walk, so the signal ends only the wait.
+      if ((await raceSignal(walk, options.signal)).has(dagKey(cid))) return [record.pin.cid]
     }
     return []
   }
 
-  async #walkOnce(root: CID, top: CID): Promise<ReadonlySet<string>> {
+  #walkOnce(root: CID, top: CID): Promise<ReadonlySet<string>> | undefined {
     const key = cidKey(root) + cidKey(top)
-    const walk = this.#walks.get(key) ?? this.#walk(root, top)
-    this.#walks.set(key, walk)
+    const cached = this.#walks.get(key)
+    if (cached !== undefined || this.#limit.pendingCount >= MAX_WAITING_WALKS) return cached
 
-    return await walk.catch(() => {
-      // The rest of the top may arrive later.
-      this.#walks.delete(key)
+    const walk: Promise<ReadonlySet<string>> = this.#limit(() => this.#walk(root, top)).catch(() => {
+      if (this.#walks.peek(key) === walk) this.#walks.set(key, walk, { ttl: FAILURE_TTL_MS })
       return new Set<string>()
     })
+    this.#walks.set(key, walk)
+    return walk
   }
 
   /** The `dagKey` of each block of the top that the root reaches without a denied block. */
