@@ -27,7 +27,8 @@ export async function importBlocks(context: Context, from: string): Promise<void
   const pins = await Array.fromAsync(context.client.pins(), ({ cid, mode, visibility }) => ({ cid, mode, visibility }))
   if (pins.length === 0) throw refusal('the cluster has no pins; first restore a backup with `pinset cluster restore`')
 
-  const failure = await copyPins(context, disk, pins, 'run the command again with the disk of another peer')
+  const source = { ...disk, hasShardLists: true }
+  const failure = await copyPins(context, source, pins, 'run the command again with the disk of another peer')
   if (failure === undefined) context.note(`the cluster has the content of its ${countText(pins.length, 'pin')}`)
 
   await noteDifferences(context, disk, pins)

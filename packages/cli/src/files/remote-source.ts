@@ -3,7 +3,15 @@
  * and no way to reach them.
  */
 import { bytesText, countText, numberText } from '@pinset/model'
-import { copyContent, type Destination, hideSecrets, openSource, type PinToCopy, type Source } from '@pinset/sources'
+import {
+  type ContentSource,
+  copyContent,
+  type Destination,
+  hideSecrets,
+  openSource,
+  type PinToCopy,
+  type Source,
+} from '@pinset/sources'
 import { randomUUID } from 'node:crypto'
 
 import { refusal } from '../command-error.ts'
@@ -39,7 +47,7 @@ export async function openRemoteSource(context: Context, url: string, tokenFile?
 /** @returns an error with this advice, if the source lacks some of the content. */
 export async function copyPins(
   context: Context,
-  source: Pick<Source, 'title' | 'getBlock'>,
+  source: ContentSource,
   pins: readonly PinToCopy[],
   advice: string,
 ): Promise<Error | undefined> {

@@ -10,6 +10,7 @@
 import {
   carHeader,
   carSection,
+  cidOf,
   CidSet,
   type DagSpaceComponents,
   findDagRefusal,
@@ -31,15 +32,18 @@ import {
   SourceError,
 } from '@pinset/interface'
 import { cidKey, spaceOf } from '@pinset/model'
-import { joinSmall } from '@pinset/resources'
+import { joinSmall, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { Source } from './open-source.ts'
 import { StatusError } from './server.ts'
+import { sumStoredBytes } from './stored-bytes.ts'
 
 const PARALLEL_READS = 8
 const UPLOAD_BYTES = 8 << 20
 const MAX_WAITING_BLOCKS = 1_000_000
+/** The API ends a silent upload. So an upload that waits for its source sends the empty block this often. */
+const KEEP_ALIVE_MS = 5_000
 const STORED_ANYWHERE = { blocks: true, members: true }
 
 export type PinToCopy = Pick<Pin, 'cid' | 'mode'>
@@ -71,10 +75,16 @@ export interface CopyProgress {
   readonly failures: Map<string, string>
 }
 
+export interface ContentSource extends Pick<Source, 'title' | 'getBlock'> {
+  /** The source is an old disk of this cluster. No other source is asked for the lists of shards. */
+  readonly hasShardLists?: boolean
+}
+
 type BlockSource = Required<Pick<Source, 'title' | 'getBlock'>>
 
 interface Copy {
   readonly source: BlockSource
+  readonly hasShardLists: boolean
   readonly destination: Destination
   readonly progress: CopyProgress
   readonly onProgress: (progress: Readonly<CopyProgress>) => void
@@ -100,7 +110,7 @@ interface Wanted {
  *   unchanged.
  */
 export async function copyContent(
-  { title, getBlock }: Pick<Source, 'title' | 'getBlock'>,
+  { title, getBlock, hasShardLists = false }: ContentSource,
   pins: readonly PinToCopy[],
   destination: Destination,
   onProgress: (progress: Readonly<CopyProgress>) => void = () => {},
@@ -108,11 +118,13 @@ export async function copyContent(
   const progress: CopyProgress = { pins: 0, bytes: 0, failures: new Map() }
   if (getBlock === undefined) return progress
 
-  const copy = { source: { title, getBlock }, destination, progress, onProgress }
+  const copy = { source: { title, getBlock }, hasShardLists, destination, progress, onProgress }
   while (progress.pins < pins.length) {
     const batch = pins.slice(progress.pins, progress.pins + MAX_CIDS_ASKED)
     const lacking = await findLacking(batch, destination)
-    const whole = batch.filter(({ cid }) => lacking.get(cidKey(cid))?.length === 0)
+    const shardsOf = ({ cid, mode }: PinToCopy): readonly CID[] =>
+      mode === 'recursive' ? (lacking.get(cidKey(cid)) ?? []) : []
+    const whole = batch.filter((pin) => lacking.has(cidKey(pin.cid)) && shardsOf(pin).length === 0)
     const tooLarge = whole.length === 0 ? [] : await copyFitting(copy.source, whole, destination, progress, onProgress)
     const wanted = whole.filter((pin) => !tooLarge.includes(pin))
     const cids = wanted.map(({ cid }) => cid)
@@ -120,7 +132,7 @@ export async function copyContent(
     await checkKept(wanted, destination, progress)
 
     for (const pin of batch) {
-      const shards = lacking.get(cidKey(pin.cid)) ?? []
+      const shards = shardsOf(pin)
       if (shards.length > 0 || tooLarge.includes(pin)) await passOn(copy, pin.cid, shards)
     }
     progress.pins += batch.length
@@ -133,12 +145,19 @@ async function findLacking(
   pins: readonly PinToCopy[],
   destination: Destination,
 ): Promise<ReadonlyMap<string, readonly CID[]>> {
-  const cids = pins.map(({ cid }) => cid)
-  const asked = new Set(cids.map(cidKey))
-
+  const asked = new Map(pins.map(({ cid }) => [cidKey(cid), cid]))
+  const ask = (): Promise<readonly CID[]> => destination.retry([...asked.values()], { dryRun: true, shards: true })
   const lacking = new Map<string, CID[]>()
+
+  // A pin that is also a shard of another pin is listed twice, and would hide where the shards of that pin end.
+  let listed = await ask()
+  for (const [key, { length }] of Map.groupBy(listed, cidKey)) {
+    if (length > 1 && asked.delete(key)) lacking.set(key, [])
+  }
+  if (lacking.size > 0) listed = await ask()
+
   let shards: CID[] = []
-  for (const cid of await destination.retry(cids, { dryRun: true, shards: true })) {
+  for (const cid of listed) {
     if (asked.has(cidKey(cid))) {
       shards = []
       lacking.set(cidKey(cid), shards)
@@ -172,10 +191,7 @@ async function copyFitting(
       // The peer reports the copied bytes as reclaimable until they have their pins.
       measure: async () => storage && addPinned(storage, progress.bytes - bytesBefore),
       has: (cids) => destination.has(cids),
-      async read(cid) {
-        const bytes = await source.getBlock(cid, pin.cid).catch(catchFailureOfPin)
-        return bytes instanceof Error || !isBlockOf(cid, bytes) ? undefined : bytes
-      },
+      read: (cid) => readChecked(source, cid, pin.cid),
     }
     const refusal = await findDagRefusal(node, pin.cid)
     if (refusal === undefined) {
@@ -219,13 +235,17 @@ async function passOn(copy: Copy, root: CID, shards: readonly CID[]): Promise<vo
   const { destination, progress } = copy
   const source = { ...copy.source, getBlock: (cid: CID) => copy.source.getBlock(cid, root) }
 
+  const listed = copy.hasShardLists ? shards : []
   let shardFailure: string | undefined
-  for (const shard of shards) shardFailure = (await sendDag({ ...copy, source }, shard)) ?? shardFailure
+  for (const shard of listed) shardFailure = (await sendDag({ ...copy, source }, shard)) ?? shardFailure
 
-  // Only a disk of this cluster has the lists of the shards. Other sources have their blocks below the root.
-  let failure = shards.length === 0 || shardFailure !== undefined ? await sendDag(copy, root) : undefined
-  const hasLists = shardFailure === undefined || !(await destination.has(shards, STORED_ANYWHERE)).includes(false)
-  failure ??= hasLists ? undefined : shardFailure
+  // Apart from the lists, the blocks of the shards are also below the root.
+  let failure = listed.length === 0 || shardFailure !== undefined ? await sendDag(copy, root) : undefined
+  if (shards.length > 0 && (await destination.has(shards, STORED_ANYWHERE)).includes(false)) {
+    failure ??=
+      shardFailure ??
+      `the peers lack the list of a shard of ${root.toString()}; run \`pinset state import-blocks\` with an old disk`
+  }
 
   await destination.retry([root], { dryRun: false })
   if (failure !== undefined) progress.failures.set(root.toString(), failure)
@@ -254,7 +274,7 @@ async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
   let step = Promise.resolve(true)
   async function* writeCar(): AsyncGenerator<Uint8Array> {
     yield carHeader([])
-    for (step = walk.step(); await step.catch(() => false); step = walk.step()) {
+    for (step = walk.step(); yield* keepAlive(step.catch(() => false)); step = walk.step()) {
       yield* read.splice(0)
       progress.bytes = own.bytes
       onProgress(progress)
@@ -267,7 +287,7 @@ async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
   }
 
   try {
-    await destination.store(writeCar(), chooseRoute(await destination.find(cid), walk.declaredBytes))
+    await destination.store(writeCar(), await chooseRoute(copy, cid, walk.declaredBytes))
   } catch (error) {
     if (error instanceof NoSpaceError) return error.message
     throw error
@@ -277,13 +297,34 @@ async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
   return own.failures.get(cid.toString()) ?? (await findLoss(copy, cid))
 }
 
-function chooseRoute(pin: Pin | undefined, declaredBytes: number): Route {
-  const { allocations = [], bytes, replicationFactorMin = 1 } = pin ?? {}
+/** Yields CAR sections until the work has ended. */
+async function* keepAlive<Result>(work: Promise<Result>): AsyncGenerator<Uint8Array, Result> {
+  while (!(await waitBriefly(work, KEEP_ALIVE_MS))) {
+    const bytes = new Uint8Array()
+    yield Buffer.concat(carSection({ cid: cidOf(bytes, 'raw', 'sha2-256', 1), bytes }))
+  }
+  return await work
+}
+
+async function chooseRoute({ source, destination }: Copy, root: CID, declaredBytes: number): Promise<Route> {
+  const { allocations = [], bytes, replicationFactorMin = 1 } = (await destination.find(root)) ?? {}
   // A pin with a size has its space already, and may lack only a part.
   const copies = bytes === undefined ? Math.max(1, replicationFactorMin) : 1
   const userAllocations = allocations.slice(0, copies)
-  const expectedBytes = allocations.length === 0 ? 0 : (bytes ?? declaredBytes)
-  return { pin: { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }, expectedBytes }
+  const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
+  if (allocations.length === 0) return { pin, expectedBytes: 0 }
+
+  const storedBytes = await sumStoredBytes(root, {
+    has: (cids) => destination.has(cids, { members: true }),
+    read: (cid) => readChecked(source, cid, root),
+  })
+  return { pin, expectedBytes: Math.max(0, (bytes ?? declaredBytes) - storedBytes) }
+}
+
+/** Undefined if the source lacks the block, or sends wrong bytes. */
+async function readChecked(source: BlockSource, cid: CID, pin: CID): Promise<Uint8Array | undefined> {
+  const bytes = await source.getBlock(cid, pin).catch(catchFailureOfPin)
+  return bytes instanceof Error || !isBlockOf(cid, bytes) ? undefined : bytes
 }
 
 /** Like `checkKept`, for a DAG on several members. Reads only the blocks above the parts that a member has whole. */
