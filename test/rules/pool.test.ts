@@ -213,6 +213,42 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     expect(await findWrongFiles(peer, root, files)).toEqual([])
   })
 
+  it.each(['a pin by CID', 'an import'])(
+    'needs room only for the changes of its next version, from %s',
+    async (kind) => {
+      await using source = await startPeer()
+      await using pool = await startPool([8, 8, 8, 8])
+      const [peer] = pool.peers
+      const files = randomFiles(12, MB)
+      const first = await add(
+        peer,
+        await peer.writeFiles(files),
+        '--name',
+        'data',
+        '--no-preserve',
+        '--cid-version',
+        '1',
+      )
+      const nextFiles = { ...files, added: randomBytes(MB / 2) }
+      const flags = ['-Q', '--name', 'data', '--no-preserve', '--cid-version', '1', '--public']
+      const next = (await source.must(['add', ...flags, await source.writeFiles(nextFiles)])).trim()
+
+      if (kind === 'an import') {
+        const token = join(await peer.writeFiles({ token: source.tokens.root }), 'token')
+        await peer.must(['state', 'import', '--from', source.urls.api, '--token-file', token, '--replication', '2'])
+      } else {
+        await peer.must(['pin', 'add', next, '--name', 'data', '--public', '--origin', source.urls.gateway])
+      }
+      await untilSharded(peer, next)
+      await source.shutDown()
+
+      const listShards = async (root: string): Promise<string[]> =>
+        (await findShards(peer, root)).map(({ cid }) => String(cid))
+      expect(await listShards(next)).toEqual(expect.arrayContaining(await listShards(first)))
+      expect(await findWrongFiles(peer, next, nextFiles)).toEqual([])
+    },
+  )
+
   it.skipIf(!hasKubo)('has the CID of Kubo, which fetches all of it', async () => {
     await using kubo = await TestKubo.start()
     await using pool = await startPool(SMALL_DISKS)

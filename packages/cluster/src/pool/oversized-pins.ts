@@ -1,5 +1,5 @@
 /** Shards the pins for which this peer has no room, if they fit on too few other members. */
-import { CidSet, DagWalk, type GetBlock, storedLinks } from '@pinset/dag'
+import { CidSet, dagKey, DagWalk, type GetBlock, storedLinks } from '@pinset/dag'
 import {
   OVER_QUOTA,
   type Pin,
@@ -9,22 +9,31 @@ import {
   type Startable,
   type StoredRequest,
 } from '@pinset/interface'
-import { attempt, cidKey, rootsOfShard, visibilityOf } from '@pinset/model'
+import { attempt, cidKey, rootsOfShard, take, visibilityOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import type { Plan } from './calls.ts'
+import type { Plan, Room } from './calls.ts'
 import { type Cut, cutDag, type Link } from './cut-dag.ts'
-import { chooseShardBytes, keepShards, type PoolContext, sizeOf } from './place-content.ts'
-import { checkTotalRoom } from './plan-runs.ts'
+import { chooseShardBytes, keepShards, type PoolContext, readEarlierShards, sizeOf } from './place-content.ts'
+import { checkTotalRoom, hasTotalRoom } from './plan-runs.ts'
+import { type EarlierShards, sumBytes } from './shard-lists.ts'
 
 /** The tracker reports a pin again at each retry. */
 const MAX_WAITING = 1024
 /** Each holder waits this long for the holder before it, so that usually only one cuts the pin. */
 const TURN_MS = 1_000
+/** The newest versions of a name may be waiting for their shards too. */
+const SEARCHED_VERSIONS = 8
+
+interface Packing {
+  readonly rooms: readonly Room[]
+  readonly maxPieceBytes: number
+  readonly earlier: EarlierShards
+}
 
 export class OversizedPins implements Startable {
   readonly #context: PoolContext
@@ -69,17 +78,40 @@ export class OversizedPins implements Startable {
     await ipfs.askOrigins([pin], { signal })
     using reader = await content.open(cid, { origins: isPrivate ? [] : pin.origins, onlyMembers: isPrivate, signal })
     const expectedBytes = pin.bytes ?? (await readDeclaredBytes(cid, reader.getBlock))
-    const plan = await this.#plan(pin, expectedBytes ?? 0, signal)
+    const { holders, rooms } = await this.#plan(pin, expectedBytes ?? 0, signal)
     // The leader moves a pin that fits on other members.
-    if (expectedBytes !== undefined && plan.holders.length > 0) return
-    if (attempt(() => checkRoom(pin, plan, expectedBytes ?? 0)) === undefined) return
+    if (expectedBytes !== undefined && holders.length > 0) return
+
+    const previous = await this.#findPrevious(record, signal)
+    const copies = pin.replicationFactorMin
+    const grownBytes = Math.max(0, (expectedBytes ?? 0) - (previous?.bytes ?? 0))
+    if (!hasTotalRoom(rooms, { bytes: grownBytes, copies })) return
 
     await delay(Math.max(0, pin.allocations.indexOf(members.self)) * TURN_MS, undefined, { signal })
     const [current] = (await consensus.find([cid], { signal })).records
     if (current === undefined || !canBeSharded(current.pin)) return
 
-    const cut = await this.#cut(record, plan, reader.getBlock, signal)
-    if (cut !== undefined) await this.#record(cid, cut, checkRoom(pin, plan, sizeOf(cut)), signal)
+    using stored = await content.openStored(cid, { signal })
+    const earlier = await readEarlierShards(previous, stored.getBlock)
+    const packing = { rooms, maxPieceBytes: chooseShardBytes(rooms), earlier }
+    const cut = await this.#cut(record, packing, reader.getBlock, signal)
+    if (cut === undefined) return
+
+    checkTotalRoom(rooms, { bytes: sumNewBytes(cut, earlier), copies })
+    await this.#record(cid, cut, packing, signal)
+  }
+
+  /** The sharded pin that this pin updates, or else the newest sharded version of its name. */
+  async #findPrevious({ pin, requests }: PinRecord, signal: AbortSignal): Promise<Pin | undefined> {
+    const { owner = '', name = '' } = requests.findLast(isRecursive) ?? {}
+    await using view = await this.#context.consensus.state({ signal })
+
+    const cids = pin.pinUpdate === null ? [] : [pin.pinUpdate]
+    if (name !== '') {
+      const versions = view.requests({ by: 'name', owner, name }, { signal })
+      for await (const { cid } of take(versions, SEARCHED_VERSIONS)) cids.push(cid)
+    }
+    return (await view.find(cids)).find((record) => record?.pin.shards !== undefined)?.pin
   }
 
   async #plan(pin: Pin, bytes: number, signal: AbortSignal): Promise<Plan> {
@@ -91,16 +123,19 @@ export class OversizedPins implements Startable {
   }
 
   /** Undefined: an earlier walk has shown that the content is too large. */
-  async #cut(record: PinRecord, plan: Plan, getBlock: GetBlock, signal: AbortSignal): Promise<Cut | undefined> {
+  async #cut(
+    record: PinRecord,
+    { rooms, maxPieceBytes, earlier }: Packing,
+    getBlock: GetBlock,
+    signal: AbortSignal,
+  ): Promise<Cut | undefined> {
     const { members } = this.#context
     const { pin } = record
     const key = cidKey(pin.cid)
     const quotaBytes = await this.#findFreeQuota(record, signal)
-    const check = (bytes: number): Plan => {
-      if (bytes > quotaBytes) throw new QuotaExceededError(`${pin.cid.toString()}: ${OVER_QUOTA}`)
-      return checkRoom(pin, plan, bytes)
-    }
-    if (attempt(() => check(this.#exceededBytes.get(key) ?? 0)) === undefined) return undefined
+    const copies = pin.replicationFactorMin
+    const minBytes = this.#exceededBytes.get(key) ?? 0
+    if (minBytes > quotaBytes || !hasTotalRoom(rooms, { bytes: minBytes, copies })) return undefined
     if (this.#exceededBytes.size >= MAX_WAITING) this.#exceededBytes.clear()
 
     let totalBytes = 0
@@ -108,15 +143,17 @@ export class OversizedPins implements Startable {
       const bytes = (quotaBytes === Infinity ? declaredBytes : undefined) ?? (await measure(cid, getBlock, maxBytes))
       if (bytes <= maxBytes) totalBytes += bytes
       this.#exceededBytes.set(key, totalBytes)
-      check(totalBytes)
+
+      if (totalBytes > quotaBytes) throw new QuotaExceededError(`${pin.cid.toString()}: ${OVER_QUOTA}`)
+      checkTotalRoom(rooms, { bytes: totalBytes, copies })
       return bytes
     }
 
-    const maxPieceBytes = chooseShardBytes(plan.rooms)
     return await cutDag(pin.cid, {
       locate: (cids) => members.locate(cids, { signal }),
       getBlock,
       maxPieceBytes,
+      earlier,
       measureOutside,
     })
   }
@@ -129,12 +166,11 @@ export class OversizedPins implements Startable {
   }
 
   /** Writes one request again, unchanged. So this needs no `VisibilityGate`. */
-  async #record(cid: CID, cut: Cut, { rooms }: Plan, signal: AbortSignal): Promise<void> {
+  async #record(cid: CID, cut: Cut, packing: Packing, signal: AbortSignal): Promise<void> {
     const { consensus, logger, members } = this.#context
     const uploadId = randomUUID()
 
     try {
-      const packing = { maxPieceBytes: chooseShardBytes(rooms), rooms }
       const { bytes, shards = [] } = await keepShards(this.#context, cut, packing, {
         uploadId,
         isFeature: true,
@@ -167,10 +203,9 @@ function isRecursive({ mode }: StoredRequest): boolean {
   return mode === 'recursive'
 }
 
-/** See `checkTotalRoom`. */
-function checkRoom({ replicationFactorMin: copies }: Pin, plan: Plan, bytes: number): Plan {
-  checkTotalRoom(plan.rooms, { bytes, copies })
-  return plan
+/** The stored pieces of the previous version have their room already. */
+function sumNewBytes(cut: Cut, earlier: EarlierShards): number {
+  return sizeOf(cut) - sumBytes(cut.pieces.filter(({ cid, holders }) => holders.length > 0 && earlier.has(dagKey(cid))))
 }
 
 /** Undefined unless the content is a file or a folder. */

@@ -132,7 +132,7 @@ async function keepWhole(
 }
 
 /** Leaves out a shard whose list is lost. Its pieces get new shards. */
-async function readEarlierShards(pin: Pin | undefined, getBlock: GetBlock): Promise<EarlierShards> {
+export async function readEarlierShards(pin: Pin | undefined, getBlock: GetBlock): Promise<EarlierShards> {
   const lists = await Promise.all(
     (pin?.shards ?? []).slice(1).map((cid) => readShardList(cid, getBlock).catch(() => [])),
   )

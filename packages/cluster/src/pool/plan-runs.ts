@@ -22,11 +22,16 @@ const USABLE_SHARE = 0.9
 const STEP_SHARE = 0.25
 const MIN_STEP_BYTES = 256 << 10
 
-/** @throws {NoSpaceError} when the members together have too little room, with each copy on another member. */
-export function checkTotalRoom(rooms: readonly Room[], { bytes, copies }: Need): void {
-  const usableBytes = sum(rooms, ({ roomBytes }) => Math.min(roomBytes, bytes))
-  if (usableBytes >= bytes * copies) return
+/** Whether the members together have enough room, with each copy on another member. */
+export function hasTotalRoom(rooms: readonly Room[], { bytes, copies }: Need): boolean {
+  return sumUsableBytes(rooms, bytes) >= bytes * copies
+}
 
+/** @throws {NoSpaceError} unless `hasTotalRoom`. */
+export function checkTotalRoom(rooms: readonly Room[], { bytes, copies }: Need): void {
+  if (hasTotalRoom(rooms, { bytes, copies })) return
+
+  const usableBytes = sumUsableBytes(rooms, bytes)
   throw new NoSpaceError(
     `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: all peers together can take ${bytesText(usableBytes)} of it. Add a peer, remove pins, or choose fewer copies with --replication.`,
   )
@@ -72,6 +77,10 @@ function divideFairly(rooms: readonly Room[], { bytes, copies }: Need): readonly
     .filter((room) => weigh(room) > 0)
     .sort((a, b) => a.usedBytes / a.capacityBytes - b.usedBytes / b.capacityBytes)
     .map((room) => ({ peerId: room.peerId, maxBytes: (bytes * weigh(room)) / totalWeight }))
+}
+
+function sumUsableBytes(rooms: readonly Room[], bytes: number): number {
+  return sum(rooms, ({ roomBytes }) => Math.min(roomBytes, bytes))
 }
 
 export function sum<Item>(items: Iterable<Item>, valueOf: (item: Item) => number): number {
