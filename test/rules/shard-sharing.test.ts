@@ -23,6 +23,7 @@ import {
 import { bytesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
 
 const MB = 1e6
+const WAIT = { timeout: 60_000, interval: 250 }
 
 async function untilSharded(peer: TestPeer, root: string): Promise<void> {
   await until(async () => (await findShards(peer, root)).length > 0)
@@ -54,6 +55,8 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
   const deny = (cid: string, remove = false): Promise<unknown> =>
     peer.cluster.changeDenyRules({ rules: [`/ipfs/${cid}`], remove })
   const statusOf = async (cid: CID | string): Promise<number> => (await peer.visit(`/ipfs/${String(cid)}`)).status
+  const statusesOf = async (cids: readonly CID[]): Promise<Set<number>> =>
+    new Set(await Promise.all(cids.map(statusOf)))
 
   /** The visibility that a new pin by CID gets. */
   async function tryPin(cid: CID | string): Promise<string> {
@@ -92,13 +95,13 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     await until(() => other.node.access.isPublic(CID.parse(marker)))
     expect(hidden.filter((cid) => other.node.access.isPublic(cid))).toEqual([])
     await until(() => countPublic() === 0)
-    expect(new Set(await Promise.all(hidden.map(statusOf)))).toEqual(new Set([404, 410]))
-    expect(await statusOf(sharedFile)).toBe(200)
+    await expect.poll(() => statusesOf(hidden), WAIT).toEqual(new Set([404, 410]))
+    await expect.poll(() => statusOf(sharedFile), WAIT).toBe(200)
     expect(pool.peers.some(({ node }) => node.access.isPublic(CID.parse(sharedFile)))).toBe(true)
 
     await other.restart({ whileStopped: () => deny(root, true) })
     await until(() => countPublic() >= 2 * hidden.length)
-    expect(new Set(await Promise.all(hidden.slice(0, -1).map(statusOf)))).toEqual(new Set([200]))
+    await expect.poll(() => statusesOf(hidden.slice(0, -1)), WAIT).toEqual(new Set([200]))
   })
 
   it('serves a large inner file by its CID, follows no links of another codec, and names the root', async () => {
@@ -253,10 +256,10 @@ describe('a copy from a source, at a peer that is too small @long', { timeout: 1
     const [peer] = pool.peers
     await peer.cluster.setReplication({ min: 2, max: 2 })
 
-    await peer.admin.addFollow({ name: 'home', source: source.urls.api, token: source.tokens.reader })
+    await peer.admin.addFollow({ name: 'home', source: source.urls.api, token: source.tokens.reader, everyMs: 1000 })
     await untilSharded(peer, root)
 
-    expect(await Array.fromAsync(peer.admin.follows())).toMatchObject([{ problem: '' }])
+    await expect.poll(() => Array.fromAsync(peer.admin.follows()), WAIT).toMatchObject([{ problem: '' }])
     expect(await peer.cluster.retry([CID.parse(root)], { dryRun: true })).toEqual([])
     expect(await findWrongFiles(peer, root, files)).toEqual([])
   })

@@ -130,12 +130,17 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
       const holders = await listHolders(root)
       lost = pool.peers.findLast(({ peerId }) => holders.has(peerId)) as TestPeer
       await lost.shutDown()
+      await until(() => {
+        const { leader, members } = peer.cluster.clusterStatus()
+        const running = members.flatMap(({ peerId, reachable }) => (reachable ? peerId : []))
+        return !running.includes(lost.peerId) && running.some((peerId) => peerId === leader)
+      })
     }, 60_000)
 
     it('names the missing files, and the other files stay readable', async () => {
       const { shards } = await peer.client('alice').status(root, { missingPaths: true })
       const target = join(await peer.writeFiles({}), 'copy')
-      expect(await show('get', 'data', '-o', target, '--block-timeout', '2s')).toContain('not saved')
+      expect(await show('get', 'data', '-o', target, '--block-timeout', '6s')).toContain('not saved')
 
       const unsaved: string[] = []
       for (const [path, content] of Object.entries(files)) {

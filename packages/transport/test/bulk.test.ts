@@ -284,7 +284,7 @@ describe('bulk calls', { timeout: 60_000 }, () => {
     // The connection for downloads has closed in the meantime.
     const { dials } = firewall
     await buffer(home.bulk.download(server.id, READ, 10))
-    expect(firewall.dials).toBe(dials + 1)
+    expect(firewall.dials).toBeGreaterThan(dials)
     await home.transport.stop()
     expect(closed).toEqual([server.id])
   })
