@@ -13,6 +13,7 @@ import { publicMutants } from './content-public.ts'
 import { publicationMutants } from './content-publications.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
+import { shardMutants } from './content-shards.ts'
 import { uncertaintyMutants } from './content-uncertainty.ts'
 import { uploadMutants } from './content-uploads.ts'
 import { differentStateMutants } from './different-states.ts'
@@ -57,6 +58,7 @@ export const mutants: readonly Mutant[] = [
   ...garbageMutants,
   ...nameMutants,
   ...uploadMutants,
+  ...shardMutants,
   ...privacyMutants,
   ...publicMutants,
   ...publicationMutants,

@@ -1,0 +1,123 @@
+/** Shards change in the same command as their root. */
+import { MAX_SHARDS, PIN_LIMITS, SHARD_OWNER } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
+
+import { LOG_LIMITS } from '../../../replica/src/codec/limits.ts'
+import { commandCodec } from '../../src/codec/command-codec.ts'
+import { type LoggedRequest, shardToRequest } from '../../src/codec/pin-codec.ts'
+import { REFUSALS } from '../../src/machine/refusals.ts'
+import { bench, type MachineBench, record, usage } from '../fakes/machine-bench.ts'
+import { cidOf, envelope, type Operation, peer, pinOp, unpinOp } from '../fakes/samples.ts'
+
+const [a, b] = [peer('a'), peer('b')]
+const [ROOT, TOP, OWN, SHARED, NEXT_ROOT, NEXT_TOP] = [1, 2, 3, 4, 5, 6]
+const copies = (count: number) => ({ replicationFactorMin: count, replicationFactorMax: count })
+let serial = 0
+
+function pin(root: number, options: Partial<LoggedRequest> = {}): Operation {
+  return pinOp(root, envelope(++serial), {
+    owner: 'alice',
+    visibility: 'private',
+    bytes: 200,
+    ...copies(1),
+    ...options,
+  })
+}
+
+function unpin(root: number, selector: { readonly owner?: string } = {}): Operation {
+  return unpinOp(root, envelope(++serial), selector)
+}
+
+function sharded(operation: Operation, numbers: readonly number[], holders = [a], bytes = 100): Operation {
+  const shards = numbers.map((each, at) => shardToRequest({ cid: cidOf(each), bytes, holders: at > 0 ? holders : [] }))
+  return { ...operation, shards }
+}
+
+function benchWithRoot(options: Partial<LoggedRequest> = {}): MachineBench {
+  const machine = bench()
+  machine.run(sharded(pin(ROOT, options), [TOP, OWN, SHARED]))
+  return machine
+}
+
+const shardsOf = (machine: MachineBench) => [TOP, OWN, SHARED].map((shard) => record(machine, shard)?.pin)
+const visibilities = (machine: MachineBench) => shardsOf(machine).map((shard) => shard?.visibility)
+
+describe('the shards of a pin', () => {
+  it('have the copies of their root, below a top for all peers, and do not count for its owner', () => {
+    const machine = benchWithRoot()
+
+    const onA = { ...copies(1), allocations: [a], bytes: 100 }
+    expect(shardsOf(machine)).toMatchObject([{ ...copies(-1), allocations: [] }, onA, onA])
+    expect(usage(machine, 'alice')).toMatchObject({ pins: 1, bytes: 200 })
+
+    machine.run(sharded(pin(ROOT, copies(2)), [TOP, OWN, SHARED], [a, b]))
+    expect(shardsOf(machine).map((shard) => shard?.allocations)).toEqual([[], [a, b], [a, b]])
+  })
+
+  it('stay in place for the next version, and go with their last root', () => {
+    const machine = benchWithRoot()
+    machine.run(sharded(pin(NEXT_ROOT), [NEXT_TOP, SHARED], [b]), pin(ROOT, { owner: 'bob' }))
+
+    machine.run(unpin(ROOT, { owner: 'alice' }))
+    expect(machine.totals.shards).toBe(4)
+    machine.run(unpin(ROOT, { owner: 'bob' }))
+    expect(shardsOf(machine)).toMatchObject([undefined, undefined, { allocations: [a] }])
+    machine.run(unpin(NEXT_ROOT))
+    expect(machine.totals).toMatchObject({ pins: 0, shards: 0 })
+  })
+
+  it('are public exactly while one of their roots is', () => {
+    const machine = benchWithRoot({ visibility: 'public' })
+    expect(visibilities(machine)).toEqual(['public', 'public', 'public'])
+
+    machine.run(sharded(pin(NEXT_ROOT, { visibility: 'public' }), [NEXT_TOP, SHARED]), pin(ROOT))
+    expect(visibilities(machine)).toEqual(['private', 'private', 'public'])
+    machine.run(pin(NEXT_ROOT, { owner: 'bob' }), unpin(NEXT_ROOT, { owner: 'alice' }))
+    expect(visibilities(machine)).toEqual(['private', 'private', 'private'])
+  })
+
+  it('are private until their root is decided', () => {
+    const machine = benchWithRoot({ visibility: 'undecided' })
+    expect(visibilities(machine)).toEqual(['private', 'private', 'private'])
+
+    const updates = [{ cid: cidOf(ROOT), allocations: [], decision: 'public' }] as const
+    machine.run({ ...envelope(++serial), request: { kind: 'update-many', updates } })
+    expect(visibilities(machine)).toEqual(['public', 'public', 'public'])
+  })
+
+  it('cannot be removed without their root', () => {
+    const outcomes = benchWithRoot().run(unpin(OWN), unpin(OWN, { owner: SHARD_OWNER }))
+
+    expect(outcomes).toEqual([{ kind: 'not-pinned' }, { kind: 'not-pinned' }])
+  })
+
+  it.each([
+    ['a request of their owner', pin(OWN, { owner: SHARD_OWNER }), REFUSALS.isShard],
+    ['shards for a shard', sharded(pin(OWN), [NEXT_TOP, SHARED]), REFUSALS.isShard],
+    ['a root as a shard', sharded(pin(NEXT_ROOT), [NEXT_TOP, ROOT]), REFUSALS.changedMeanwhile],
+    ['named peers', pin(ROOT, { userAllocations: [b] }), REFUSALS.shardsOnNamedPeers],
+    ['all peers', pin(ROOT, copies(-1)), REFUSALS.shardsEverywhere],
+    ['more copies without peers', pin(ROOT, copies(2)), REFUSALS.shardsLackPeers],
+  ])('stay as they are after the refusal of %s', (_, operation, reason) => {
+    const machine = benchWithRoot()
+    const readRows = () => [ROOT, TOP, OWN, SHARED, NEXT_ROOT, NEXT_TOP].map((each) => record(machine, each))
+    const before = readRows()
+
+    expect(machine.run(operation)).toMatchObject([{ kind: 'refused', reason }])
+    expect(readRows()).toEqual(before)
+  })
+
+  it('fit into one command, also 256 shards on 64 peers', () => {
+    const { maxMetadataValueBytes, maxNameBytes, maxReplicationFactor } = PIN_LIMITS
+    const peers = Array.from({ length: maxReplicationFactor }, (_, at) => peer(`12D3KooW${at}`.padEnd(52, 'x'))).sort()
+    const numbers = Array.from({ length: MAX_SHARDS }, (_, at) => TOP + at)
+    const texts = { name: 'n'.repeat(maxNameBytes), metadata: { note: 'm'.repeat(maxMetadataValueBytes) } }
+    const operation = sharded(pin(ROOT, { ...texts, ...copies(peers.length) }), numbers, peers, 2 ** 40)
+    const machine = bench()
+
+    expect(commandCodec.encode(operation).length).toBeLessThan(LOG_LIMITS.maxCommandBytes)
+    expect(machine.run(operation, pin(ROOT, { owner: 'bob' }))).toMatchObject([{ kind: 'pinned' }, { kind: 'pinned' }])
+    expect(record(machine, OWN)?.pin.allocations).toEqual(peers)
+    expect(machine.totals.shards).toBe(MAX_SHARDS)
+  })
+})
