@@ -9,6 +9,7 @@ import { leaf } from '../../packages/ipfs-connector/test/conformance/blocks.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { blocksToCar, cidText, type Files, folderToCar, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { findShards } from '../peers/pool.ts'
 
 const KB = 1000
 const SMALL = { 'ipfs.storageMax': '2MB' }
@@ -73,6 +74,19 @@ async function untilRefused(cid: string, at = peer): Promise<string | undefined>
   return message
 }
 
+async function acceptsOneCopy(): Promise<boolean> {
+  const { status } = await peer.ask('root', 'POST /pins/bafkqaaa?replication=1')
+  await peer.ask('root', 'DELETE /pins/bafkqaaa')
+  return status === 200
+}
+
+/** Resolves when the leader knows that the store is full. */
+async function fillStore(): Promise<string> {
+  const { '': film } = await peer.add('root', 'name=film', { film: randomBytes(1985 * KB) })
+  await until(async () => !(await acceptsOneCopy()))
+  return film
+}
+
 describe('a pin', () => {
   it('costs no download and no removed content if it declares too much', async () => {
     const film = await pinFolder({ film: randomBytes(2500 * KB) })
@@ -96,6 +110,26 @@ describe('a pin', () => {
     await peer.untilPinned(await pinFolder({ zeros: new Uint8Array(4 << 20), film: randomBytes(1600 * KB) }))
 
     expect(await peer.admin.has([thesis])).toEqual([false])
+  })
+
+  it('gets the shards that it asks for, also while the leader knows of no room @long', async () => {
+    await fillStore()
+
+    const { '': root } = await peer.add('root', 'shard=true', { note: 'a note' })
+
+    expect(await findShards(peer, root)).toHaveLength(1)
+  })
+
+  it('gets a peer for one copy within seconds after everything was removed from a full store @long', async () => {
+    const film = await fillStore()
+
+    // The leader learns of the room with the next report.
+    await peer.admin.unpin(film)
+    await until(acceptsOneCopy)
+    expect(await peer.admin.has([film])).toEqual([true])
+
+    const { '': sequel } = await peer.add('root', 'replication=1', { sequel: randomBytes(1500 * KB) })
+    await peer.untilPinned(sequel)
   })
 
   it('keeps its stored blocks if it declares too much, and is fetched after `pinset retry`', async () => {

@@ -127,7 +127,7 @@ export class PooledUpload implements UploadRoute {
 
     const wish = await this.#findWish()
     const runs = wish === undefined ? undefined : await this.#planRuns(wish, expectedBytes)
-    this.isSpread = runs !== undefined
+    this.isSpread = runs !== undefined || (wish !== undefined && wantsShards(wish))
 
     let sentBytes = 0
     for (const run of runs ?? [{ peerId: self, maxBytes: Infinity }]) {
@@ -139,7 +139,7 @@ export class PooledUpload implements UploadRoute {
     )
   }
 
-  /** Undefined if too few members work. Then the pin gets a refusal that names them. */
+  /** Undefined if too few members report room. Then this peer stores the blocks, and the leader judges the pin. */
   async #planRuns(wish: Wish, bytes: number): Promise<Iterable<Run> | undefined> {
     const { members } = this.#context
     const { copies, previous, userAllocations } = wish
