@@ -3,6 +3,7 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
@@ -176,6 +177,22 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
     await peer.cluster.unpin(CID.parse(root))
     await until(() => peer.cluster.collectGarbage().then(() => bytesOnDisk(...pool.peers) < 1000))
+  })
+
+  it('is complete again after an upload, also if the lists of its shards are lost', async () => {
+    await using peer = await startPeer()
+    const files = randomFiles(4, 200_000)
+    const { '': root } = await peer.add('root', 'name=data&replication=1&shard=true&shard-size=300000', files)
+    await peer.restore(await buffer(peer.cluster.backup()))
+    await peer.ask('root', 'POST /cluster/resume')
+
+    await peer.add('root', 'name=data', files)
+
+    const shards = await findShards(peer, root)
+    expect(new Set(shards.map(({ cid }) => peer.node.store.isComplete(cid)))).toEqual(new Set([true]))
+    await peer.untilPinned(root)
+    await peer.cluster.collectGarbage()
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
   })
 
   it('counts once for a quota, gets more and fewer copies, and expires as one', async () => {

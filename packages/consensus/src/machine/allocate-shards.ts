@@ -5,23 +5,27 @@ import type { PrepareContext } from '@pinset/replica'
 import { type LoggedRequest, shardToRequest } from '../codec/pin-codec.ts'
 import type { Allocate } from './complete-pin.ts'
 import { PINS } from './pin-table.ts'
+import { chooseShards } from './shard-rows.ts'
 
 interface ShardedRequest {
   /** With its final replication factors. */
   readonly request: LoggedRequest
-  /** The present pin of its CID. If this pin has shards, it keeps them. */
+  /** The present pin of its CID. */
   readonly record: PinRecord | undefined
   /** The shards of the command, with their holders. */
   readonly given: readonly LoggedRequest[] | undefined
+  readonly isUpload: boolean
 }
 
 /** @throws {RefusedError} when too few peers can hold a shard. */
 export async function allocateShards(
-  { request, record, given = [] }: ShardedRequest,
+  { request, record, given, isUpload }: ShardedRequest,
   context: PrepareContext,
   allocate: Allocate,
 ): Promise<readonly LoggedRequest[]> {
-  const listed = record?.pin.shards?.map((cid) => shardToRequest({ cid, bytes: 0, holders: [] })) ?? given
+  const listed = (chooseShards(record?.pin.shards, given, { isUpload }) ?? []).map((cid, at) =>
+    given?.[at]?.cid.equals(cid) === true ? given[at] : shardToRequest({ cid, bytes: 0, holders: [] }),
+  )
   const rows = await context.get(
     PINS,
     listed.map(({ cid }) => cid.bytes),

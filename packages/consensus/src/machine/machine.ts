@@ -135,7 +135,8 @@ function prepareCommand(
     const completed = { ...checked, request: { kind: 'pin', pin } } as const
     if ((command.shards ?? record?.pin.shards) === undefined) return completed
 
-    const allocating = allocateShards({ request: pin, record, given: command.shards }, context, allocate)
+    const sharded = { request: pin, record, given: command.shards, isUpload: command.isUpload }
+    const allocating = allocateShards(sharded, context, allocate)
     return allocating.then((shards) => ({ ...completed, shards }))
   })
 }

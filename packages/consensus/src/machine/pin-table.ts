@@ -36,7 +36,7 @@ import {
 } from './pin-row.ts'
 import { isUndecided, withDecision, withoutRequests, withRequest, withShards, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
-import { lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
+import { chooseShards, lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
 import { countPin, notePrivateRemoval, noteShardChange } from './totals.ts'
 
 const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
@@ -121,7 +121,7 @@ export class PinWriter {
 
     const request = requestToStore(given, replaced?.createdMs ?? this.#creationTime(given, row), row, replaced)
     const before = row && recordOfRow(row)
-    const shards = row?.shards ?? placed?.map(({ cid }) => cid)
+    const shards = chooseShards(row?.shards, placed, { isUpload })
     const next = this.#withIndexes(row, withRequest(row, request, replaced, given), shards)
 
     // An equal request changes nothing. An upload always counts, because it may bring content that was missing.

@@ -5,7 +5,7 @@
  * this root. All peers keep the first shard, which is the top.
  */
 import { DEFAULT_PIN_OPTIONS, type Pin, SHARD_OWNER, type StoredRequest } from '@pinset/interface'
-import { cidText } from '@pinset/model'
+import { cidKey, cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { encodeRequest, type LoggedRequest } from '../codec/pin-codec.ts'
@@ -31,6 +31,19 @@ interface RootChange {
   readonly isUpload: boolean
 }
 
+/**
+ * A root keeps its shards, unless an upload brings others. Members have those whole, while the lists of the present
+ * shards may be lost.
+ */
+export function chooseShards(
+  present: readonly CID[] | undefined,
+  given: readonly LoggedRequest[] | undefined,
+  { isUpload }: Pick<RootChange, 'isUpload'>,
+): readonly CID[] | undefined {
+  const brought = given?.map(({ cid }) => cid)
+  return isUpload ? (brought ?? present) : (present ?? brought)
+}
+
 /** The shards that have to change together with their root. */
 export function planShardChanges(
   { before, after, placed, isUpload }: RootChange,
@@ -40,10 +53,14 @@ export function planShardChanges(
   if (root?.shards === undefined) return []
 
   const rootName = cidText(root.cid)
-  return root.shards.flatMap((cid, at): ShardChange | [] => {
+  const listed = after?.shards ?? []
+  const kept = new Set(listed.map(cidKey))
+  const dropped = before?.shards?.filter((cid) => !kept.has(cidKey(cid))) ?? []
+
+  return [...listed, ...dropped].flatMap((cid, at): ShardChange | [] => {
     const row = getRow(cid)
     const present = row?.requests.find(({ owner, name }) => owner === SHARD_OWNER && name === rootName)
-    if (root !== after) return row && present ? { cid, row, next: withoutRequests(row, [present]) } : []
+    if (at >= listed.length) return row && present ? { cid, row, next: withoutRequests(row, [present]) } : []
 
     const { origins } = placed === undefined ? (present ?? root) : root
     const request = { ...createRequest(root, cid, { isTop: at === 0 }), origins }

@@ -1,5 +1,6 @@
 /** Shards change in the same command as their root. */
 import { MAX_SHARDS, PIN_LIMITS, SHARD_OWNER } from '@pinset/interface'
+import { visibilityOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../../../replica/src/codec/limits.ts'
@@ -40,7 +41,7 @@ function benchWithRoot(options: Partial<LoggedRequest> = {}): MachineBench {
 }
 
 const shardsOf = (machine: MachineBench) => [TOP, OWN, SHARED].map((shard) => record(machine, shard)?.pin)
-const visibilities = (machine: MachineBench) => shardsOf(machine).map((shard) => shard?.visibility)
+const visibilities = (machine: MachineBench) => shardsOf(machine).map((shard) => shard && visibilityOf(shard))
 
 describe('the shards of a pin', () => {
   it('have the copies of their root, below a top for all peers, and do not count for its owner', () => {
@@ -64,6 +65,17 @@ describe('the shards of a pin', () => {
     expect(shardsOf(machine)).toMatchObject([undefined, undefined, { allocations: [a] }])
     machine.run(unpin(NEXT_ROOT))
     expect(machine.totals).toMatchObject({ pins: 0, shards: 0 })
+  })
+
+  it('are replaced only by those of an upload', () => {
+    const machine = benchWithRoot()
+    machine.run(sharded(pin(ROOT), [NEXT_TOP, SHARED]))
+    expect(record(machine, NEXT_TOP)).toBeNull()
+
+    machine.run({ ...sharded(pin(ROOT), [NEXT_TOP, SHARED], [b]), isUpload: true })
+    expect(record(machine, ROOT)?.pin.shards?.join()).toBe([NEXT_TOP, SHARED].map(cidOf).join())
+    expect(shardsOf(machine)).toMatchObject([undefined, undefined, { allocations: [a] }])
+    expect(machine.totals.shards).toBe(2)
   })
 
   it('are public exactly while one of their roots is', () => {
@@ -116,7 +128,7 @@ describe('the shards of a pin', () => {
     const machine = bench()
 
     expect(commandCodec.encode(operation).length).toBeLessThan(LOG_LIMITS.maxCommandBytes)
-    expect(machine.run(operation, pin(ROOT, { owner: 'bob' }))).toMatchObject([{ kind: 'pinned' }, { kind: 'pinned' }])
+    expect(machine.run(operation)).toMatchObject([{ kind: 'pinned' }])
     expect(record(machine, OWN)?.pin.allocations).toEqual(peers)
     expect(machine.totals.shards).toBe(MAX_SHARDS)
   })
