@@ -40,6 +40,7 @@ const problems = campaign.failures.map(describeFailure)
 if (campaign.steps >= STEPS_FOR_ALL_KINDS) {
   console.table(campaign.counts, ['accepted', 'refused'])
   problems.push(...findUntestedKinds(campaign).map((kind) => `No step of the kind ${kind} has succeeded.`))
+  if (campaign.shardedSteps === 0) problems.push('No pin was ever sharded.')
 }
 
 console.log(problems.length === 0 ? `All promises held in ${campaign.steps} steps.` : problems.join('\n\n'))

@@ -27,12 +27,14 @@ export interface Campaign {
   readonly counts: Record<Kind, { accepted: number; refused: number; failed: number }>
   readonly failures: SeedResult[]
   steps: number
+  /** The steps after which a pin was sharded. */
+  shardedSteps: number
 }
 
 /** No further seed begins after a failure. */
 export async function runCampaign({ seeds, steps, jobs, shrinks, onSeed }: CampaignOptions): Promise<Campaign> {
   const counts = Object.fromEntries(ALL_KINDS.map((kind) => [kind, { accepted: 0, refused: 0, failed: 0 }]))
-  const campaign: Campaign = { counts: counts as Campaign['counts'], failures: [], steps: 0 }
+  const campaign: Campaign = { counts: counts as Campaign['counts'], failures: [], steps: 0, shardedSteps: 0 }
 
   const work = async (): Promise<void> => {
     await using seedProcess = await startSeedProcess()
@@ -42,6 +44,7 @@ export async function runCampaign({ seeds, steps, jobs, shrinks, onSeed }: Campa
       const result = await seedProcess.run({ seed, shrinks })
       for (const { step, outcome } of result.taken) campaign.counts[step.kind][outcome] += 1
       campaign.steps += result.taken.length
+      campaign.shardedSteps += result.taken.filter(({ hasShards }) => hasShards).length
       if (result.failure !== undefined) campaign.failures.push(result)
       onSeed?.(result, campaign.steps)
     }

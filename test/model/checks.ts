@@ -2,8 +2,8 @@
 import { CID } from 'multiformats/cid'
 import assert from 'node:assert/strict'
 
-import { BYTES, cidOf, CONTENTS } from './contents.ts'
-import { type Address, type Content, describe, isComplete, keyOf, type Model } from './model.ts'
+import { BYTES, cidOf, CONTENTS, ownBlocksOf } from './contents.ts'
+import { type Address, type Content, describe, isComplete, keyOf, type Model, partsOf } from './model.ts'
 import type { Listed } from './real-cluster.ts'
 import { clock, DOMAIN, type World } from './world.ts'
 
@@ -54,7 +54,8 @@ export async function checkStore(world: World): Promise<void> {
   const { home, model } = world
   const stored = await home.findStored([...model.stored.keys()])
   for (const content of model.stored.keys()) {
-    assert(stored.has(content), `${model.isWanted(content) ? 'wanted' : 'removed'} content is lost: ${content}`)
+    const isStored = stored.has(content) || (model.onceSharded.has(content) && (await home.countCopies(content)) > 0)
+    assert(isStored, `${model.isWanted(content) ? 'wanted' : 'removed'} content is lost: ${content}`)
   }
 
   // Bitswap asks this function before it sends a block to an outsider. A node learns of changes a moment later.
@@ -64,12 +65,32 @@ export async function checkStore(world: World): Promise<void> {
     const sent = hidden.find((content) => home.peer.node.access.isPublic(CID.parse(cidOf(content))))
     assert(sent === undefined, `the IPFS node sends hidden content: ${sent}`)
   })
+
+  for (const content of CONTENTS.filter((each) => model.isSharded(each))) {
+    await world.eventually(() => checkShards(world, content))
+  }
+}
+
+/** Each block of sharded content has its copies, and is hidden together with its root. */
+async function checkShards({ home, model }: World, content: Content): Promise<void> {
+  const asked = model.pins
+    .filter((pin) => pin.content === content)
+    .map(({ copies }) => (copies < 0 ? Infinity : copies))
+  const wanted = Math.min(Math.max(...asked), home.peers.length)
+  assert((await home.countCopies(content)) >= wanted, `a shard has too few copies: ${content} needs ${wanted}`)
+  if (!model.isHidden(content)) return
+
+  const isSent = ownBlocksOf(content).some((cid) => home.peers.some(({ node }) => node.access.isPublic(cid)))
+  // A deny rule for a folder does not hide its files inside of another public folder.
+  const isInside = CONTENTS.some((other) => partsOf(other).includes(content) && !model.isHidden(other))
+  assert(!isSent || isInside, `an IPFS node sends a hidden shard: ${content}`)
 }
 
 /** For each of `READS`, the facts on which its result depends. */
 export function describeReads(model: Model): readonly string[] {
   return READS.map((read) => {
-    if (read !== 'domain' && read !== 'ipns') return [model.isWanted(read), model.isServed(read)].join()
+    if (read !== 'domain' && read !== 'ipns')
+      return [model.isWanted(read), model.isServed(read), model.isSharded(read)].join()
 
     const name = model.state.sites.get(read)
     return JSON.stringify([model.promisedAt(read), name && model.versions(name)])
@@ -94,10 +115,23 @@ async function checkContent(world: World, content: Content): Promise<void> {
     assert(!(await isServed()), `the gateway serves hidden content: ${content}`)
   }
 
-  const page = BYTES[content].files?.['index.html']
-  if (page !== undefined && model.isWanted(content)) {
-    const { text } = await home.ask('root', `POST /api/v0/cat?arg=${cidOf(content)}/index.html`)
-    assert(text === page, `wanted content cannot be read: ${content} gives ${text}`)
+  if (!model.isWanted(content)) return
+
+  const isSharded = model.isSharded(content)
+  const files = Object.entries(BYTES[content].files ?? {}).filter(([path]) => isSharded || path === 'index.html')
+  for (const [path, bytes] of files) {
+    const { text } = await home.ask('root', `POST /api/v0/cat?arg=${cidOf(content)}/${path}`)
+    assert(
+      text === Buffer.from(bytes).toString(),
+      `wanted content cannot be read: ${content} gives ${text.slice(0, 400)}`,
+    )
+
+    if (isSharded && partsOf(content).every((part) => model.isServed(part))) {
+      await world.eventually(async () => {
+        const served = await home.peer.visit(`/ipfs/${cidOf(content)}/${path}`)
+        assert(served.text === text, `the gateway lacks a public shard: ${content}/${path} gives ${served.status}`)
+      })
+    }
   }
 }
 

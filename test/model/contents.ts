@@ -4,10 +4,13 @@ import { sha256 } from 'multiformats/hashes/sha2'
 
 import { dagCbor } from '../../packages/dag/src/codecs/ipld-codecs.ts'
 import { blocksToCar, type Files, folderToCar } from '../peers/index.ts'
-import type { Content } from './model.ts'
+import { type Content, partsOf } from './model.ts'
 
 export const STORE_BYTES = 1_000_000
 const FILM_BYTES = 0.52 * STORE_BYTES
+/** The first peer is the one that a restore keeps. */
+export const DISK_BYTES = [STORE_BYTES, 1_450_000, 2_400_000]
+const ARCHIVE = { files: 15, fileBytes: 100_000 }
 
 interface Bytes extends Awaited<ReturnType<typeof folderToCar>> {
   /** Undefined: only a CAR file can have this content. */
@@ -27,6 +30,12 @@ async function createPair(...folders: Bytes[]): Promise<Bytes> {
   return { cid: cid.toString(), car: blocksToCar(roots, blocks), blocks: [...blocks, { cid, bytes }] }
 }
 
+function createArchive(): Promise<Bytes> {
+  const names = Array.from({ length: ARCHIVE.files }, (_, at) => `part-${at}`)
+  const parts = Object.fromEntries(names.map((name) => [name, name.padEnd(ARCHIVE.fileBytes, '.')]))
+  return createFolder({ 'index.html': 'an archive', ...parts })
+}
+
 const green = await createFolder({ 'index.html': 'a green page' })
 const blue = await createFolder({ 'index.html': 'a blue page' })
 
@@ -40,6 +49,7 @@ export const BYTES: Readonly<Record<Content, Bytes>> = {
   empty: await createFolder({ 'index.html': '' }),
   film: await createFolder({ film: Buffer.alloc(FILM_BYTES, 'a film.....'), 'index.html': 'a film' }),
   sequel: await createFolder({ film: Buffer.alloc(FILM_BYTES, 'a sequel...'), 'index.html': 'a sequel' }),
+  archive: await createArchive(),
   absent: await createFolder({ 'index.html': 'nobody uploads this page' }),
 }
 
@@ -47,6 +57,12 @@ export const CONTENTS = Object.keys(BYTES) as readonly Content[]
 
 export function cidOf(content: Content): string {
   return BYTES[content].cid
+}
+
+/** The blocks that the smaller contents inside of this one lack. */
+export function ownBlocksOf(content: Content): readonly CID[] {
+  const inner = partsOf(content).flatMap((part) => (part === content ? [] : BYTES[part].blocks))
+  return BYTES[content].blocks.map(({ cid }) => cid).filter((cid) => !inner.some((block) => block.cid.equals(cid)))
 }
 
 export function findContent(cid: string): Content | undefined {

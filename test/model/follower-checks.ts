@@ -108,7 +108,7 @@ async function checkPoll(world: World, friend: RealCluster, role: Role): Promise
 
 /** @param stored - without it, a pin is enough. */
 async function findLacking(
-  { follower }: World,
+  { follower, model }: World,
   friend: RealCluster,
   role: Role,
   stored?: ReadonlySet<Content>,
@@ -120,7 +120,16 @@ async function findLacking(
   const mustArrive = (content: Content): boolean =>
     role !== 'volunteer' || !follower.follows.has('box') || !hidden.some(({ pin }) => pin.content === content)
   const isLacking = (content: Content): boolean => stored?.has(content) === false && mustArrive(content)
-  return follower.due(role).find((content) => !pinsOf(friend, role).includes(content) || isLacking(content))
+
+  for (const content of follower.due(role)) {
+    // A volunteer has pins of the shards, and none of their root.
+    if (role === 'volunteer' && model.isSharded(content)) {
+      if (!follower.follows.has('box') && (await friend.countCopies(content)) === 0) return content
+    } else if (!pinsOf(friend, role).includes(content) || isLacking(content)) {
+      return content
+    }
+  }
+  return undefined
 }
 
 function pinsOf({ listed }: RealCluster, role: Role): readonly Content[] {

@@ -84,10 +84,11 @@ export class FollowerModel {
     }
   }
 
-  /** A volunteer has one pin for each content. The other roles have one for each version. */
+  /** A volunteer has one pin for each content or shard. The other roles have one for each version. */
   #mayBeFull(role: Role): boolean {
     const maxPins = this.follows.get(role)?.maxPins
-    return maxPins !== undefined && (role !== 'volunteer' || this.#source.oncePublic.size > maxPins)
+    const { oncePublic, onceSharded } = this.#source
+    return maxPins !== undefined && (role !== 'volunteer' || oncePublic.size > maxPins || onceSharded.size > 0)
   }
 
   #offered(role: Role): readonly Content[] {

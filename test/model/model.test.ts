@@ -13,10 +13,11 @@ describe('real peers', { timeout: 600_000 }, () => {
     expect(findUntestedKinds(campaign).length).toBeLessThanOrEqual(6)
   })
 
-  it('keep them for all kinds of steps, also in a cluster of three @long', async () => {
+  it('keep them for all kinds of steps, also in a cluster of three with shards @long', async () => {
     const campaign = await runCampaign({ ...options, seeds: [2, 6, 8, 20].values() })
 
     expect(campaign.failures.map(describeFailure).join('\n')).toBe('')
     expect(findUntestedKinds(campaign)).toEqual([])
+    expect(campaign.shardedSteps).toBeGreaterThan(0)
   })
 })

@@ -23,6 +23,8 @@ export type Content =
   /** The store has room for only one of the two films. */
   | 'film'
   | 'sequel'
+  /** Only the largest of three peers has room for it. So two copies need shards. */
+  | 'archive'
   /** Nobody has its blocks, so a pin of it is never verified. */
   | 'absent'
 
@@ -50,6 +52,7 @@ export interface Pin {
   readonly isUndecided: boolean
   readonly copies: number
   readonly isPartial: boolean
+  readonly isSharded: boolean
   /** Infinity: never. */
   readonly expiresMs: number
 }
@@ -72,6 +75,7 @@ export interface Wish {
   readonly is: 'newest' | 'present' | 'optional'
   readonly visibility?: Visibility | undefined
   readonly copies?: number | undefined
+  readonly shards?: 'needed' | 'allowed' | undefined
   readonly mayPublish?: boolean | undefined
   readonly mayPublishSecrets?: boolean | undefined
   readonly mayExpire?: boolean | undefined
@@ -111,6 +115,7 @@ export class Model {
   readonly oncePublic = new Set<Content>()
   /** This content has had a pin that was no numbered version. */
   readonly oncePlain = new Set<Content>()
+  readonly onceSharded = new Set<Content>()
   /** Public content, also after its removal. Until somebody keeps it privately, a plain pin of it is public. */
   readonly #madePublic = new Set<Content>()
   #wishes: Wish[] = []
@@ -149,6 +154,15 @@ export class Model {
 
   isWanted(content: Content): boolean {
     return this.pins.some((pin) => partsOf(pin.content).includes(content))
+  }
+
+  isSharded(content: Content): boolean {
+    return this.pins.some((pin) => pin.content === content && pin.isSharded)
+  }
+
+  /** Its shards have a number of copies, so it cannot go to all peers. */
+  isSpread(content: Content): boolean {
+    return this.isSharded(content) && this.pins.every((pin) => pin.content !== content || pin.copies > 0)
   }
 
   isPublic(content: Content): boolean {
@@ -260,6 +274,7 @@ export class Model {
     const keys = new Set(listed.map(keyOf))
     const findMissing = (): readonly Pin[] => this.pins.filter((pin) => !keys.has(keyOf(pin)))
 
+    for (const pin of listed) this.#checkShards(pin, wishes)
     for (const pin of listed) this.#checkChange(pin, wishes)
     for (const pin of listed) this.state.pins.set(keyOf(pin), pin)
 
@@ -279,8 +294,20 @@ export class Model {
     this.#noteContent()
   }
 
+  /** Shards belong to the content, so all its pins get them together. */
+  #checkShards(pin: Pin, wishes: readonly Wish[]): void {
+    const { content, isSharded } = pin
+    const asked = wishes.find((wish) => wish.content === content)?.shards
+    const isNeeded = this.isSharded(content) || asked === 'needed'
+
+    assert(isSharded || !isNeeded, `a pin lacks shards: ${describe(pin)}`)
+    assert(!isSharded || isNeeded || asked || content === 'archive', `a pin has got shards unasked: ${describe(pin)}`)
+    if (isSharded) this.onceSharded.add(content)
+  }
+
   #checkChange(pin: Pin, wishes: readonly Wish[]): void {
-    const before = this.state.pins.get(keyOf(pin))
+    const known = this.state.pins.get(keyOf(pin))
+    const before = known && { ...known, isSharded: pin.isSharded }
     if (JSON.stringify(before) === JSON.stringify(pin)) return
 
     const isDecision = JSON.stringify(before) === JSON.stringify({ ...pin, visibility: 'private', isUndecided: true })
@@ -361,8 +388,8 @@ export function keyOf({ name, content, createdMs }: Pin): string {
   return `${name} ${content} ${createdMs}`
 }
 
-export function describe({ content, name, visibility, isUndecided }: Pin): string {
-  return `${content} as ${name} (${isUndecided ? 'undecided' : visibility})`
+export function describe({ content, name, visibility, isUndecided, isSharded }: Pin): string {
+  return `${content} as ${name} (${isUndecided ? 'undecided' : visibility}${isSharded ? ', sharded' : ''})`
 }
 
 function means({ name, content, createdMs }: Wish, pin: Pin): boolean {

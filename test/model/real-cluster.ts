@@ -40,6 +40,7 @@ interface RequestLine {
   readonly visibility?: string
   readonly replication_factor_max: number
   readonly partial: boolean
+  readonly sharded?: boolean
   readonly expire_at: string
   readonly keep: number
   readonly source: string
@@ -65,9 +66,9 @@ export class RealCluster implements AsyncDisposable {
     this.peer = cluster.peers[0]
   }
 
-  static async start(size: number, settings: Settings = {}): Promise<RealCluster> {
-    const usual = { 'api.maxRequestsPerSecond': 1_000_000, 'backups.keep': 0 }
-    return new RealCluster(await startCluster(size, { settings: { ...usual, ...settings } }))
+  static async start(peers: number | readonly Settings[]): Promise<RealCluster> {
+    const settings = { 'api.maxRequestsPerSecond': 1_000_000, 'backups.keep': 0 }
+    return new RealCluster(await startCluster(peers, { settings }))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -114,7 +115,10 @@ export class RealCluster implements AsyncDisposable {
   /** The pins that a user sees, except those of the public list and the stranger. */
   async readRequests(user: User): Promise<readonly RequestLine[]> {
     const all = await this.read<RequestLine>(user, 'GET /requests?consistency=linearizable')
-    return all.filter(({ owner, cid }) => !OTHER_OWNERS.has(owner) || findContent(cid) !== undefined)
+    return all.filter(
+      ({ owner, cid }) =>
+        !(OTHER_OWNERS.has(owner) || isShardOfVolunteer(owner, cid)) || findContent(cid) !== undefined,
+    )
   }
 
   async list(): Promise<readonly Listed[]> {
@@ -137,6 +141,23 @@ export class RealCluster implements AsyncDisposable {
       stored.push(...open.filter((_, at) => has[at]))
     }
     return new Set(stored)
+  }
+
+  /** The number of peers that have the rarest block of this content. */
+  async countCopies(content: Content): Promise<number> {
+    const cids = BYTES[content].blocks.map(({ cid }) => cid)
+    const stores = await Promise.all(this.peers.map(({ cluster }) => cluster.content.has(cids, { blocks: true })))
+    return Math.min(...cids.map((_, at) => stores.filter((has) => has[at]).length))
+  }
+
+  /** A CAR file with the top of this sharded content, which includes the lists of its shards. */
+  async exportTop(content: Content): Promise<Uint8Array> {
+    const { cluster, urls, tokens } = this.peer
+    const [record] = (await cluster.find([CID.parse(cidOf(content))])).records
+    const headers = { authorization: `Bearer ${tokens.root}` }
+    const response = await fetch(`${urls.api}/ipfs/${String(record?.pin.shards?.[0])}?format=car`, { headers })
+    assert(response.ok, `the top of a pin cannot be read: ${content} gives ${response.status}`)
+    return await response.bytes()
   }
 
   async restart(): Promise<void> {
@@ -171,6 +192,11 @@ export function describeResponse({ status, text, trailers }: RawResponse): strin
   return `${status} ${trailers['x-stream-error'] || text.trim().slice(0, 400)}`
 }
 
+/** A shard is a block of dag-cbor. */
+function isShardOfVolunteer(owner: string, cid: string): boolean {
+  return owner === 'follow:volunteer' && cid.startsWith('bafyrei')
+}
+
 function lineToPin(line: RequestLine): Pin {
   const name = `${line.owner || 'local'}/${line.name}` as const
   const content = findContent(line.cid) ?? assert.fail(`a pin has content that nobody gave: ${line.cid} as ${name}`)
@@ -185,6 +211,7 @@ function lineToPin(line: RequestLine): Pin {
     isUndecided: line.visibility === 'undecided' && content !== 'absent',
     copies: line.replication_factor_max,
     isPartial: line.partial,
+    isSharded: line.sharded === true,
     expiresMs: expiresMs > 0 ? expiresMs : Infinity,
   }
 }

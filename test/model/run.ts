@@ -10,7 +10,7 @@ import * as removals from './actions/removals.ts'
 import * as sharing from './actions/sharing.ts'
 import * as versions from './actions/versions.ts'
 import { checkPins, checkReads, checkStore, describeReads, READS } from './checks.ts'
-import { STORE_BYTES } from './contents.ts'
+import { DISK_BYTES } from './contents.ts'
 import { checkFollower } from './follower-checks.ts'
 import { describe } from './model.ts'
 import { describeResponse, isSuccess, RealCluster } from './real-cluster.ts'
@@ -19,6 +19,7 @@ import { World } from './world.ts'
 
 const ACTIONS: Readonly<Record<Kind, Action>> = { ...versions, ...names, ...removals, ...sharing, ...operation }
 const STEPS_PER_TURN = 3
+const NO_ROOM_AT_LEADER = /all peers together|all peers are full|it has room for/u
 
 export interface RunOptions {
   readonly peers: number
@@ -29,6 +30,8 @@ export interface RunOptions {
 export interface Taken {
   readonly step: Step
   outcome: 'accepted' | 'refused' | 'failed'
+  /** A pin was sharded after this step. */
+  hasShards?: boolean
 }
 
 export interface Run {
@@ -41,7 +44,8 @@ export interface Run {
 }
 
 export async function runSteps(steps: readonly Step[], { peers, timeoutMs }: RunOptions): Promise<Run> {
-  await using world = new World(await RealCluster.start(peers, { 'ipfs.storageMax': `${STORE_BYTES}B` }), timeoutMs)
+  const disks = DISK_BYTES.slice(0, peers).map((bytes) => ({ 'ipfs.storageMax': `${bytes}B` }))
+  await using world = new World(await RealCluster.start(disks), timeoutMs)
   const taken: Taken[] = []
 
   try {
@@ -65,12 +69,13 @@ async function takeStep(world: World, step: Step, taken: Taken[]): Promise<void>
   const entry: Taken = { step, outcome: 'failed' }
   taken.push(entry)
 
-  entry.outcome = await carryOut(step.kind, plan)
+  entry.outcome = await carryOut(world, step.kind, plan)
 
   // Another peer may get the checks, and then the next step.
   home.turnTo(choices.peer)
   await checkPins(world)
   await checkStore(world)
+  entry.hasShards = model.pins.some(({ isSharded }) => isSharded)
 
   // Reads cost most of the time. So they follow each change, and otherwise take turns.
   const turn = taken.length / STEPS_PER_TURN
@@ -81,16 +86,24 @@ async function takeStep(world: World, step: Step, taken: Taken[]): Promise<void>
   )
 }
 
-async function carryOut(kind: Kind, plan: Plan): Promise<Taken['outcome']> {
+async function carryOut(world: World, kind: Kind, plan: Plan): Promise<Taken['outcome']> {
   const forbidden = findReason(plan.mustRefuse)
-  const response = await plan.send()
+  const reason = forbidden ?? findReason(plan.mayRefuse)
+  let response = await plan.send()
+
+  // After a removal or a jump of the clock, the leader knows the room only some seconds later.
+  await world.eventually(async (attempt) => {
+    if (attempt > 0) response = await plan.send()
+    if (!response || isSuccess(response) || reason !== undefined) return
+
+    const refusal = describeResponse(response)
+    const lacksRoom = NO_ROOM_AT_LEADER.test(refusal) || (response.status === 507 && world.home.peers.length > 1)
+    assert(!lacksRoom, `${kind} must find room: ${refusal}`)
+  })
 
   if (response && !isSuccess(response)) {
     const isExplained = response.status !== 500 || kind.endsWith('ByProxy')
-    assert(
-      isExplained && (forbidden ?? findReason(plan.mayRefuse)),
-      `${kind} must succeed: ${describeResponse(response)}`,
-    )
+    assert(isExplained && reason, `${kind} must succeed: ${describeResponse(response)}`)
     return 'refused'
   }
 

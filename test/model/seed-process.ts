@@ -1,7 +1,7 @@
 /** The child process of a campaign. It runs each seed that it gets. */
 import { type Run, runSteps } from './run.ts'
 import { shrink } from './shrink.ts'
-import { generateSteps } from './steps.ts'
+import { countPeers, generateSteps } from './steps.ts'
 
 const STEPS_PER_SEED = 400
 /** A busy machine must not cause a failure. A search for a shorter list expects failures, so it waits less. */
@@ -20,7 +20,7 @@ export interface SeedResult extends Run {
 }
 
 async function runSeed({ seed, shrinks }: Job): Promise<SeedResult> {
-  const peers = seed % 20 === 0 ? 3 : 1
+  const peers = countPeers(seed)
   const run = await runSteps(generateSteps(seed, STEPS_PER_SEED), { peers, timeoutMs: TIMEOUT_MS.first })
   if (run.failure === undefined || !shrinks) return { ...run, seed, peers }
 

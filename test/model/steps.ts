@@ -21,6 +21,7 @@ export interface Choices {
   readonly visibility?: Visibility
   readonly keep?: number
   readonly copies?: number
+  readonly shard?: true
   readonly source?: string
   readonly ifNewest?: Content | 'none'
   readonly expires?: true
@@ -171,6 +172,20 @@ const CROWDED: readonly Step[] = [
   { kind: 'publishList' },
   { kind: 'poll' },
 ]
+/** In each fifth seed, half of the uploads get one of these choices. */
+const SHARDED: readonly Partial<Choices>[] = [{ shard: true }, { shard: true, copies: 1 }]
+/** Three peers also get these choices. */
+const SPREAD: readonly Partial<Choices>[] = [
+  { shard: true, copies: 2 },
+  { content: 'archive', copies: 1 },
+  { content: 'archive', copies: 2 },
+]
+/** Three peers begin with an upload that the smallest peer must pass on, and with one that needs shards. */
+const POOLED: readonly Step[] = [
+  { kind: 'add', name: 'docs', content: 'archive', copies: 1 },
+  { kind: 'unpin', content: 'archive' },
+  { kind: 'add', name: 'docs', content: 'archive', copies: 2 },
+]
 const FOR_FOLLOWERS = new Set<Kind>(['poll', 'passDays', 'restore', 'publishList', 'deny', 'denyAtFriend'])
 
 /** An odd seed leaves out some kinds of steps, and prefers others. The full mix would undo many states at once. */
@@ -199,11 +214,20 @@ export function generateSteps(seed: number, count: number): Step[] {
   if (isObstructed) return [...OBSTRUCTED, ...steps]
   if (seed % 20 === 14) return [...FOLLOWED, ...WENT_BACK, ...steps]
   if (seed % 20 === 18) return [...CROWDED, ...steps]
-  return isFollowed ? [...FOLLOWED, ...steps] : steps
+  if (seed % 5 !== 0) return isFollowed ? [...FOLLOWED, ...steps] : steps
+
+  const isPool = countPeers(seed) > 1
+  const placings = sample(oneIn(2, ...SHARDED, ...(isPool ? SPREAD : [])), count)
+  const placed = steps.map((step, at) => (['add', 'addCar'].includes(step.kind) ? { ...step, ...placings[at] } : step))
+  return isPool ? [...POOLED, ...placed] : placed
+}
+
+export function countPeers(seed: number): number {
+  return seed % 20 === 0 ? 3 : 1
 }
 
 function createChoices(mainUser: User): {
-  readonly [Field in keyof Choices]-?: fc.Arbitrary<Choices[Field] | undefined>
+  readonly [Field in Exclude<keyof Choices, 'shard'>]: fc.Arbitrary<Choices[Field] | undefined>
 } {
   const small = fc.constantFrom('red', 'red', 'green', 'green', 'blue', 'album', 'pair', 'secret', 'empty', 'absent')
 

@@ -24,6 +24,8 @@ export class World implements AsyncDisposable {
   readonly follower = new FollowerModel(this.model)
   readonly ipnsNames = new Map<'ipns' | 'list', string>()
   backupFile: Uint8Array | undefined
+  /** The tops of the sharded pins in the backup. */
+  backupTops: readonly Uint8Array[] = []
   readonly #timeoutMs: number
 
   /** @param timeoutMs - the real time that background work may take. */

@@ -7,7 +7,7 @@ import { DAY_MS, isUnnamed } from '../model.ts'
 import { isSuccess } from '../real-cluster.ts'
 import { isResponsible, nameOf } from '../steps.ts'
 import { type Action, chooseVersion, lacksRightToChange, settingsQuery } from './action.ts'
-import { canSend, fits, provide } from './space.ts'
+import { cannotPlace, canSend, fits, provide } from './space.ts'
 
 /** Users see and read only their own pins. A read of unknown content must not make it public later. */
 export const read: Action = ({ home, model }, { user, content }) => {
@@ -56,6 +56,7 @@ export const importLine: Action = (world, choices) => {
       'the name has settings': clashes && !model.versions(name).some((pin) => pin.content === content),
     },
     mayRefuse: {
+      ...cannotPlace(world, content, model.settings(name).copies),
       'the name has settings, and this content': clashes,
       'the name is published': [...model.state.sites.values()].includes(name) && !merge,
       'a public name would become empty': content === 'empty' && model.settings(name).visibility === 'public',
@@ -93,7 +94,8 @@ export const importExport: Action = ({ home, model }, { user }) => {
 }
 
 /** `pinset pin set`. A change of the newest version also changes the settings of its name. */
-export const change: Action = ({ home, model }, given) => {
+export const change: Action = (world, given) => {
+  const { home, model } = world
   const pin = chooseVersion(model, given)
   if (pin === undefined) return undefined
 
@@ -106,6 +108,7 @@ export const change: Action = ({ home, model }, given) => {
   return {
     mustRefuse: lacksRightToChange(user, pin.name),
     mayRefuse: {
+      ...cannotPlace(world, pin.content, copies ?? pin.copies),
       'a file .env would become public': mayPublish && pin.content === 'secret' && !allowSecrets,
       'absent content cannot be checked': mayPublish && pin.content === 'absent',
       'only the newest version has a retention': keep !== undefined && !isNewest,

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 
 import { folderToCar } from '../../peers/index.ts'
-import { cidOf, STORE_BYTES } from '../contents.ts'
+import { cidOf, CONTENTS, STORE_BYTES } from '../contents.ts'
 import { checkFollower } from '../follower-checks.ts'
 import { DAY_MS } from '../model.ts'
 import { isSuccess } from '../real-cluster.ts'
@@ -59,6 +59,9 @@ export const backUp: Action = (world) => ({
   async send() {
     world.backupFile = await buffer(world.home.peer.cluster.backup())
     world.model.backup = structuredClone(world.model.state)
+
+    const sharded = CONTENTS.filter((content) => world.model.isSharded(content))
+    world.backupTops = await Promise.all(sharded.map((content) => world.home.exportTop(content)))
   },
 })
 
@@ -67,6 +70,8 @@ export const restore: Action = (world) => {
   const { home, model, follower, backupFile } = world
   const { backup } = model
   if (backup === undefined || backupFile === undefined) return undefined
+  // The new peer is alone, and has no room for the archive.
+  if ([...backup.pins.values()].some(({ content }) => content === 'archive')) return undefined
 
   return {
     async send() {
@@ -78,6 +83,7 @@ export const restore: Action = (world) => {
 
       const contents = [...new Set(model.pins.map(({ content }) => content))].filter((content) => content !== 'absent')
       for (const content of contents) await home.supply(content)
+      for (const top of world.backupTops) await home.addCar('root', top, { 'no-pin': true })
       await home.ask('root', 'POST /pins/retry', { json: { cids: contents.map(cidOf) } })
     },
   }

@@ -6,6 +6,7 @@ import { describe, ownerOf } from '../model.ts'
 import { type Choices, isResponsible, nameOf } from '../steps.ts'
 import type { World } from '../world.ts'
 import { type Action, chooseVersion, lacksRightToChange, type Plan } from './action.ts'
+import { cannotPlace } from './space.ts'
 
 export const remove: Action = ({ home, model }, choices) => {
   const pin = chooseVersion(model, choices)
@@ -54,7 +55,8 @@ export const prune: Action = ({ home, model }, choices) => {
 }
 
 /** What was removed in the last seven days is listed. It comes back private, and removes nothing. */
-export const bringBack: Action = ({ home, model }, { user, age }) => {
+export const bringBack: Action = (world, { user, age }) => {
+  const { home, model } = world
   const removed = [...model.state.removed.keys()]
     .filter(({ name, content }) => !model.versions(name).some((pin) => pin.content === content))
     .toReversed()
@@ -64,9 +66,11 @@ export const bringBack: Action = ({ home, model }, { user, age }) => {
   const { name, content } = pin
   const { visibility, keep } = model.settings(name)
   const versions = model.versions(name)
+  const shards = model.onceSharded.has(content) ? 'allowed' : undefined
   return {
     mustRefuse: { ...lacksRightToChange(user, name), 'the content has never arrived': content === 'absent' },
     mayRefuse: {
+      ...cannotPlace(world, content, pin.copies),
       'the content is deleted': !model.stored.has(content),
       'the content is denied': model.state.denied.has(content),
       'the quota is used up': model.room(name) <= 0,
@@ -82,7 +86,7 @@ export const bringBack: Action = ({ home, model }, { user, age }) => {
 
       return await home.ask(user, `POST /removed/${line.id}`, { query: { owner: query.owner } })
     },
-    onSuccess: () => model.wish({ name, content, is: 'present', visibility: 'private' }),
+    onSuccess: () => model.wish({ name, content, is: 'present', visibility: 'private', shards }),
   }
 }
 

@@ -2,6 +2,7 @@
 import { cidOf } from '../contents.ts'
 import { type Content, type Model, partsOf } from '../model.ts'
 import type { World } from '../world.ts'
+import type { Reasons } from './action.ts'
 
 export function isFilm(content: Content): boolean {
   return content === 'film' || content === 'sequel'
@@ -17,7 +18,16 @@ export function mayFillStore({ home, model }: World): boolean {
 }
 
 export function canSend(world: World, content: Content): boolean {
+  if (content === 'archive') return world.home.peers.length > 1
   return !isFilm(content) || mayFillStore(world)
+}
+
+/** @param copies - undefined or -1: on all peers. */
+export function cannotPlace({ home, model }: World, content: Content, copies = -1): Reasons {
+  return {
+    'there are too few peers': copies > home.peers.length,
+    'sharded content cannot go to all peers': copies === -1 && model.isSpread(content),
+  }
 }
 
 /** No outside node has the content of a pin by CID. So its blocks are uploaded first, unless the store has them. */

@@ -1,11 +1,11 @@
 /** All ways to write a version. They have the same promises, in `planVersion`. */
 import { blocksToCar, multipart, type RawRequest } from '../../peers/index.ts'
 import { BYTES, cidOf } from '../contents.ts'
-import { type Content, isUnnamed } from '../model.ts'
+import { type Content, isUnnamed, type Model, type Wish } from '../model.ts'
 import { type Choices, nameOf } from '../steps.ts'
 import type { World } from '../world.ts'
 import { type Action, chooseVersion, lacksRightToAdd, lacksRightToChange, type Plan, settingsQuery } from './action.ts'
-import { canSend, fits, isFilm, provide } from './space.ts'
+import { cannotPlace, canSend, fits, isFilm, provide } from './space.ts'
 
 const AS_FOLDER = { 'wrap-with-directory': true, 'cid-version': 1 }
 
@@ -135,6 +135,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
   const setsOptions = [choices.visibility, choices.keep, choices.copies, choices.expires].some(
     (each) => each !== undefined,
   )
+  const shards = way === 'upload' ? expectShards(model, choices) : undefined
 
   return {
     mustRefuse: {
@@ -149,6 +150,9 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
         user === 'ci' && newest !== undefined && (keep ?? 0) !== (settings.keep ?? 0),
     },
     mayRefuse: {
+      ...cannotPlace(world, content, copies),
+      'an upload needs room also for known blocks':
+        way === 'upload' && content === 'archive' && model.isWanted(content),
       'the content is denied, but has a pin': isDenied,
       'the quota is used up': model.room(name) <= 0,
       'private content would become public unasked': publishes && !mayPublish,
@@ -169,6 +173,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
     async send() {
       if (way === 'cid') await provide(world, content)
       else if (isFilm(content) && (fits(model, content) || mayShareBlocks)) model.giveUpRemovedContent()
+      if (content === 'archive') model.giveUpRemovedContent()
       return await send()
     },
     onSuccess() {
@@ -186,11 +191,18 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
         is: 'newest',
         visibility: isKept ? undefined : visibility,
         copies,
+        shards,
         keep: model.settings(name).keep,
         ...permissions,
       })
     },
   }
+}
+
+/** The next uploads of a name get shards too. Content that has a pin already may keep its form. */
+function expectShards(model: Model, choices: Choices): Wish['shards'] {
+  if (choices.shard && !model.pins.some(({ content }) => content === choices.content)) return 'needed'
+  return model.newest(nameOf(choices))?.isSharded ? 'allowed' : undefined
 }
 
 /** A token that only adds makes no name public. */
@@ -226,6 +238,7 @@ function versionQuery(choices: Choices) {
     owner,
     source,
     partial,
+    shard: choices.shard,
     'if-newest': ifNewest === undefined || ifNewest === 'none' ? ifNewest : cidOf(ifNewest),
     'expire-in': choices.expires && '3d',
     'allow-empty': choices.allowEmpty,
