@@ -22,7 +22,7 @@ async function add(peer: TestPeer, name: string, options = ''): Promise<File> {
 }
 
 const stores = (folder: string, { cid, bytes }: File): boolean =>
-  new StoredFiles(folder).missing(cid, new Map([['', bytes]])).length === 0
+  new StoredFiles([folder]).missing(cid, new Map([['', bytes]])).length === 0
 const statusOn = async (peer: TestPeer, { cid }: File): Promise<string | undefined> =>
   (await peer.statuses(cid))[peer.runFile.peerId]
 const becomes = (peer: TestPeer, file: File, status: string): Promise<boolean> =>

@@ -4,7 +4,8 @@
  * The judge reads the packs itself, and compares the files with their sources. It checks after each round:
  *
  * 1. No file is lost. Each round takes bytes from only one peer, so a good copy was always left.
- * 2. After a scrub, each peer that reports `pinned` has all files.
+ * 2. After a scrub, each peer that reports `pinned` has all files. For a sharded pin, each block has the reported number
+ *    of copies.
  * 3. The cluster repairs every pin to two good copies.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -15,8 +16,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { must } from '../../../packages/ipfs-connector/test/samples.ts'
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
-import { damage, killDuring, nodeDirectory, SETTINGS } from './content-faults.ts'
-import { FACTOR, PEERS, planOf, type Round, shuffled } from './content-plan.ts'
+import { damage, killDuring, nodeDirectory, PoolCluster, SETTINGS } from './content-faults.ts'
+import { FACTOR, isPool, PEERS, planOf, POOL, type Round, shuffled } from './content-plan.ts'
 import { type Files, StoredFiles } from './stored-files.ts'
 
 const FIRST_FOLDERS = 3
@@ -42,6 +43,9 @@ interface Folder {
   readonly name: string
   readonly cid: string
   readonly files: Files
+  readonly isSharded: boolean
+  /** In a pool, each version has at least this size. */
+  readonly poolBytes?: number | undefined
 }
 
 /** A promise is broken. Waiting does not help. */
@@ -53,7 +57,7 @@ export async function runContentCampaign(options: ContentCampaignOptions): Promi
   const beginMs = performance.now()
   const seconds = (): string => `${((performance.now() - beginMs) / 1000).toFixed(1)} s`
   Object.assign(process.env, SETTINGS)
-  await using cluster = await TestCluster.of(PEERS)
+  await using cluster = await (isPool(seed) ? PoolCluster : TestCluster).of(PEERS)
   process.env['XDG_CACHE_HOME'] = join(cluster.directory, 'cache')
   const campaign = new Campaign(cluster, print)
   try {
@@ -91,6 +95,13 @@ class Campaign {
   }
 
   async begin(random: Random): Promise<void> {
+    if (this.#cluster instanceof PoolCluster) {
+      for (const poolBytes of [POOL.wholeBytes, POOL.shardedBytes]) {
+        await this.#adding(random, [], { poolBytes })(this.#cluster.peer(1))
+      }
+      return await this.checkRepair()
+    }
+
     const adds = Array.from({ length: FIRST_FOLDERS }, () => {
       const [peer, ...others] = shuffled(random, this.#cluster.peers) as [TestPeer, ...TestPeer[]]
       return this.#adding(random, others.slice(0, FACTOR))(peer)
@@ -102,7 +113,8 @@ class Campaign {
   async play(round: Round): Promise<void> {
     const { random, operation } = round
     const { peers } = this.#cluster
-    const folder = must(shuffled(random, [...this.#folders.values()])[0])
+    const folders = shuffled(random, [...this.#folders.values()])
+    const folder = folders.find(({ isSharded }) => isSharded && random.chance(0.6)) ?? must(folders[0])
     const holders = shuffled(random, await this.#reporting(folder)) as [TestPeer, ...TestPeer[]]
     const others = shuffled(random, peers).filter((peer) => !holders.includes(peer))
     const [source, target] = [holders.at(-1), others[0]] as [TestPeer, TestPeer]
@@ -110,14 +122,17 @@ class Campaign {
     const targets = [target, random.chance(0.5) ? holders[0] : (others[1] ?? source)]
     const victim = round.victim === 'source' || operation === 'remove' ? source : target
     const operate = this.#operation(round, folder, targets)
-    this.#print(`  ${folder.name} is on ${namesOf(holders)}; the targets are ${namesOf(targets)}`)
+    this.#print(
+      `  ${folder.isSharded ? 'a shard of ' : ''}${folder.name} is on ${namesOf(holders)}; the targets are ${namesOf(targets)}`,
+    )
 
     const isLimit = round.fault === 'reach the storage limit'
     await damage(round, isLimit ? [target] : holders)
+    if (operation === 'replace') await this.#remove(source, folder)
     await this.#collect()
     let isDone = false
     // The operation goes on after the kill, if it can.
-    const attempt = operate(operation.startsWith('add') ? source : (others.at(-1) ?? source)).then(
+    const attempt = operate(operation === 'move' || operation === 'remove' ? (others.at(-1) ?? source) : source).then(
       () => {
         isDone = true
         return this.#collect()
@@ -127,7 +142,7 @@ class Campaign {
     const patience = delay(2 * PATIENCE_MS, undefined, { ref: false })
     this.#print(`  ${await killDuring(round, victim, Promise.race([attempt, patience]))}`)
     await Promise.race([attempt, delay(DOWN_MS, undefined, { ref: false })])
-    if (isLimit && target.isReady) await target.kill() // its next start has no limit
+    if (isLimit && target.isReady) await target.kill() // its next start has its usual limit
     await Promise.all(peers.filter(({ isReady }) => !isReady).map((peer) => peer.start()))
     const error = await attempt
     if (error instanceof Violation) throw error
@@ -141,6 +156,7 @@ class Campaign {
   /** @returns a function that may run again after a failure. */
   #operation({ operation, random }: Round, folder: Folder, targets: TestPeer[]): (peer: TestPeer) => Promise<void> {
     if (operation === 'add') return this.#adding(random, targets)
+    if (operation === 'replace') return this.#adding(random, targets, { poolBytes: folder.poolBytes })
     if (operation === 'add a version') {
       const add = this.#adding(random, targets, folder)
       return async (peer) => {
@@ -164,40 +180,41 @@ class Campaign {
         ).catch(() => {}) // after a kill, the cluster may keep the old peers
       }
     }
-    return async (peer) => {
-      if (this.#folders.size > 1) this.#folders.delete(folder.name)
-      if (this.#folders.has(folder.name)) return // the last folder stays
-      if ((await peer.pins()).has(folder.cid)) await call(peer, 'DELETE', `/pins/${folder.cid}`)
-      await until('the removal', async () => {
-        await this.#collect()
-        return (await this.#reporting(folder).catch(() => [])).length === 0
-      })
-    }
+    return (peer) => this.#remove(peer, folder)
+  }
+
+  async #remove(peer: TestPeer, folder: Folder): Promise<void> {
+    if (this.#folders.size > 1) this.#folders.delete(folder.name)
+    if (this.#folders.has(folder.name)) return // the last folder stays
+    if ((await peer.pins()).has(folder.cid)) await call(peer, 'DELETE', `/pins/${folder.cid}`)
+    await until('the removal', async () => {
+      await this.#collect()
+      return (await this.#reporting(folder).catch(() => [])).length === 0
+    })
   }
 
   /** Writes a new folder, or a version that shares most of its files with the old one. */
-  #adding(random: Random, targets: readonly TestPeer[], old?: Folder): (peer: TestPeer) => Promise<void> {
-    if (old === undefined) this.#added += 1
-    const name = old?.name ?? `folder-${this.#added}`
-    const files = new Map([...(old?.files ?? [])].filter(() => random.chance(0.6)))
-    for (const bytes of [0, random.between(1e6, 3e6), ...Array.from({ length: 40 }, () => random.int(9000))]) {
-      const id = random.int(2 ** 30)
-      files.set(`${id % 4}/${id}`, Buffer.from(bytesOf(String(id), Math.floor(bytes))))
-    }
+  #adding(random: Random, targets: readonly TestPeer[], old: Partial<Folder> = {}): (peer: TestPeer) => Promise<void> {
+    const { poolBytes } = old
+    if (old.name === undefined) this.#added += 1
+    const name = old.name ?? `folder-${this.#added}`
+    const files = createFiles(random, old)
     const path = join(this.#cluster.directory, 'sources', name)
     rmSync(path, { recursive: true, force: true })
     for (const [file, bytes] of files) {
       mkdirSync(dirname(join(path, file)), { recursive: true })
       writeFileSync(join(path, file), bytes)
     }
-    const flags = ['--replication', String(FACTOR), '--allocations', namesOf(targets, ',')]
-    if (random.chance(0.5)) flags.push('--raw-leaves')
+    const flags = ['--replication', String(FACTOR)]
+    if (poolBytes === undefined) flags.push('--allocations', namesOf(targets, ','))
+    // A pool has no room for a version that shares no blocks.
+    if (poolBytes === undefined ? random.chance(0.5) : poolBytes === POOL.wholeBytes) flags.push('--raw-leaves')
     return async (peer) => {
-      const folder = { name, files, cid: (await peer.must('add', '--quieter', ...flags, path)).trim() }
+      const cid = (await peer.must('add', '--quieter', ...flags, path)).trim()
+      const folder = { name, files, cid, poolBytes, isSharded: poolBytes === POOL.shardedBytes }
       this.#folders.set(name, folder)
       // `add` promises two copies on disk.
-      const count = (): number => this.#cluster.peers.filter((each) => this.#missing(folder, each).length === 0).length
-      if (count() < FACTOR) throw new Violation(`add has succeeded with ${count()} good copies of ${name}`)
+      if (!this.#hasCopies(folder, FACTOR)) throw new Violation(`add has succeeded with too few good copies of ${name}`)
     }
   }
 
@@ -221,7 +238,7 @@ class Campaign {
 
   checkNothingIsLost(): void {
     for (const folder of this.#folders.values()) {
-      const lost = this.#missing(folder, ...this.#cluster.peers)
+      const lost = this.#missing(folder, this.#cluster.peers)
       if (lost.length > 0) throw new Violation(`no peer has these files of ${folder.name} any more: ${lost.join(' ')}`)
     }
   }
@@ -230,18 +247,33 @@ class Campaign {
     for (const folder of this.#folders.values()) {
       await repeat(`two good copies of ${folder.name}`, async () => {
         const peers = await this.#reporting(folder)
-        for (const peer of peers) {
-          const missing = this.#missing(folder, peer)
-          if (missing.length > 0 && (await this.#reporting(folder)).includes(peer)) {
-            throw new Violation(`${peer.name} reports ${folder.name} as pinned, but lacks ${missing.join(' ')}`)
-          }
-        }
+        await this.#checkReports(folder, peers)
         const statuses = Object.values(await this.#cluster.peer(1).statuses(folder.cid))
         const isSettled = statuses.every((status) => status === 'pinned' || status === 'remote')
         if (peers.length !== FACTOR || !isSettled) throw new Error(`the statuses are ${statuses.join(', ')}`)
       })
     }
     this.checkNothingIsLost()
+  }
+
+  async #checkReports(folder: Folder, peers: readonly TestPeer[]): Promise<void> {
+    // A full pool may also shard a small folder.
+    const { shards } = JSON.parse(await call(this.#cluster.peer(1), 'GET', `/pins/${folder.cid}`)) as {
+      shards?: object
+    }
+    if (shards) {
+      const copies = Math.min(peers.length, FACTOR)
+      if (this.#hasCopies(folder, copies) || (await this.#reporting(folder)).length < copies) return
+      throw new Violation(`each shard of ${folder.name} is reported on ${copies} peers, but some blocks are on fewer`)
+    }
+    if (folder.isSharded) throw new Violation(`${folder.name} is larger than any disk, but has no shards`)
+
+    for (const peer of peers) {
+      const missing = this.#missing(folder, [peer])
+      if (missing.length > 0 && (await this.#reporting(folder)).includes(peer)) {
+        throw new Violation(`${peer.name} reports ${folder.name} as pinned, but lacks ${missing.join(' ')}`)
+      }
+    }
   }
 
   /**
@@ -261,21 +293,42 @@ class Campaign {
     return folders.reduce((sum, { files }) => sum + files.size, 0)
   }
 
-  /** The peers that report the folder as pinned. */
+  /** The peers that report the folder, or its weakest shard, as pinned. */
   async #reporting({ cid }: Folder): Promise<TestPeer[]> {
     const { peers } = this.#cluster
     const statuses = await (peers.find(({ isReady }) => isReady) as TestPeer).statuses(cid)
     return peers.filter((peer) => statuses[this.#ids.get(peer) ?? ''] === 'pinned')
   }
 
-  #missing({ cid, files }: Folder, ...peers: readonly TestPeer[]): string[] {
+  /** Outside of a pool, each copy must be whole on one peer. */
+  #hasCopies(folder: Folder, copies: number): boolean {
+    const { peers } = this.#cluster
+    if (folder.poolBytes !== undefined) return this.#missing(folder, peers, copies).length === 0
+    return peers.filter((peer) => this.#missing(folder, [peer]).length === 0).length >= copies
+  }
+
+  #missing({ cid, files }: Folder, peers: readonly TestPeer[], copies = 1): string[] {
     let missing = [...files.keys()]
     for (let reads = 0; reads < READS && missing.length > 0; reads += 1) {
-      const now = new Set(new StoredFiles(...peers.map(nodeDirectory)).missing(cid, files))
+      const now = new Set(new StoredFiles(peers.map(nodeDirectory), copies).missing(cid, files))
       missing = missing.filter((path) => now.has(path))
     }
     return missing
   }
+}
+
+function createFiles(random: Random, { files: old, poolBytes }: Partial<Folder>): Files {
+  const files = new Map([...(old ?? [])].filter(() => random.chance(poolBytes === undefined ? 0.6 : 0.85)))
+  const add = (bytes: number): void => {
+    const id = random.int(2 ** 30)
+    files.set(`${id % 4}/${id}`, Buffer.from(bytesOf(String(id), Math.floor(bytes))))
+  }
+  const addLarge = (): void => add(random.between(1e5, 1.5e6))
+
+  const large = poolBytes === undefined ? [random.between(1e6, 3e6)] : []
+  for (const bytes of [0, ...large, ...Array.from({ length: 40 }, () => random.int(9000))]) add(bytes)
+  while (files.values().reduce((sum, { length }) => sum + length, 0) < (poolBytes ?? 0)) addLarge()
+  return files
 }
 
 /** Repeats the work until it succeeds, or finds a violation. */

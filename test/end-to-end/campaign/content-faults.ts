@@ -3,9 +3,9 @@ import { mkdirSync, rmSync, statSync, truncateSync, watch, writeFileSync } from 
 import { join } from 'node:path'
 
 import { packedBlocks, packFiles, rot } from '../../pack-files.ts'
-import { bytesOf, ipfsNodeOf, type TestPeer } from '../harness.ts'
+import { bytesOf, ipfsNodeOf, TestCluster, TestPeer } from '../harness.ts'
 import { killProcess } from '../processes.ts'
-import { type Round, shuffled } from './content-plan.ts'
+import { POOL, type Round, shuffled } from './content-plan.ts'
 
 /** Peers replace a dead or full peer quickly, so that pins move during the faults. */
 export const SETTINGS = { PINSET_CLUSTER_REPIN_AFTER: '3s' }
@@ -14,6 +14,23 @@ const SPARE_BYTES = 1_000_000
 
 export const nodeDirectory = ({ directory }: TestPeer): string => join(directory, 'ipfs')
 const blocksDirectory = (peer: TestPeer): string => join(nodeDirectory(peer), 'blocks')
+
+/** Its peers have small, unequal disks. */
+export class PoolCluster extends TestCluster {
+  protected override createPeer(name: string): TestPeer {
+    const peer = new SmallPeer(name, this.directoryOf(name))
+    peer.storageMax = `${POOL.diskMegabytes[this.peers.length]}MB`
+    return peer
+  }
+}
+
+class SmallPeer extends TestPeer {
+  storageMax = ''
+
+  override start(env: Readonly<Record<string, string>> = {}): Promise<void> {
+    return super.start({ PINSET_IPFS_STORAGE_MAX: this.storageMax, ...env })
+  }
+}
 
 /** Only the first holder loses bytes, so a good copy of everything is left. */
 export async function damage({ fault, random }: Round, holders: readonly [TestPeer, ...TestPeer[]]): Promise<void> {

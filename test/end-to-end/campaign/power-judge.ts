@@ -115,7 +115,7 @@ export class Judge {
 function incompleteOn(peer: TestPeer, items: readonly Item[]): Item[] {
   let incomplete = [...items]
   for (let reads = 0; reads < READS && incomplete.length > 0; reads += 1) {
-    const stored = new StoredFiles(join(peer.directory, 'ipfs'))
+    const stored = new StoredFiles([join(peer.directory, 'ipfs')])
     incomplete = incomplete.filter(({ cid, files }) => stored.missing(cid, files).length > 0)
   }
   return incomplete

@@ -14,12 +14,21 @@ const keyOf = (cid: CID): string => Buffer.from(cid.multihash.bytes).toString('h
 export class StoredFiles {
   readonly #blocks = new Map<string, Buffer>()
 
-  /** @param directories - of nodes. With several, a file may have its blocks in different ones. */
-  constructor(...directories: readonly string[]) {
+  /**
+   * @param directories - of nodes. With several, a file may have its blocks in different ones.
+   * @param copies - a block counts only if so many nodes have it.
+   */
+  constructor(directories: readonly string[], copies = 1) {
+    const holders = new Map<string, Set<string>>()
     for (const directory of directories) {
       try {
         for (const { cid, bytes, isSound } of packedBlocks(directory)) {
-          if (isSound) this.#blocks.set(keyOf(cid), bytes)
+          if (!isSound) continue
+
+          const key = keyOf(cid)
+          const nodes = holders.get(key) ?? new Set()
+          holders.set(key, nodes.add(directory))
+          if (nodes.size >= copies) this.#blocks.set(key, bytes)
         }
       } catch (error) {
         // The folder was wiped, or the node has just deleted a pack.
