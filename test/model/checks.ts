@@ -89,8 +89,9 @@ async function checkShards({ home, model }: World, content: Content): Promise<vo
 /** For each of `READS`, the facts on which its result depends. */
 export function describeReads(model: Model): readonly string[] {
   return READS.map((read) => {
-    if (read !== 'domain' && read !== 'ipns')
+    if (read !== 'domain' && read !== 'ipns') {
       return [model.isWanted(read), model.isServed(read), model.isSharded(read)].join()
+    }
 
     const name = model.state.sites.get(read)
     return JSON.stringify([model.promisedAt(read), name && model.versions(name)])

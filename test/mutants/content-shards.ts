@@ -33,7 +33,7 @@ export const shardMutants: readonly Mutant[] = [
     id: 'content-shard-lacks-peers',
     file: `${machine}/pin-table.ts`,
     find: 'needsMore && changes.some(lacksPeers)',
-    replace: 'needsMore && changes.every(lacksPeers)',
+    replace: '!needsMore && changes.some(lacksPeers)',
     harm: 'A request for more copies succeeds, but the shards get no further peers.',
     test,
   },

@@ -181,8 +181,8 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
   it('is complete again after an upload, also if the lists of its shards are lost', async () => {
     await using peer = await startPeer()
-    const files = randomFiles(4, 200_000)
-    const { '': root } = await peer.add('root', 'name=data&replication=1&shard=true&shard-size=300000', files)
+    const files = randomFiles(5, MB)
+    const { '': root } = await peer.add('root', 'name=data&replication=1&shard=true&shard-size=2000000', files)
     await peer.restore(await buffer(peer.cluster.backup()))
     await peer.ask('root', 'POST /cluster/resume')
 

@@ -327,7 +327,7 @@ function createFiles(random: Random, { files: old, poolBytes }: Partial<Folder>)
 
   const large = poolBytes === undefined ? [random.between(1e6, 3e6)] : []
   for (const bytes of [0, ...large, ...Array.from({ length: 40 }, () => random.int(9000))]) add(bytes)
-  while (files.values().reduce((sum, { length }) => sum + length, 0) < (poolBytes ?? 0)) addLarge()
+  while ([...files.values()].reduce((sum, { length }) => sum + length, 0) < (poolBytes ?? 0)) addLarge()
   return files
 }
 
