@@ -371,7 +371,7 @@ export class Wants {
     want.search = new AbortController()
     const { signal } = want.search
     const { shardOf } = want.session
-    // A volunteer may have only the shard, and other providers may announce only the root.
+    // A mirror may have only the shard, and other providers may announce only the root.
     const [ofRoot, ofBlock] = await Promise.all([
       shardOf && this.#search(shardOf, signal),
       this.#search(want.cid, signal),
