@@ -316,6 +316,7 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
 
   const storedBytes = await sumStoredBytes(root, {
     has: (cids) => destination.has(cids, { members: true }),
+    hasBlocks: (cids) => destination.has(cids, STORED_ANYWHERE),
     read: (cid) => readChecked(source, cid, root),
   })
   return { pin, expectedBytes: Math.max(0, (bytes ?? declaredBytes) - storedBytes) }

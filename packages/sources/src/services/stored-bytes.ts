@@ -7,8 +7,13 @@ import type { CID } from 'multiformats/cid'
 /** The search ends after so many blocks in a row that link to nothing stored. */
 const MAX_FRUITLESS_BLOCKS = 16
 const MAX_UNREAD = 10_000
-/** A smaller part may be a single block of data. */
+/** A smaller part may be a single block of data. It is searched only if it may be spread over members. */
 const MIN_SEARCHED_BYTES = 2 << 20
+
+interface Members extends Pick<DagSpaceComponents, 'has' | 'read'> {
+  /** Like `has`, but only for the first block of each DAG. */
+  readonly hasBlocks: DagSpaceComponents['has']
+}
 
 interface Part {
   readonly cid: CID
@@ -16,7 +21,7 @@ interface Part {
 }
 
 /** Searches the largest missing parts first, and trusts the sizes in their links. */
-export async function sumStoredBytes(root: CID, node: Pick<DagSpaceComponents, 'has' | 'read'>): Promise<number> {
+export async function sumStoredBytes(root: CID, node: Members): Promise<number> {
   const seen = new CidSet()
   let unread: Part[] = [{ cid: root, bytes: Infinity }]
   let storedBytes = 0
@@ -26,10 +31,11 @@ export async function sumStoredBytes(root: CID, node: Pick<DagSpaceComponents, '
     const bytesBefore = storedBytes
     const links = (await readParts(part.cid, node)).filter(({ cid }) => seen.add(cid))
     for await (const batch of inBatches(links, MAX_CIDS_ASKED)) {
-      const areStored = await node.has(batch.map(({ cid }) => cid))
+      const cids = batch.map(({ cid }) => cid)
+      const [areStored, areBegun] = await Promise.all([node.has(cids), node.hasBlocks(cids)])
       for (const [at, link] of batch.entries()) {
         if (areStored[at] === true) storedBytes += link.bytes
-        else if (link.bytes > MIN_SEARCHED_BYTES) unread.push(link)
+        else if (link.bytes > MIN_SEARCHED_BYTES || areBegun[at] === true) unread.push(link)
       }
     }
 
