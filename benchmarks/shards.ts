@@ -61,7 +61,7 @@ async function startPeers(cluster: TestCluster, limits: readonly number[]): Prom
   for (const limit of limits) {
     await cluster.add(undefined, (peer) => {
       const set = (...setting: string[]): unknown =>
-        execFileSync(process.execPath, [peer.program, 'config', 'set', ...setting, '--data', peer.directory], {
+        execFileSync(process.execPath, [peer.program, 'config', ...setting, '--data', peer.directory], {
           stdio: 'pipe',
         })
       set('ipfs.storageMax', `${Math.floor(limit * megabytes)}MB`)
