@@ -32,9 +32,8 @@ describe('watchCluster()', () => {
           const seen: unknown[] = []
           const reading = async (): Promise<void> => {
             for (;;) {
-              const next = events.next()
-              await vi.advanceTimersByTimeAsync(1000)
-              seen.push((await next).value)
+              const [next] = await Promise.all([events.next(), vi.advanceTimersByTimeAsync(1000)])
+              seen.push(next.value)
             }
           }
           expect(await toFailure(reading())).toBeInstanceOf(UnauthorizedError)
