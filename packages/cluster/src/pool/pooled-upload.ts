@@ -152,9 +152,10 @@ export class PooledUpload implements UploadRoute {
     if (rooms.length < copies) return undefined
     checkTotalRoom(rooms, { bytes, copies })
 
-    const fitting = holders.filter((holder) =>
-      rooms.some(({ peerId, roomBytes }) => peerId === holder && roomBytes >= bytes),
-    )
+    // A named peer is among the holders also without room, for example if it got the pin before the size was known.
+    const roomy = rooms.flatMap(({ peerId, roomBytes }) => (roomBytes >= bytes ? peerId : []))
+    const chosen = holders.filter((peerId) => roomy.includes(peerId))
+    const fitting = chosen.length === 0 && roomy.length >= copies ? roomy : chosen
     const holder = fitting.includes(members.self) ? members.self : fitting[0]
     return planRuns(rooms, { bytes, copies }, wantsShards(wish) ? undefined : holder)
   }
