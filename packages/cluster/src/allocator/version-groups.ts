@@ -17,7 +17,7 @@ import type { Clock } from '@pinset/replica/internal'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
-import { SAMPLE, SMALL_PIN_BYTES, splitList } from '../rpc/methods.ts'
+import { SAMPLE, splitList } from '../rpc/methods.ts'
 import { averageOf } from './allocate.ts'
 
 /** Limits the memory. The versions of further names count as single pins. */
@@ -32,6 +32,8 @@ const MAX_NEW_SHARE = 0.75
 const MAX_UNSAMPLED_PINS = 100
 /** How long a repair waits for the groups of one page of pins. */
 const PAGE_MS = 2_000
+/** A repair moves smaller versions alone, because a sample would cost about as much as their copy. */
+const MIN_GROUPED_BYTES = 64 << 10
 /** A repair that has waited this long in all asks for no more samples. */
 const SAMPLING_MS = 30_000
 /** In a repair, a name with so many pins counts as a label. */
@@ -118,7 +120,7 @@ export class VersionGroups {
 
     return async (records) => {
       const unknown = records
-        .flatMap(({ pin, requests }) => ((pin.bytes ?? 0) > SMALL_PIN_BYTES ? requests : []))
+        .flatMap(({ pin, requests }) => ((pin.bytes ?? 0) > MIN_GROUPED_BYTES ? requests : []))
         .filter((request) => isVersion(request) && !names.has(nameKey(request)))
       if (unknown.length === 0) return groupOf
 
