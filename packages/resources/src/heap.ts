@@ -1,4 +1,5 @@
 /** Settings of V8's garbage collector. No other module of the program sets a flag of V8. */
+import { availableParallelism, loadavg } from 'node:os'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
@@ -75,6 +76,11 @@ function shrinkWhenIdle(): void {
     idleChecks = (user + system) / 1000 < MAX_IDLE_CPU_SHARE * IDLE_CHECK_MS ? idleChecks + 1 : 0
     const hasGrown = process.memoryUsage.rss() > shrunkBytes + MIN_GROWTH_BYTES
     if (idleChecks < IDLE_CHECKS || !hasGrown || getHeapStatistics().used_heap_size > MAX_HEAP_BYTES) return
+
+    // On an overloaded machine, the pause can take seconds, and the peer would lose its leadership.
+    const [load = 0] = loadavg()
+    if (load > availableParallelism()) return
+
     if (collect === undefined) setFlagsFromString('--expose-gc')
     collect ??= runInNewContext('gc') as NodeJS.GCFunction
     collect({ type: 'major', execution: 'sync', flavor: 'last-resort' })
