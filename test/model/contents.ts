@@ -8,7 +8,7 @@ import { type Content, partsOf } from './model.ts'
 
 export const STORE_BYTES = 1_000_000
 const FILM_BYTES = 0.52 * STORE_BYTES
-/** The first peer is the one that a restore keeps. */
+/** One limit for each peer. After a restore, only the first peer is left, so its limit is that of a single peer. */
 export const DISK_BYTES = [STORE_BYTES, 1_450_000, 2_400_000]
 const ARCHIVE = { files: 15, fileBytes: 100_000 }
 

@@ -32,7 +32,7 @@ const MAX_NEW_SHARE = 0.75
 const MAX_UNSAMPLED_PINS = 100
 /** How long a repair waits for the groups of one page of pins. */
 const PAGE_MS = 2_000
-/** A repair moves smaller versions alone, because a sample would cost about as much as their copy. */
+/** A repair moves a version of up to this size alone, because copying it costs less than finding its group. */
 const MIN_GROUPED_BYTES = 64 << 10
 /** A repair that has waited this long in all asks for no more samples. */
 const SAMPLING_MS = 30_000

@@ -23,7 +23,10 @@ interface Step {
   readonly path: string
 }
 
-/** Adds the paths that it finds in time. `/` stands for a single file, or for unknown entries of the root folder. */
+/**
+ * Returns the status with `shards.missingPaths`. The list may be incomplete, because the search ends after 20 paths or
+ * five seconds. The path `/` means that the pin is one file, or that the names in its root folder are missing too.
+ */
 export async function withMissingPaths(
   { consensus, ipfs, logger }: Components,
   info: GlobalPinInfo,
