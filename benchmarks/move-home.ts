@@ -6,7 +6,7 @@
  * npm run bench -- move-home --pins 2000 --runs 3
  * ```
  *
- * Pinset runs `pinset state import --from URL --wait`. For three Kubos, 16 callers pin each CID on each node. They use
+ * Pinset runs `pinset state import URL --wait`. For three Kubos, 16 callers pin each CID on each node. They use
  * the RPC API, so that no start of a command counts. `--quick` uses tiny sizes. Needs Linux and Kubo.
  */
 import { randomBytes } from 'node:crypto'
@@ -47,7 +47,7 @@ record({ title: 'Move pins to three machines', other: 'Kubo', unit: 's', better:
 
 async function moveToPinset(): Promise<number> {
   await using cluster = await TestCluster.of(3)
-  const seconds = await measure('Pinset', () => cluster.peer(1).must('state', 'import', '--from', url, '--wait'))
+  const seconds = await measure('Pinset', () => cluster.peer(1).must('state', 'import', url, '--wait'))
   for (const peer of cluster.peers) {
     if ((await countPinned(peer)) !== cids.length) throw new Error(`${peer.name} lacks pins`)
   }

@@ -241,7 +241,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} cannot get the content of {{ $value }} pins. `pinset status --filter error` shows the reasons. When they are gone, run
-            `pinset retry`.
+            `pinset recover`.
 
       - alert: PinsetPinsBelowMinimum
         expr: pinset_unplaced_copies > 0

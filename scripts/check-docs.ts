@@ -69,7 +69,7 @@ function checkCommand(file: string, text: string): void {
   let command: Pick<typeof program, 'commands' | 'options'> = program
   const options = [...program.options]
   for (const word of text.replace(/^help /u, '').split(' ')) {
-    const found = command.commands.find((each) => each.name() === word)
+    const found = command.commands.find((each) => each.name() === word || each.alias() === word)
     if (found !== undefined) {
       command = found
       options.push(...command.options)

@@ -129,11 +129,11 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       expect(peer.log).toContain('Damaged blocks were repaired; check the disk')
     })
 
-    it('retry reads a copy that seems complete', async () => {
+    it('recover reads a copy that seems complete', async () => {
       const peer = cluster.peer(number)
       const file = await add(nameOf('retry'))
       flipBit(peer, file)
-      await peer.must('retry', file.cid)
+      await peer.must('recover', file.cid)
       await expectHealed(peer, file)
     })
 
@@ -205,7 +205,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
   it('three copies with different damage repair each other', async () => {
     const file = await add('different')
     for (const [at, peer] of cluster.peers.entries()) flipBit(peer, file, at)
-    await cluster.peer(1).must('retry', file.cid)
+    await cluster.peer(1).must('recover', file.cid)
     for (const peer of cluster.peers) await expectHealed(peer, file)
   })
 
@@ -228,7 +228,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
     await first.must('ipfs', 'gc')
 
     await first.cli('add', file.path, '--raw-leaves', '--chunker', `size-${LEAF_BYTES}`, '--no-wait')
-    await first.must('retry', file.cid)
+    await first.must('recover', file.cid)
     for (const peer of cluster.peers) await expectHealed(peer, file)
   })
 

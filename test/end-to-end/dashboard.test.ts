@@ -191,7 +191,7 @@ describe.skipIf(!hasBrowser)(`the web page${!hasBrowser ? ' (skipped: chromium i
     mkdirSync(join(thesis, '..'), { recursive: true })
     writeFileSync(thesis, 'the only copy')
     await attic.must('add', thesis, '--replication', '1', '--allocations', attic.name, '--wait')
-    await peer.must('peers', 'away', attic.name, 'on')
+    await peer.must('peers', 'set', attic.name, 'away', 'on')
     await attic.stop()
 
     await heading('1 pin has no reachable copy').waitFor()
@@ -204,7 +204,7 @@ describe.skipIf(!hasBrowser)(`the web page${!hasBrowser ? ' (skipped: chromium i
 
     await attic.start()
     await heading('Everything has all of its copies').waitFor()
-    await peer.must('peers', 'away', attic.name, 'off')
+    await peer.must('peers', 'set', attic.name, 'away', 'off')
     await peer.must('rm', 'thesis')
   })
 

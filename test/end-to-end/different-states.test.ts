@@ -101,7 +101,7 @@ describe('peers with different states', () => {
       expect((await peer.fetch('/allocations')).ok).toBe(true)
     }
     const { stdout } = await kept.cli('cluster', 'status')
-    expect(stdout).toContain('pinset peers vote NAME off')
+    expect(stdout).toContain('pinset peers set NAME vote off')
     expect(stdout).toContain('2 of 2 voters reachable')
     expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
     expect((await fetch(`${other.runFile.gateway}/ipfs/bafkqaaa`)).status).toBe(503)
@@ -116,9 +116,9 @@ describe('peers with different states', () => {
     expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
     await kept.start()
 
-    await kept.must('peers', 'vote', other.name, 'off')
+    await kept.must('peers', 'set', other.name, 'vote', 'off')
     await cluster.agree()
-    await kept.must('peers', 'vote', other.name, 'auto')
+    await kept.must('peers', 'set', other.name, 'vote', 'auto')
     await cluster.allVoters(2)
     expect(await other.must('users', 'ls')).toContain('builder')
     for (const peer of cluster.peers) expect((await peer.fetch(LINEARIZABLE)).ok).toBe(true)

@@ -79,9 +79,9 @@ describe('domains on three peers', () => {
     expect(await said('rm', 'blog@3')).toMatch(/serve nothing, because .*is not public any more/u)
     expect(await visit(peer, 'blog.test'), 'a removal publishes nothing').toBeNull()
     expect(await said('pin', 'set', '--public', 'blog')).toContain('serve blog@2')
-    expect(await must(['complete', '--', '--data', peer.directory, 'unpublish', 'blog', '--domain', 'b'])).toBe(
-      'blog.test\tblog\n',
-    )
+    expect(
+      await must(['completion', 'bash', '--', '--data', peer.directory, 'unpublish', 'blog', '--domain', 'b']),
+    ).toBe('blog.test\tblog\n')
 
     const { token } = await clientOf(peer).addUser({ name: 'alice', scope: 'pin' })
     const alice = createClient({ url: peer.runFile.api, token })
@@ -89,11 +89,11 @@ describe('domains on three peers', () => {
     await expect(alice.publish('blog', { domain: 'alice.test' })).rejects.toMatchObject({ status: 403 })
     await expect(alice.unpublish('blog.test')).rejects.toMatchObject({ status: 403 })
     const takeOver = ['publish', 'blog', '--owner', 'alice', '--domain', 'blog.test']
-    expect(await said(...takeOver)).toMatch(/^2 .*already serves "blog"; use --reassign/u)
+    expect(await said(...takeOver)).toMatch(/^2 .*already serves "blog"; use --replace/u)
     expect(await peer.must('versions', 'blog', '--owner', 'alice'), 'a refusal publishes nothing').not.toMatch(
       /public/u,
     )
-    const replaced: unknown = JSON.parse(await peer.must(...takeOver, '--reassign', '--json'))
+    const replaced: unknown = JSON.parse(await peer.must(...takeOver, '--replace', '--json'))
     expect(replaced).toMatchObject({ domain: 'blog.test', owner: 'alice', served: { version: 1 }, problem: '' })
     expect(await visit(peer, 'blog.test')).toBe('of alice')
     const seen = []

@@ -131,7 +131,7 @@ it('keeps the sound files of a damaged pin whose rest does not fit, until anothe
   expect(countOnDisk(small, sound)).toBe(9)
 
   await store(first, lost)
-  await first.must('retry')
+  await first.must('recover')
   await until('the files are deleted', () => collect(small).then(() => countOnDisk(small, sound) === 0))
 })
 

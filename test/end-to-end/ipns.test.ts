@@ -192,7 +192,7 @@ describe('pinset publish --ipns', () => {
     const peer = cluster.peer(1)
     await addSite('pinset-list', 'mine')
     expect(await peer.must('publish', '--pinset')).toMatch(/pinset follow https:\/\/HOST\/ipns\/k51\w+ --name NAME/u)
-    await peer.must('unpublish', '--pinset', '--delete-key')
+    await peer.must('unpublish', '--pinset', '--force')
     expect(await peer.must('publish')).not.toContain('pinset-list')
   })
 })

@@ -75,7 +75,7 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
       hello: 'hello world\n',
     }
     await using restored = await TestCluster.of(1)
-    await restored.peer(1).must('state', 'import', '--from', box.runFile.api, '--owner', 'local', '--wait')
+    await restored.peer(1).must('state', 'import', box.runFile.api, '--owner', 'local', '--wait')
     await box.stop()
     for (const [path, text] of Object.entries(contents)) expect(await restored.peer(1).must('cat', path)).toBe(text)
     expect(await requests(restored.peer(1), { name: 'photos' })).toMatchObject([
@@ -105,7 +105,7 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
       return response.ok ? bytes : response.status
     })
     const peer = await cluster.leader()
-    const args = ['state', 'import', '--from', proxy.url, '--private', '--wait']
+    const args = ['state', 'import', proxy.url, '--private', '--wait']
 
     const command = spawn(process.execPath, [PINSET, ...args, '--data', peer.directory], {
       stdio: 'ignore',
@@ -134,7 +134,7 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     await using service = await TestCluster.of(1)
     await using cluster = await TestCluster.of(1)
     const [old, peer] = [service.peer(1), cluster.peer(1)]
-    const empty = await peer.cli('state', 'import', '--from', old.runFile.api, '--wait')
+    const empty = await peer.cli('state', 'import', old.runFile.api, '--wait')
     expect(empty).toMatchObject({ code: 2, stderr: expect.stringContaining('no pin was verified') })
     // The pins of an import share a few dates.
     const cids = Array.from({ length: 1500 }, (_, number) => cidOf(`${number}`))
@@ -144,15 +144,15 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
       search.includes('before') ? 500 : await (await fetch(url + pathname + search)).bytes(),
     )
 
-    const broken = await peer.cli('state', 'import', '--from', proxy.url)
+    const broken = await peer.cli('state', 'import', proxy.url)
     expect(broken).toMatchObject({
       code: 2,
       stderr: expect.stringContaining(`${proxy.url} responds with the status 500`),
     })
     expect((await peer.pins()).size).toBeGreaterThan(400)
-    await peer.must('state', 'import', '--from', url)
+    await peer.must('state', 'import', url)
     expect(await peer.pins()).toEqual(new Set(cids))
-    expect((await peer.cli('state', 'import', '--from', proxy.url, '--replace', '--yes')).code).toBe(2)
+    expect((await peer.cli('state', 'import', proxy.url, '--replace', '--yes')).code).toBe(2)
     expect(await requests(peer)).toHaveLength(cids.length)
   })
 })

@@ -91,7 +91,7 @@ describe('pinset cluster recover', () => {
     expect([...(await returning.pins())].sort()).toEqual(pins.toSorted())
 
     // Nobody waits for a peer that may be away.
-    expect(await survivor.must('peers', 'away', 'back', 'on')).toMatch(/has no vote; 2 of 2 voters ready/u)
+    expect(await survivor.must('peers', 'set', 'back', 'away', 'on')).toMatch(/has no vote; 2 of 2 voters ready/u)
     await returning.stop()
     await until('the peer is away', async () => !(await survivor.cluster()).members.every(({ reachable }) => reachable))
     const cid = await pin(survivor, 'while a peer sleeps')

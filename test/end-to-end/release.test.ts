@@ -36,7 +36,7 @@ async function provide(peer: TestPeer, text: string): Promise<void> {
   expect(
     (await fetch(`${peer.runFile.ipfsProxy}/api/v0/block/put`, { method: 'POST', body, headers: login(peer) })).ok,
   ).toBe(true)
-  await peer.must('retry', cidOf(text))
+  await peer.must('recover', cidOf(text))
 }
 
 describe('three peers', () => {

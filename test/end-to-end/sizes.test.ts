@@ -89,7 +89,7 @@ describe.skipIf(!hasKubo)('sizes', () => {
     expect(await alice('pin', 'add', absent, '--no-status')).toMatchObject({ code: 0 })
     await peers[0].must('add', '--no-wait', folder('of-the-administrators'))
     const bytes = sizes.reduce((a, b) => a + b)
-    const du = async (by: string): Promise<unknown[]> => linesOf((await alice('du', '--json', '--by', by)).stdout)
+    const du = async (by: string): Promise<unknown[]> => linesOf((await alice('du', '--json', by)).stdout)
 
     expect(await du('name')).toEqual([
       { name: 'site', owner: 'alice', pins: 2, bytes, unknown_sizes: 0 },
@@ -122,7 +122,7 @@ describe.skipIf(!hasKubo)('sizes', () => {
           allocations: string[]
           bytes?: number
         }[]
-        const lines = linesOf(await peers[0].must('du', '--json', '--by', 'peer'))
+        const lines = linesOf(await peers[0].must('du', '--json', 'peer'))
         for (const { peer, ...line } of lines) {
           const held = pins.filter(
             ({ allocations }) => allocations.length === 0 || allocations.includes(peer as string),

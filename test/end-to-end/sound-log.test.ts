@@ -111,7 +111,7 @@ describe('fault: the state is damaged', () => {
     await using cluster = new TestCluster()
     const sound = await cluster.add(undefined, keepSmallLog)
     const damaged = await cluster.add(undefined, keepSmallLog)
-    await sound.must('peers', 'vote', damaged.name, 'on')
+    await sound.must('peers', 'set', damaged.name, 'vote', 'on')
     await cluster.allVoters(2)
     const file = await addFile(damaged, 'content')
     const cids = await pinMany(sound, 110)

@@ -35,6 +35,6 @@ export async function startVolunteer(
   const peer = await owner.add([])
   const url = `${source.runFile.gateway}/ipns/${key}`
   await until('the source has a record', async () => (await fetch(`${url}?format=ipns-record`)).ok)
-  await peer.must('follow', url, '--name', 'maps', '--every', '1s', '--keep-removed', '1s', ...flags)
+  await peer.must('follow', url, '--name', 'maps', '--every', '1s', '--keep', '1s', ...flags)
   return peer
 }

@@ -92,7 +92,7 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
       const pid = state('office', 'MainPID')
       expect(() => on('office').type('pinset config api.tls.cert cert.pem; pinset up')).toThrow('api.tls.key')
       expect(state('office', 'MainPID')).toBe(pid)
-      on('office').type('pinset config api.tls.cert --unset; pinset config api.linkUrl https://files.test; pinset up')
+      on('office').type('pinset config api.tls.cert default; pinset config api.linkUrl https://files.test; pinset up')
       expect(on('office').type('pinset link photo')).toContain('https://files.test/')
     })
 
@@ -140,7 +140,7 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
     })
 
     it('`up --peers` forms a cluster of services, one machine after the other', async () => {
-      const up = 'pinset up --force --peers 10.77.0.1,10.77.0.2,10.77.0.3 --prepared-secret secret'
+      const up = 'pinset up --force --peers 10.77.0.1,10.77.0.2,10.77.0.3 --secret secret'
       for (const machine of machines.values()) machine.type(`pinset down; echo ${'ab'.repeat(32)} > secret`)
       for (const machine of machines.values()) machine.type(up)
       await allReady()

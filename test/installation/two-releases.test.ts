@@ -90,7 +90,7 @@ describe('two releases in one cluster', () => {
     cluster.program = nextRelease
     const fourth = await cluster.add()
     const members = [first, second, third, fourth]
-    await until('peer-4 is a member', () => first.must('peers', 'vote', 'peer-4', 'on'))
+    await until('peer-4 is a member', () => first.must('peers', 'set', 'peer-4', 'vote', 'on'))
     await cluster.allVoters(4)
     await cluster.agree()
     await load.check(members)

@@ -324,7 +324,7 @@ describe('a followed name', () => {
     await box.admin.rmFollow(follow.name)
     await point(inline('restored'))
 
-    expect(await poll(follow)).toContain('--reassign')
+    expect(await poll(follow)).toContain('--replace')
     expect(await requestsOf(follow)).toMatchObject([{ successor: null }, { successor: null }])
 
     await poll({ ...follow, replace: true })

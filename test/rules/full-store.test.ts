@@ -115,7 +115,7 @@ describe('a full store', () => {
   })
 
   it('shows the removed content as reclaimable, without the blocks that a pin shares', async () => {
-    const du = (): Promise<string> => peer.must(['du', '--by', 'peer'])
+    const du = (): Promise<string> => peer.must(['du', 'peer'])
     await expect.poll(du, { timeout: 15_000 }).toMatch(/80\d\S* kB\s+60\d\S* kB\s+(59\d|600)\S* kB/u)
 
     expect((await peer.admin.id()).storage?.reclaimableBytes).toBeCloseTo(600 * KB, -4)

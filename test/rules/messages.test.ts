@@ -24,7 +24,7 @@ describe('messages', () => {
 
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/pins.txt`
     const file = join(await peer.writeFiles({ token }), 'token')
-    const { stdout, stderr } = await peer.run(['state', 'import', '--from', url, '--token-file', file, ...flags])
+    const { stdout, stderr } = await peer.run(['state', 'import', url, '--token-file', file, ...flags])
     expect(stdout + stderr).toMatch(/line\W+2/u)
     expect(stdout + stderr).not.toContain(token)
   })

@@ -252,17 +252,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
       if (kind === 'an import') {
         const token = join(await peer.writeFiles({ token: source.tokens.root }), 'token')
-        await peer.must([
-          'state',
-          'import',
-          '--merge',
-          '--from',
-          source.urls.api,
-          '--token-file',
-          token,
-          '--replication',
-          '2',
-        ])
+        await peer.must(['state', 'import', '--merge', source.urls.api, '--token-file', token, '--replication', '2'])
       } else {
         await peer.must(['pin', 'add', next, '--name', 'data', '--public', '--origin', source.urls.gateway])
       }

@@ -18,6 +18,7 @@ describe('a removed pin', () => {
   const ways: Record<string, (cid: string, name: string) => Promise<unknown>> = {
     rm: (_, name) => run(`rm ${name}`),
     proxy: (cid) => peer.ask('alice', `POST /api/v0/pin/rm?arg=${cid}`),
+    unpin: (_, name) => run(`unpin ${name}`),
     administrator: (cid) => peer.admin.unpin(cid),
     expiry: (_, name) => run(`pin set ${name} --expire-in 1s`),
     retention: (_, name) => add(`name=${name}&keep=1`, 'the next version'),
@@ -28,7 +29,7 @@ describe('a removed pin', () => {
     const cid = await add(`name=${name}&meta-colour=red`, name)
     await remove(cid, name)
     await until(async () => (await listRemoved(name)).length > 0)
-    expect((await run(`ls --removed ${name}`)).stdout).toContain(cid)
+    expect((await run('undelete')).stdout).toContain(cid)
 
     expect(await run(`undelete ${name} --name old-${name}`)).toMatchObject({ code: 0 })
     await peer.admin.collectGarbage()

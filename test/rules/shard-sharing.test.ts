@@ -156,18 +156,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     await using volunteer = await startPeer()
 
     const url = `${peer.urls.gateway}/ipns/${ipnsName}`
-    await volunteer.must([
-      'follow',
-      url,
-      '--name',
-      'maps',
-      '--every',
-      '1s',
-      '--keep-removed',
-      '1s',
-      '--max-bytes',
-      '50MB',
-    ])
+    await volunteer.must(['follow', url, '--name', 'maps', '--every', '1s', '--keep', '1s', '--max-bytes', '50MB'])
     await until(() => shards.every((cid) => volunteer.node.store.isComplete(CID.parse(cid))))
     expect((await readPinset(volunteer.cluster)).has(root)).toBe(false)
 
@@ -237,7 +226,7 @@ describe('a copy from a source, at a peer that is too small @long', { timeout: 1
 
   async function importPins(peer: TestPeer, ...flags: readonly string[]): Promise<string> {
     const token = `${await peer.writeFiles({ token: source.tokens.root })}/token`
-    return await peer.must(['state', 'import', '--from', source.urls.api, '--token-file', token, ...flags])
+    return await peer.must(['state', 'import', source.urls.api, '--token-file', token, ...flags])
   }
 
   it('passes an import on to its holder', async () => {

@@ -77,7 +77,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
     expect(checks.reduce((sum, { blocks }) => sum + blocks, 0)).toBeGreaterThan(12)
     expect(await peer.cluster.retry([CID.parse(root)])).toEqual([])
-    expect(await show('retry', 'data')).toMatch(/(?<all>\d+) of \k<all> shards complete/u)
+    expect(await show('recover', 'data')).toMatch(/(?<all>\d+) of \k<all> shards complete/u)
   })
 
   it('has only events with its own CID, and leaves the peers before the wait for its removal ends', async () => {

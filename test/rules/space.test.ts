@@ -132,7 +132,7 @@ describe('a pin', () => {
     await peer.untilPinned(sequel)
   })
 
-  it('keeps its stored blocks if it declares too much, and is fetched after `pinset retry`', async () => {
+  it('keeps its stored blocks if it declares too much, and is fetched after `pinset recover`', async () => {
     const [stored, inflated, missing] = [leaf(KB), leaf(KB), leaf(KB)]
     await peer.addCar('root', '', blocksToCar([], [stored]))
     const root = await pinBlocks([inflated, missing, declare([stored, KB], [inflated, 1e9], [missing, KB])])
@@ -140,15 +140,15 @@ describe('a pin', () => {
     await peer.admin.collectGarbage()
     expect(await peer.admin.has([stored.cid])).toEqual([true])
 
-    await peer.must(['retry', root])
+    await peer.must(['recover', root])
     await peer.untilPinned(root)
   })
 
-  it('deletes no removed content after `pinset retry` if it is really too large', async () => {
+  it('deletes no removed content after `pinset recover` if it is really too large', async () => {
     const film = await pinFolder({ film: randomBytes(2500 * KB) })
     await untilRefused(film)
 
-    await peer.run(['retry', film])
+    await peer.run(['recover', film])
     await until(async () => (await untilRefused(film))?.includes('needs') === false)
     expect(await peer.admin.has([thesis])).toEqual([true])
   })
@@ -219,7 +219,7 @@ describe('an import', () => {
     const versions = await Promise.all(['1', '2'].map((note) => home.add('root', `name=${note}`, { shared, note })))
     const folder = await peer.writeFiles({ token: home.tokens.reader })
 
-    const from = ['--from', home.urls.api, '--token-file', `${folder}/token`]
+    const from = [home.urls.api, '--token-file', `${folder}/token`]
     const { stderr } = await peer.run(['state', 'import', ...from])
 
     expect(stderr).toContain(`${film}: The content needs 2.5 MB`)

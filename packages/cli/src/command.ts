@@ -28,6 +28,8 @@ export interface Command {
   /** Replaces the description in lists of commands. */
   readonly summary?: string
   readonly description: string
+  /** A second name, which people know from other programs. */
+  readonly alias?: string
   readonly usage?: string
   readonly arguments?: ParameterTable
   readonly options?: ParameterTable
@@ -41,6 +43,6 @@ export interface Command {
   readonly isLocal?: true
   /** @default 'continue', so a new command is never cut short by mistake */
   readonly onClosedOutput?: OnClosedOutput
-  /** Gets the value of each argument, and then the `Flags`. */
+  /** Gets the value of each argument, then the `Flags`, and then the parser of the command. */
   readonly run?: (context: Context, ...values: never[]) => Promise<void>
 }

@@ -6,7 +6,7 @@ import { CommandError } from './command-error.ts'
 import type { Command, Parameter, ParameterTable } from './command.ts'
 import { ADD } from './commands/add.ts'
 import { CLUSTER } from './commands/cluster.ts'
-import { COMPLETION, createCompleteCommand } from './commands/completion.ts'
+import { COMPLETION } from './commands/completion.ts'
 import { CONFIG } from './commands/config.ts'
 import { DENY } from './commands/deny.ts'
 import { DU } from './commands/du.ts'
@@ -24,7 +24,7 @@ import { REBALANCE } from './commands/rebalance.ts'
 import { REMOVE } from './commands/remove.ts'
 import { START } from './commands/start.ts'
 import { STATE } from './commands/state.ts'
-import { RETRY, STATUS } from './commands/status.ts'
+import { RECOVER_PINS, STATUS } from './commands/status.ts'
 import { UNDELETE } from './commands/undelete.ts'
 import { UNPUBLISH } from './commands/unpublish.ts'
 import { DOWN, UP } from './commands/up.ts'
@@ -44,7 +44,15 @@ const { version } = JSON.parse(readFileSync(new URL('../package.json', import.me
 /** The help describes each of these commands. */
 const COMMON = {
   'Machines:': { up: UP, invite: INVITE, peers: PEERS, cluster: CLUSTER, down: DOWN },
-  'Content:': { pin: PIN_GROUP, add: ADD, status: STATUS, ls: LS, get: GET, rm: REMOVE, versions: VERSIONS },
+  'Content:': {
+    pin: PIN_GROUP,
+    add: ADD,
+    status: STATUS,
+    ls: LS,
+    get: GET,
+    rm: { ...REMOVE, alias: 'unpin' },
+    versions: VERSIONS,
+  },
 }
 
 /** The help only names these commands, so that it fits on a screen. */
@@ -61,7 +69,7 @@ const RARE = {
   },
   'sharing:': { link: LINK, publish: PUBLISH, unpublish: UNPUBLISH, users: USERS, deny: DENY },
   'machines:': { init: INIT, start: START, id: ID, config: CONFIG, invitations: INVITATIONS, leave: LEAVE },
-  'operation:': { watch: WATCH, verify: VERIFY, retry: RETRY, rebalance: REBALANCE, state: STATE, ipfs: IPFS },
+  'operation:': { watch: WATCH, verify: VERIFY, recover: RECOVER_PINS, rebalance: REBALANCE, state: STATE, ipfs: IPFS },
   'shell:': { completion: COMPLETION },
 }
 
@@ -90,11 +98,12 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
       command.parent === null ? '' : '\n`pinset --help` shows the options of all commands, such as --data and --json.',
     )
   const all = Object.values({ ...COMMON, ...RARE }).flatMap((commands) => Object.entries<Command>(commands))
-  const named = all.filter(([name]) => name === firstWord)
+  // The completion needs all commands for its suggestions.
+  const named = all.filter(([name, command]) => name === firstWord && command !== COMPLETION)
   addCommands(program, Object.fromEntries(named.length > 0 ? named : all), context)
-  // `ipfs-cluster-ctl` has these two names. They are hidden, because they look like `cluster recover` and `versions`.
-  addCommands(program, { recover: { ...RETRY, isHidden: true }, version: { ...VERSION, isHidden: true } }, context)
-  addCommands(program, { complete: createCompleteCommand(program) }, context)
+
+  // `ipfs-cluster-ctl` has this command. It is hidden, because it looks like `versions`.
+  addCommands(program, { version: { ...VERSION, isHidden: true } }, context)
   return program
 }
 
@@ -106,6 +115,7 @@ function addCommands(parent: Parser, commands: Readonly<Record<string, Command>>
       .summary(summary)
       .description(description)
       .helpCommand(false)
+    if (command.alias !== undefined) parser.alias(command.alias)
     if (usage !== undefined) parser.usage(usage)
     for (const [syntax, parameter] of listParameters(command.arguments)) {
       parser.addArgument(withValues(new Argument(syntax, parameter.about), parameter))
@@ -151,7 +161,7 @@ function withValues<Target extends Argument | Option>(
 /** For example, `pinset init --data "$DIR"` must not use the current directory. */
 function checkNotEmpty(command: Parser, { data, api }: GlobalOptions): void {
   // This command takes the words of another command line, which may be empty.
-  const isPassing = command.name() === 'complete'
+  const isPassing = command.name() === 'completion'
   if (data === '' || api === '' || (command.args.includes('') && !isPassing)) {
     throw new CommandError('an argument is empty; perhaps a variable of your shell is not set')
   }

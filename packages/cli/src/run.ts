@@ -12,7 +12,7 @@ import { CommanderError } from 'commander'
 import { CommandError, EXIT, exitCodeOf, OutputClosedError } from './command-error.ts'
 import { Context } from './context.ts'
 import type { Io } from './io.ts'
-import { usageMessage } from './options/usage-message.ts'
+import { usageMessage, withoutMisleadingHelp } from './options/usage-message.ts'
 import { visible, visibleJson } from './output/format.ts'
 import { wrapped } from './output/table.ts'
 import { createProgram } from './program.ts'
@@ -29,7 +29,7 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
   }
   const program = createProgram(context, onUsageError, line[0])
   try {
-    await program.parseAsync([...line], { from: 'user' })
+    await program.parseAsync(withoutMisleadingHelp(program, line), { from: 'user' })
     await context.flush()
     return EXIT.ok
   } catch (error) {

@@ -42,20 +42,20 @@ describe('commands/status.ts', () => {
     expect((await pinset(['status', '--filter', 'queued'])).stderr).toBe('no pin has this status; p2 does not answer\n')
   })
 
-  it('retry repairs all failed pins, and leaves the others alone while a peer is off', async () => {
+  it('recover repairs all failed pins, and leaves the others alone while a peer is off', async () => {
     await shared.peers[0].untilPinned(await pinOffered('complete'))
     const failed = await shared.addFailedPin('retried with all')
     await shared.turnOff(2)
 
-    expect(jsonLines(await pinset(['retry', '--json'])).map((info) => info['cid'])).toEqual([String(failed)])
+    expect(jsonLines(await pinset(['recover', '--json'])).map((info) => info['cid'])).toEqual([String(failed)])
     await until(
       async () => (await cluster.status(failed)).peers.filter(({ status }) => status === 'pinned').length === 2,
     )
   })
 
-  it.each(['retry', 'recover'])('%s --local repairs one failed pin', async (name) => {
+  it('recover --local repairs one failed pin', async () => {
     const failed = await shared.addFailedPin(`repaired by ${name}`)
-    const command = [name, String(failed), '--local']
+    const command = ['recover', String(failed), '--local']
 
     expect(await pinset(command)).toMatchObject({ code: 0 })
     await until(async () => (await cluster.status(failed, { local: true })).peers[0]?.status === 'pinned')
@@ -190,7 +190,7 @@ describe('commands/peers.ts', () => {
     const findMember = () => cluster.clusterStatus().members.find((member) => member.peerId === peerId)
     const [address = ''] = findMember()?.addresses ?? []
 
-    expect((await pinset(['peers', 'vote', peerId, 'off'])).stdout).toMatch(/has no vote; .* voters? ready/)
+    expect((await pinset(['peers', 'set', peerId, 'vote', 'off'])).stdout).toMatch(/has no vote; .* voters? ready/)
     expect((await pinset(['peers', 'add', address])).stdout).toMatch(
       new RegExp(`^${peerId}.*\nadded; it has no vote\n`, 'su'),
     )
@@ -198,7 +198,7 @@ describe('commands/peers.ts', () => {
     expect((await pinset(['peers', 'add', address])).stdout).toMatch(/\nadded; it gets a vote once it has caught up/)
     shared.showClusterStatus({})
 
-    expect((await pinset(['peers', 'away', peerId, 'on'])).stdout).toContain('may be away, and has no vote;')
+    expect((await pinset(['peers', 'set', peerId, 'away', 'on'])).stdout).toContain('may be away, and has no vote;')
     expect(findMember()).toMatchObject({ vote: 'off', mayBeAway: true })
 
     const removals = recordCalls(cluster, 'rmPeer')

@@ -18,7 +18,7 @@ const { cluster } = shared
 const BIN = fileURLToPath(new URL('../bin/pinset.js', import.meta.url))
 
 async function suggested(...words: readonly string[]): Promise<readonly string[]> {
-  const { stdout } = await runCommand(['complete', '--', ...words])
+  const { stdout } = await runCommand(['completion', 'bash', '--', ...words])
   return stdout.split('\n').flatMap((line) => (line === '' ? [] : [line.split('\t')[0] ?? '']))
 }
 
@@ -64,7 +64,7 @@ describe('commands/completion.ts', () => {
     const pinset = against(shared)
     // On a busy machine, the peer may not answer in time.
     const names = async (...words: readonly string[]): Promise<string> =>
-      (await pinset(['complete', '--', ...words])).stdout
+      (await pinset(['completion', 'bash', '--', ...words])).stdout
     await expect.poll(() => names('pin', 'rm', String.raw`my\ p`)).toContain('my photos\t')
     await expect.poll(() => names('diff', 'my photos@')).toContain('my photos@1\t')
     await expect.poll(() => names('rollback', '--owner', '')).toBe('local\t\n')

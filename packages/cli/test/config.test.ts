@@ -66,7 +66,7 @@ describe('commands/config.ts', () => {
     const text = await readFile(path, 'utf8')
     expect(text).toContain('// our backup machine')
     expect(text).toContain('"site": "berlin"')
-    expect((await config(['tags', '--unset'])).stdout).toBe('tags is off\n')
+    expect((await config(['tags', 'default'])).stdout).toBe('tags is off\n')
     expect(await readFile(path, 'utf8')).not.toContain('site')
   })
 

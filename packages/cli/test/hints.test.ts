@@ -15,7 +15,7 @@ import { createProgram } from '../src/program.ts'
 const PACKAGES = join(import.meta.dirname, '..', '..')
 const CID = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 const REMOVES =
-  /^(?:\w+ )?(?:rm|gc|unpublish|unfollow|recover)\b|--(?:expire-in|keep|replace|delete-key|remove-pins)\b|\.keep \d/u
+  /^(?:\w+ )?(?:rm|gc|unpublish|unfollow)\b|^cluster recover|--(?:expire-in(?! never)|keep|replace|remove-pins)\b|\.keep \d/u
 
 /** The commands in the messages of a package, without the word `pinset`. */
 function listHints(name: string): readonly string[] {
@@ -65,12 +65,30 @@ describe('hints', () => {
     ['restore photos', '`pinset get` for files'],
     ['restart', '`pinset up`'],
     ['share photos', '`pinset link`'],
+    ['join --help', "unknown command 'join'; use `pinset up INVITATION`"],
+    ['daemon -h', "unknown command 'daemon'; use `pinset up`"],
+    ['help daemon', "unknown command 'daemon'"],
+    ['peers vote --help', "unknown command 'vote'"],
+    ['cluster set replication some', 'write a number of peers'],
+    ['cluster set visibility open', 'not one of private, public'],
+    ['peers set bob away auto', 'not one of on, off'],
+    ['undelete --all', 'name what to bring back'],
+    ['add -r 1 photos', 'use --replication 1'],
     ['join', '`pinset up INVITATION`'],
     [`add ${CID}`, `\`pinset pin add ${CID}\``],
     [`pin ${CID}`, `\`pinset pin add ${CID}\``],
   ])('lead from `%s` to the right command', async (line, hint) => {
     expect(await runCommand(line.split(' '))).toMatchObject({ code: 1, stderr: expect.stringContaining(hint) })
   })
+})
+
+it('there are at most 62 commands and 78 flags to learn, with hidden ones and second names of commands', () => {
+  const program = createProgram(new Context(process as unknown as Io), () => {})
+  const commands = listCommands(program).filter((command) => command.commands.length === 0)
+  const flags = new Set([program, ...commands].flatMap(({ options }) => options.map(({ long }) => long)))
+
+  expect(commands.flatMap((command) => [command.name(), ...command.aliases()]).length).toBeLessThanOrEqual(62)
+  expect(flags.size).toBeLessThanOrEqual(78)
 })
 
 it('a letter stands for one option, except where ipfs-cluster-ctl has two', () => {

@@ -103,10 +103,6 @@ describe('commands/init.ts and commands/start.ts', () => {
       '/ip4/127.0.0.1/tcp/0',
       '--listen',
       '/ip6/::1/tcp/0',
-      '--tag',
-      'site=berlin',
-      '--tag',
-      'rack=2',
       '--api',
       '127.0.0.1:0',
       '--force',
@@ -121,7 +117,6 @@ describe('commands/init.ts and commands/start.ts', () => {
       {
         directory,
         mode: { kind: 'join', token: 'pinset1token' },
-        tags: { site: 'berlin', rack: '2' },
         listen: ['/ip4/127.0.0.1/tcp/0', '/ip6/::1/tcp/0'],
         api: '127.0.0.1:0',
         force: true,
@@ -171,7 +166,7 @@ describe('commands/init.ts and commands/start.ts', () => {
     const peer = { ...creating, startPeer }
     const file = join(directory, 'secret')
     await writeFile(file, 'the secret\n')
-    await runCommand(['up', '--foreground', '--peers', 'a, b', '--prepared-secret', file, '--data', directory], {
+    await runCommand(['up', '--foreground', '--peers', 'a, b', '--secret', file, '--data', directory], {
       peer,
     })
     await runCommand(['up', '--foreground', '--data', directory], { peer, env: { PINSET_JOIN: 'pinset1token' } })

@@ -57,7 +57,7 @@ describe('NAME@VERSION', () => {
       stderr: 'the newest of 2 versions is site@2, added YYYY-MM-DD hh:mm:ss\n',
     })
     expect(await pinset(['cat', 'site@1'])).toEqual({ code: 0, stdout: 'old', stderr: '' })
-    for (const command of [['status'], ['retry'], ['pin', 'ls'], ['ls']]) {
+    for (const command of [['status'], ['recover'], ['pin', 'ls'], ['ls']]) {
       expect((await pinset([...command, 'site@1'])).stdout, command.join()).toContain(old)
       expect((await pinset([...command, 'site'])).stdout, command.join()).toContain(newest)
     }

@@ -85,7 +85,7 @@ describe('usage errors', () => {
       "too many arguments for 'start'. Expected 0 arguments but got 1: now; see `pinset start --help`",
     ],
     [['peers', 'rm'], "missing required argument 'peer'; see `pinset peers rm --help`"],
-    [['peers', 'vote', 'bob', 'no'], "'no' is not one of auto, on, off"],
+    [['peers', 'set', 'bob', 'vote', 'no'], "'no' is not one of auto, on, off"],
     [['users', 'add', 'bob', '--scope', 'all'], '--scope all is invalid: it takes read, add, pin, admin'],
     [['rm', '-old-'], "unknown option '-old-'; if this is a name, write -- before it"],
     [

@@ -16,7 +16,7 @@ export const OTHER_VARIABLES: Readonly<Record<string, string>> = {
   PINSET_JOIN: 'The invitation for `pinset up` and `pinset init`.',
   PINSET_PEERS: 'The machines of the cluster for `pinset start`, like `--peers`.',
   PINSET_SECRET: 'The prepared secret for `pinset start --peers`.',
-  PINSET_SECRET_FILE: 'A file with this secret, like `--prepared-secret`.',
+  PINSET_SECRET_FILE: 'A file with this secret, like `--secret`.',
 }
 /** Set by `bin/pinset.js`. */
 const INTERNAL_VARIABLES = new Set(['PINSET_NODE'])

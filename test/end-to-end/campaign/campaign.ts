@@ -108,12 +108,12 @@ class Campaign {
     const isForced = isAboveFive && 'hasVote' in step && step.hasVote
     // Otherwise the cluster would choose five of the planned voters.
     for (const { name, hasVote } of this.#planned) {
-      if (isForced && hasVote) await this.#command('peers', 'vote', name, 'on')
+      if (isForced && hasVote) await this.#command('peers', 'set', name, 'vote', 'on')
     }
     if (step.kind === 'join') await this.#join(step)
     if (step.kind === 'join' && isForced) {
       await until(`${step.peer} is a member`, async () => (await this.#peer(step.peer).cluster()).relation === 'member')
-      await this.#peer(step.peer).must('peers', 'vote', step.peer, 'on')
+      await this.#peer(step.peer).must('peers', 'set', step.peer, 'vote', 'on')
     }
     if (step.kind === 'new-secret') this.#oldInvitation = await this.#command('invite')
     // Clients do not use a peer that leaves, and use a new one only now.
@@ -132,7 +132,7 @@ class Campaign {
     } else if (step.kind === 'transfer') {
       await this.#command('cluster', 'transfer', peer.name)
     } else if (step.kind === 'vote') {
-      await this.#command('peers', 'vote', peer.name, step.hasVote ? 'on' : 'off')
+      await this.#command('peers', 'set', peer.name, 'vote', step.hasVote ? 'on' : 'off')
     } else if (step.kind === 'remove') {
       await this.#command('peers', 'rm', peer.name, '--force')
       await peer.stop()

@@ -94,7 +94,7 @@ type AddFlags = Flags<typeof OPTIONS>
 export const ADD: Command = {
   summary: 'Keep files and folders on the machines of the cluster',
   description:
-    'Keep files and folders on the machines of the cluster. A folder is added whole, with hidden files. Add it again to make a new version. The command ends when two machines have the content.',
+    'Keep files and folders on the machines of the cluster. A folder is added whole, with hidden files. Add it again to make a new version. The command ends when two machines have the content.\n\nContent that is larger than one machine needs --replication, such as 2.',
   arguments: { '<path...>': 'files and folders to add' },
   options: OPTIONS,
   examples: [
@@ -115,12 +115,8 @@ interface Added {
 
 async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
   const { names } = context
-  const address = paths.find((path) => isContentAddress(path) && !existsSync(path))
-  if (address !== undefined) {
-    throw new CommandError(
-      `this is no file or folder; to pin it, use ${commandText('pin add', context.options.owner, address)}`,
-    )
-  }
+  checkArguments(context, paths, flags)
+
   const added: Added[] = []
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')
@@ -167,6 +163,20 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   const pinned = added.map(({ root: { cid }, name }) => ({ cid, label: name || cid.toString() }))
   if (flags.pin) await checkPrivate(context, flags, pinned)
   failIfIncomplete(total)
+}
+
+/** @throws {CommandError} when a path does not exist, and looks like an argument of `pinset pin add`. */
+function checkArguments({ options }: Context, paths: readonly string[], flags: AddFlags): void {
+  for (const path of paths.filter((each) => !existsSync(each))) {
+    if (isContentAddress(path)) {
+      throw new CommandError(`this is no file or folder; to pin it, use ${commandText('pin add', options.owner, path)}`)
+    }
+    if (flags.recursive === true && /^(?:all|-1|\d+(?:\.\.\d+)?)$/u.test(path)) {
+      throw new CommandError(
+        `there is no file ${path}, and -r means recursive here; for copies, use --replication ${path}`,
+      )
+    }
+  }
 }
 
 /** Each path is a separate upload, because each pin has its own name. Other commands do not load the code for this. */

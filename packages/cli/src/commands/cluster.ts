@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import type { Command } from '../command.ts'
 import { NOT_JOINED } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { replicationFactors } from '../options/arguments.ts'
+import { parseChoice, replicationFactors } from '../options/arguments.ts'
 import { findPeer } from '../options/names.ts'
 import {
   byName,
@@ -55,25 +55,16 @@ export const CLUSTER: Command = {
     restore: RESTORE,
     resume: RESUME,
     set: {
-      description: 'Change a setting of the whole cluster',
-      commands: {
-        visibility: {
-          summary: 'Set whether added content is private or public',
-          description: 'Set whether added content is private or public, unless `pinset add` has --private or --public',
-          arguments: { '<visibility>': { about: 'who gets the content', choices: ['private', 'public'] } },
-          examples: ['pinset cluster set visibility public'],
-          run: setVisibility,
-        },
-        replication: {
-          summary: 'Set how many peers keep a new pin',
-          description:
-            'Set how many peers keep a new pin, unless `pinset add` or `pinset pin add` names another number',
-          arguments: {
-            '<copies>': { about: 'a number such as 2, a range such as 2..3, or all', parse: replicationFactors },
-          },
-          examples: ['pinset cluster set replication 2..3', 'pinset cluster set replication all'],
-          run: setReplication,
-        },
+      summary: 'Change a default for new pins',
+      description: 'Change a default for new pins: how many peers keep them, or whether added content is public.',
+      arguments: {
+        '<setting>': { about: 'what to change', choices: ['replication', 'visibility'] },
+        '<value>': 'for replication: a number, a range such as 2..3, or all; for visibility: private or public',
+      },
+      examples: ['pinset cluster set replication 2..3', 'pinset cluster set visibility public'],
+      async run(context, setting: string, value: string) {
+        if (setting === 'replication') await setReplication(context, replicationFactors(value))
+        else await setVisibility(context, parseChoice(value, ['private', 'public']))
       },
     },
   },

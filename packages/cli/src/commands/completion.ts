@@ -1,7 +1,7 @@
 /**
- * `pinset completion SHELL` prints a script for the shell. At each press of the Tab key, this script calls the hidden
- * command `complete` with the words before the cursor. The suggestions come from the definitions of the commands, and
- * the names of pins and peers from the running peer.
+ * `pinset completion SHELL` prints a script for the shell. At each press of the Tab key, this script repeats the
+ * command with the words before the cursor. The suggestions come from the definitions of the commands, and the names of
+ * pins and peers from the running peer.
  */
 import { nameOf, nameToOwner, ownerToName } from '@pinset/model'
 import type { Command as Parser, Option } from 'commander'
@@ -23,7 +23,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     # After a quote, the word needs no other quotes.
     [[ \${COMP_WORDS[COMP_CWORD]} == [\"\']* ]] || value=$(printf %q "$value")
     COMPREPLY+=("$value")
-  done < <(pinset complete -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+  done < <(pinset completion bash -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
 }
 complete -o default -F _pinset pinset`,
   zsh: String.raw`#compdef pinset
@@ -33,7 +33,7 @@ _pinset() {
   while IFS= read -r line; do
     line=\${line//:/\\:}
     suggestions+=("\${line/$'\t'/:}")
-  done < <(pinset complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)
+  done < <(pinset completion zsh -- "\${(@)words[2,CURRENT]}" 2>/dev/null)
   if (( \${#suggestions} )); then _describe pinset suggestions; else _files; fi
 }
 (( $+functions[compdef] )) || { autoload -Uz compinit && compinit -i }
@@ -41,7 +41,7 @@ compdef _pinset pinset`,
   fish: String.raw`function __pinset_complete
   set -l words (commandline -opc)
   set -l current (commandline -ct)
-  set -l suggestions (pinset complete -- $words[2..-1] "$current" 2>/dev/null)
+  set -l suggestions (pinset completion fish -- $words[2..-1] "$current" 2>/dev/null)
   if test (count $suggestions) -gt 0
     printf '%s\n' $suggestions
   else
@@ -54,28 +54,28 @@ complete -c pinset -f -a '(__pinset_complete)'`,
 export const COMPLETION: Command = {
   summary: 'Complete commands with the Tab key',
   description: 'Print a script that lets your shell complete commands, options, and the names of pins and peers.',
-  arguments: { '<shell>': { about: 'your shell', choices: Object.keys(SCRIPTS) } },
+  arguments: {
+    '<shell>': { about: 'your shell', choices: Object.keys(SCRIPTS) },
+    '[words...]': 'for the script: the words to complete',
+  },
   examples: [
     "echo 'source <(pinset completion bash)' >> ~/.bashrc",
     "echo 'source <(pinset completion zsh)' >> ~/.zshrc",
     'pinset completion fish > ~/.config/fish/completions/pinset.fish',
   ],
-  run: (context, shell: string) => context.write(`${SCRIPTS[shell]?.replaceAll(String.raw`\$`, '$')}\n`),
+  async run(context, shell: string, typed: readonly string[], _flags, parser: Parser) {
+    if (typed.length > 0) await printSuggestions(context, parser.parent ?? parser, typed)
+    else await context.write(`${SCRIPTS[shell]?.replaceAll(String.raw`\$`, '$')}\n`)
+  },
 }
 
-/** Called by the scripts. Prints one suggestion on each line, with its description after a tab. */
-export function createCompleteCommand(program: Parser): Command {
-  return {
-    description: '',
-    arguments: { '[words...]': '' },
-    isHidden: true,
-    async run(context, typed: readonly string[]) {
-      const words = typed.map(unquoted)
-      const current = words.pop() ?? ''
-      for (const { value, description } of await suggestions(context, readWords(program, words), current)) {
-        if (value.startsWith(current)) await context.write(`${visible(value)}\t${visible(description)}\n`)
-      }
-    },
+/** Prints one suggestion for the last word on each line, with its description after a tab. */
+async function printSuggestions(context: Context, program: Parser, typed: readonly string[]): Promise<void> {
+  const words = typed.map(unquoted)
+  const current = words.pop() ?? ''
+
+  for (const { value, description } of await suggestions(context, readWords(program, words), current)) {
+    if (value.startsWith(current)) await context.write(`${visible(value)}\t${visible(description)}\n`)
   }
 }
 
@@ -126,7 +126,7 @@ function readWords(program: Parser, words: readonly string[]): Line {
   const values: Record<string, string> = {}
   for (const word of words) {
     const known = [command, ...parents].flatMap(({ options }) => options)
-    const subcommand = command.commands.find((each) => each.name() === word)
+    const subcommand = command.commands.find((each) => each.name() === word || each.alias() === word)
     if (option !== undefined) {
       values[option.attributeName()] = word
       option = undefined

@@ -30,12 +30,8 @@ const COLUMNS: readonly Column<SettingValue>[] = [
   { title: 'FROM', least: 12, cell: sourceText },
 ]
 
-/** @param text - the new value. Null: remove the setting. Undefined: change nothing. */
-export async function config(
-  context: Context,
-  name: string | undefined,
-  text: string | null | undefined,
-): Promise<void> {
+/** @param text - the new value. The word `default` removes the setting. Without a value, nothing changes. */
+export async function config(context: Context, name: string | undefined, text: string | undefined): Promise<void> {
   const { directory, io, options } = context
   if (options.api !== undefined) {
     throw new CommandError(
@@ -52,10 +48,8 @@ export async function config(
   const running = findRunningPeer(directory)
   const env = running?.environment ?? io.env
   const setting = ALL_SETTINGS.find((each) => each.name === name)
-  if (text !== undefined) {
-    if (setting === undefined) {
-      throw new CommandError(name === undefined ? '--unset needs the name of a setting' : unknownSetting(name))
-    }
+  if (name !== undefined && text !== undefined) {
+    if (setting === undefined) throw new CommandError(unknownSetting(name))
     return await change(context, { file, env, isRunning: running !== null }, setting, text)
   }
   const values = shownValues(file, env)
@@ -89,11 +83,12 @@ async function change(
   context: Context,
   { file, env, isRunning }: { readonly file: ConfigFile; readonly env: Environment; readonly isRunning: boolean },
   setting: NamedSetting,
-  text: string | null,
+  text: string,
 ): Promise<void> {
   const { name, values, example: sample, variable } = setting
-  const value = text === null ? undefined : setting.fromText(text)
-  if (text !== null && !setting.accepts(value)) {
+  const isReset = text === 'default'
+  const value = isReset ? undefined : setting.fromText(text)
+  if (!isReset && !setting.accepts(value)) {
     throw new CommandError(`${name} must be ${values}; for example: \`pinset config ${name} ${quoted(sample)}\``)
   }
   const changed = withSetting(file, setting, value)

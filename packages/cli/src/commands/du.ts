@@ -37,12 +37,12 @@ const DISK = 'PINNED counts each block once, and the garbage of a Kubo. New pins
 
 export const DU: Command = {
   description: 'Show how large the pins of each name, owner or peer are',
-  options: { '--by <group>': { about: 'what to sum by', choices: USAGE_GROUPS, default: 'name' } },
-  examples: ['pinset du', 'pinset du --by peer'],
+  arguments: { '[group]': { about: 'what to sum by', choices: USAGE_GROUPS, default: 'name' } },
+  examples: ['pinset du', 'pinset du peer'],
   run: du,
 }
 
-async function du(context: Context, { by }: { readonly by: UsageGroup }): Promise<void> {
+async function du(context: Context, by: UsageGroup): Promise<void> {
   const { client } = context
   const lines = client.usage(by)
   if (context.json) return await context.printAll(lines, USAGE_LINE.write)
@@ -58,6 +58,6 @@ async function du(context: Context, { by }: { readonly by: UsageGroup }): Promis
   }
   const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)
   const total = sumText({ bytes: sum('bytes'), unknownSizes: sum('unknownSizes') })
-  const next = seesDisks ? 'See the disks with `pinset du --by peer`.' : 'See your quota with `pinset users me`.'
+  const next = seesDisks ? 'See the disks with `pinset du peer`.' : 'See your quota with `pinset users me`.'
   context.note(`${countText(sum('pins'), 'pin')}: ${total}. ${SHARED} ${next}`)
 }

@@ -27,10 +27,10 @@ const COLUMNS: readonly Column<FollowStatus>[] = [
 const OPTIONS = {
   '-n, --name <name>': 'name of the follow, and of the versions of a followed name',
   '--every <duration>': { about: 'read the source this often (default: 10m)', parse: lifetime },
-  '--keep <n>': { about: 'for a name: how many versions stay, or all (default: 1)', parse: versionCount },
-  '--keep-removed <duration>': {
-    about: 'for a list: how long a pin stays after it has left the list, or forever (default: 30d)',
-    parse: (text: string) => (text === 'forever' ? 0 : lifetime(text)),
+  '--keep <amount>': {
+    about:
+      'for a name: how many versions stay, or all (default: 1); for a list: how long a pin stays after it has left the list, or forever (default: 30d)',
+    parse: retention,
   },
   '--max-bytes <size>': {
     about: 'the quota for content, or none; of a published list, a share of this size is kept (default: 100GB)',
@@ -42,7 +42,7 @@ const OPTIONS = {
     parse: origins,
   },
   ...TOKEN_FILE_OPTION,
-  '--reassign': 'also if the name has another source; for the same source: accept that it went back',
+  '--replace': 'also if the name has another source; for the same source: accept that it went back',
 } as const
 
 export const FOLLOW_SOURCE: Command = {
@@ -75,7 +75,7 @@ export const UNFOLLOW: Command = {
 }
 
 async function follow(context: Context, source: string | undefined, flags: Flags<typeof OPTIONS>): Promise<void> {
-  const { name, every: everyMs, keep, keepRemoved: keepRemovedMs, maxBytes, maxPins, tokenFile, reassign } = flags
+  const { name, every: everyMs, keep, maxBytes, maxPins, tokenFile, replace } = flags
   if (source === undefined && name === undefined) return await listFollows(context)
   if (source === undefined || name === undefined) {
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
@@ -86,12 +86,11 @@ async function follow(context: Context, source: string | undefined, flags: Flags
     source,
     token,
     everyMs,
-    keep,
-    keepRemovedMs,
+    ...keep,
     maxBytes,
     maxPins,
     origins: flags.origin,
-    replace: reassign,
+    replace,
   })
   for await (const each of context.client.follows()) {
     if (each.name !== name) continue
@@ -110,6 +109,12 @@ async function listFollows(context: Context): Promise<void> {
   for (const { name, problem } of follows) {
     if (problem !== '') await context.print(null, visible(`${name}: ${problem}`))
   }
+}
+
+/** Reads a number of versions or a duration. The peer refuses the kind that does not fit the source. */
+function retention(text: string): Pick<Follow, 'keep'> | Pick<Follow, 'keepRemovedMs'> {
+  if (/^(?:\d+|all)$/u.test(text)) return { keep: versionCount(text) }
+  return { keepRemovedMs: text === 'forever' ? 0 : lifetime(text) }
 }
 
 /** The parser returns 0 for no limit. */

@@ -20,7 +20,6 @@ const MOST_NAMED = 20
 
 const OPTIONS = {
   '--pins-only': 'take only the pins of a backup, and add them to the running cluster',
-  '--from <url>': 'read the pins of a running pinning service, Kubo, IPFS Cluster or Pinset',
   ...TOKEN_FILE_OPTION,
   '--replace': 'also unpin what is not in the list, so that the pinset is as it was',
   '--merge': 'also add versions to names that are published, or have --keep or other settings',
@@ -42,24 +41,27 @@ export const IMPORT: Command = {
   summary: 'Pin everything in a list or on another service',
   description:
     'Pin everything in a list. A list has one CID or URL per line, is CSV with the column `cid`, or comes from `ipfs pin ls`, a pinning service, or IPFS Cluster. The options below apply to all pins of the list.',
-  arguments: { '[file]': 'the list; without a file, read standard input' },
+  arguments: {
+    '[source]':
+      'a file with the list, or the URL of a running pinning service, Kubo, IPFS Cluster or Pinset (default: standard input)',
+  },
   options: OPTIONS,
   examples: [
     'pinset state import cids.txt --replication 2',
-    'pinset state import --from http://127.0.0.1:5001 --wait',
+    'pinset state import http://127.0.0.1:5001 --wait',
     'pinset state import --pins-only --replace --dry-run pinset.backup',
     'pinset state import --adopt --dry-run pins.json',
   ],
   run: importPins,
 }
 
-async function importPins(context: Context, path: string | undefined, flags: ImportFlags): Promise<void> {
-  const { from, tokenFile, replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
+async function importPins(context: Context, given: string | undefined, flags: ImportFlags): Promise<void> {
+  const { from, path } = /^\w+:\/\//u.test(given ?? '') ? { from: given } : { path: given }
+  const { tokenFile, replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
   const { io, signal } = context
-  if (from === undefined && (tokenFile !== undefined || /^https?:\/\//u.test(path ?? ''))) {
-    throw new CommandError('to read a running service, write `pinset state import --from URL`')
+  if (from === undefined && tokenFile !== undefined) {
+    throw new CommandError('--token-file is for a running service; give its URL, such as https://pinning.example/psa')
   }
-  if (from !== undefined && path !== undefined) throw new CommandError('give either a file or --from')
   if (from === undefined && (path ?? '-') === '-' && io.stdin.isTTY === true) {
     throw new CommandError('name the file with the list, or send the list to standard input')
   }

@@ -8,7 +8,7 @@ import { CommandError } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import type { Io } from '../io.ts'
-import { collected, keysAndValues, listenAddresses } from '../options/arguments.ts'
+import { listenAddresses } from '../options/arguments.ts'
 import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { withDataOption } from '../output/format.ts'
 
@@ -20,7 +20,6 @@ export const NEW_PEER_OPTIONS = {
   },
   '--api <host:port>': 'address of the HTTP API of the new peer (default 127.0.0.1:9094)',
   '--ipfs <url>': 'use your own IPFS node, such as a Kubo at http://127.0.0.1:5001, not the built-in one',
-  '--tag <key=value>': { about: 'property of the peer, such as site=berlin; may be repeated', parse: collected },
   '--force': 'replace the old peer in the data directory; its files are moved aside, not deleted',
 } as const
 
@@ -57,12 +56,12 @@ async function init(context: Context, flags: InitFlags): Promise<void> {
 /** Also prints advice about the old files, the votes and the IPFS node. */
 export async function createPeer(
   context: Context,
-  { tag, ...flags }: Flags<typeof NEW_PEER_OPTIONS> & { readonly mode: InitMode; readonly ifMissing?: boolean },
+  flags: Flags<typeof NEW_PEER_OPTIONS> & { readonly mode: InitMode; readonly ifMissing?: boolean },
 ): Promise<InitializedPeer> {
   const { directory, io, options } = context
   const { initPeer } = await io.loadPeer()
   const api = options.api?.replace(/^https?:\/\//u, '')
-  const made = await initPeer({ ...flags, directory, env: io.env, api, tags: tag && keysAndValues(tag, 'a tag') })
+  const made = await initPeer({ ...flags, directory, env: io.env, api })
   const { movedAside, replacedPeerId } = made
   if (movedAside !== null) {
     // If `ipfs` is a volume of its own, its old files stay on that volume.

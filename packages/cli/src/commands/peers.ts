@@ -15,7 +15,7 @@ import { countText, bytesText } from '@pinset/model'
 import type { Command } from '../command.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { peerAddress } from '../options/arguments.ts'
+import { parseChoice, peerAddress } from '../options/arguments.ts'
 import { findPeer } from '../options/names.ts'
 import {
   byName,
@@ -83,27 +83,20 @@ export const PEERS: Command = {
       examples: ['pinset peers add /ip4/10.0.0.4/tcp/9096/p2p/12D3KooW…'],
       run: addPeer,
     },
-    vote: {
-      summary: 'Give a peer a vote, take it, or let the cluster choose',
-      description:
-        'Choose whether a peer has a vote. Changes need more than half of the votes. With auto, the cluster keeps up to five votes by itself, spread over sites. A peer without a vote stores pins like all others.',
+    set: {
+      summary: 'Choose whether a peer votes, or may be off for weeks',
+      description: [
+        'Change a setting of a peer.',
+        'vote: changes need more than half of the votes. With auto, the cluster keeps up to five votes by itself, spread over sites. A peer without a vote stores pins like all others.',
+        'away: the peer may be off for weeks, as a laptop. It gets only pins for all peers, and pins that you allocate to it. It has no vote, and nobody warns when it is off.',
+      ].join('\n\n'),
       arguments: {
         '<peer>': 'name or id of the peer',
-        '<vote>': { about: 'whether the peer has a vote', choices: VOTE_SETTINGS },
+        '<setting>': { about: 'what to change', choices: ['vote', 'away'] },
+        '<value>': { about: 'auto is only for vote', choices: VOTE_SETTINGS },
       },
-      examples: ['pinset peers vote attic off', 'pinset peers vote attic auto'],
-      run: (context, what: string, vote: VoteSetting) => changeMember(context, what, { vote }),
-    },
-    away: {
-      summary: 'Let a peer be off for weeks',
-      description:
-        'Choose whether a peer may be off for weeks, as a laptop. Such a peer gets only pins for all peers, and pins that you allocate to it. It has no vote, and nobody warns when it is off.',
-      arguments: {
-        '<peer>': 'name or id of the peer',
-        '<away>': { about: 'whether the peer may be away', choices: ['on', 'off'] },
-      },
-      examples: ['pinset peers away laptop on'],
-      run: (context, what: string, value: string) => changeMember(context, what, { mayBeAway: value === 'on' }),
+      examples: ['pinset peers set attic vote off', 'pinset peers set laptop away on'],
+      run: changeMember,
     },
     rm: {
       summary: 'Remove a peer from the cluster',
@@ -120,7 +113,10 @@ export const PEERS: Command = {
   },
 }
 
-async function changeMember(context: Context, what: string, settings: MemberSettingsChange): Promise<void> {
+async function changeMember(context: Context, what: string, setting: string, value: VoteSetting): Promise<void> {
+  const settings: MemberSettingsChange =
+    setting === 'vote' ? { vote: value } : { mayBeAway: parseChoice(value, ['on', 'off']) === 'on' }
+
   const { client } = context
   const peer = await findPeer(client, what)
   await client.changeMember(peer, settings)

@@ -6,7 +6,14 @@ import { countText, visibilityOf } from '@pinset/model'
 import { CommandError, refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
-import { CHANGEABLE_OPTIONS, MODE_OPTION, OWNER_OPTION, pinOptionsOf, versionCount } from '../options/arguments.ts'
+import {
+  CHANGEABLE_OPTIONS,
+  lifetime,
+  MODE_OPTION,
+  OWNER_OPTION,
+  pinOptionsOf,
+  versionCount,
+} from '../options/arguments.ts'
 import type { PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
 import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
@@ -14,7 +21,10 @@ import { failIfStillPublic, findStillPublic, noteKubos } from '../views/still-pu
 
 const OPTIONS = {
   ...CHANGEABLE_OPTIONS,
-  '--no-expiry': { about: 'keep the pin until somebody removes it', conflicts: 'expireIn' },
+  '--expire-in <duration>': {
+    about: 'remove the pin after this time, such as 24h or 7d, or never',
+    parse: (text: string) => (text === 'never' ? Infinity : lifetime(text)),
+  },
   ...MODE_OPTION,
   '--keep <n>': {
     about: 'keep this many versions, or all; removes older ones, now and with each new version',
@@ -40,7 +50,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   const { client, names } = context
   const change: RequestChange = {
     ...(await pinOptionsOf(client, flags)),
-    ...(flags.expiry ? {} : { expireAtMs: null }),
+    ...(flags.expireIn === Infinity ? { expireAtMs: null } : {}),
     ...(flags.keep === undefined ? {} : { keep: flags.keep }),
   }
   if (Object.keys(change).every((option) => option === 'allowSecrets')) {

@@ -23,7 +23,7 @@ export const EXPORT_KEY_OPTION = {
 interface KeyFlags {
   readonly key?: string | undefined
   readonly exportKey?: string | undefined
-  readonly deleteKey?: boolean | undefined
+  readonly force?: boolean | undefined
 }
 
 export async function publishIpns(context: Context, what: NewPublication, flags: KeyFlags): Promise<void> {
@@ -52,7 +52,7 @@ export async function publishIpns(context: Context, what: NewPublication, flags:
 export async function unpublishIpns(context: Context, text: string, flags: KeyFlags): Promise<void> {
   const publication = await findPublication(context, text)
   if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
-  const deleteKey = flags.exportKey !== undefined || flags.deleteKey === true
+  const deleteKey = flags.exportKey !== undefined || flags.force === true
   await context.client.rmPublication(publication.ipnsName, { deleteKey })
   await context.print(PUBLICATION.write(publication), `/ipns/${publication.ipnsName} is not published any more`)
   if (!context.json) context.note(`${publication.name} stays public, and its last record is valid for up to a year`)

@@ -31,7 +31,7 @@ const OPTIONS = {
   '--pinset': 'publish the list of all public pins with IPNS, for volunteers',
   '--key <file>': 'use this key from `ipfs key export`; - is standard input',
   ...EXPORT_KEY_OPTION,
-  '--reassign': 'also if the domain serves another name',
+  '--replace': 'also if the domain serves another name',
   ...ALLOW_SECRETS_OPTION,
   ...OWNER_OPTION,
 } as const
@@ -67,7 +67,7 @@ export const PUBLISH: Command = {
 }
 
 async function listPublished(context: Context, flags: PublishFlags): Promise<void> {
-  if ((flags.domain ?? flags.reassign ?? flags.key ?? flags.exportKey) !== undefined) {
+  if ((flags.domain ?? flags.replace ?? flags.key ?? flags.exportKey) !== undefined) {
     throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
   }
   const { client, options } = context
@@ -81,7 +81,7 @@ async function listPublished(context: Context, flags: PublishFlags): Promise<voi
 }
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
-  const { domain: hosts = [], reassign: replace, allowSecrets } = flags
+  const { domain: hosts = [], replace, allowSecrets } = flags
   const { client, options } = context
   const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
   const { name, owner, cid } = request

@@ -11,7 +11,6 @@ import { BLOCK_TIMEOUT_OPTION, OWNER_OPTION } from '../options/arguments.ts'
 import { visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { listNames } from './list.ts'
-import { listRemoved } from './undelete.ts'
 
 const LIST_COLUMNS: readonly Column<IpfsLink>[] = [
   { title: 'NAME', least: 12, cell: nameOf },
@@ -50,11 +49,10 @@ export const LS: Command = {
   summary: 'List the files in a folder, or all names',
   description: 'List the files in a pinned folder. Without a name, list all names with their newest version.',
   arguments: { '[pin[/path]]': 'NAME, NAME@VERSION or CID of a pin, and the path of a folder in it' },
-  options: { '--removed': 'list what was removed in the last 7 days, for `pinset undelete`', ...OWNER_OPTION },
+  options: OWNER_OPTION,
   examples: ['pinset ls', 'pinset ls photos', 'pinset ls --json photos/2024'],
   onClosedOutput: 'end',
-  run: (context, what: string | undefined, flags: { readonly removed?: boolean }) =>
-    flags.removed === true ? listRemoved(context, what) : list(context, what),
+  run: list,
 }
 
 async function list(context: Context, what: string | undefined): Promise<void> {

@@ -17,7 +17,7 @@ type Bootstrap = Parameters<PeerModule['startPeer']>[0]['bootstrap']
 export const UNATTENDED_OPTIONS = {
   '--peers <addresses>':
     'create the peer if it is missing, and form or join the cluster of these machines: host names or multiaddrs, with commas between them. Use the same list everywhere (env PINSET_PEERS)',
-  '--prepared-secret <file>':
+  '--secret <file>':
     'with --peers: a file with the output of `openssl rand -hex 32`, the same on all machines (env PINSET_SECRET_FILE, or the text in PINSET_SECRET)',
 } as const
 
@@ -32,7 +32,7 @@ export const START: Command = {
   examples: [
     'pinset start',
     'PINSET_LOG=debug pinset start --data /srv/bob',
-    'pinset start --peers nas,office,attic --prepared-secret secret',
+    'pinset start --peers nas,office,attic --secret secret',
   ],
   async run(context, flags: StartFlags) {
     if (context.options.api !== undefined) {
@@ -80,7 +80,7 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
 export async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstrap> {
   const { PINSET_PEERS, PINSET_SECRET, PINSET_SECRET_FILE } = io.env
   const peers = flags.peers ?? (PINSET_PEERS || undefined)
-  const file = flags.preparedSecret ?? (PINSET_SECRET_FILE || undefined)
+  const file = flags.secret ?? (PINSET_SECRET_FILE || undefined)
   const secret = file === undefined ? PINSET_SECRET || undefined : await textFrom(file, io, 'secret')
   if (peers === undefined && secret === undefined) return undefined
   // With `pinset up`, a forgotten list would create a second cluster.
@@ -89,7 +89,7 @@ export async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstra
   }
   if (secret === undefined) {
     throw new CommandError(
-      '--peers needs a secret. Run `openssl rand -hex 32 > secret` once, copy the file to all machines, and add --prepared-secret secret',
+      '--peers needs a secret. Run `openssl rand -hex 32 > secret` once, copy the file to all machines, and add --secret secret',
     )
   }
   return { peers: peers.split(/[\s,]+/u).filter((entry) => entry !== ''), secret }

@@ -1,4 +1,4 @@
-/** `pinset status` and `pinset retry`. */
+/** `pinset status` and `pinset recover`. */
 import { PIN_STATUS, STATUS_FILTER } from '@pinset/endpoints'
 import { type GlobalPinInfo } from '@pinset/interface'
 import { FAILED_STATUSES, isSpare, silentNames } from '@pinset/model'
@@ -83,16 +83,16 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   await printAll(context, all, { nothing: isFiltered ? nothing : NOTHING_PINNED, removing: isFiltered, isLocal: local })
 }
 
-export const RETRY: Command = {
+export const RECOVER_PINS: Command = {
   summary: 'Try failed pins again now',
   description: 'Try all failed pins again now, or only one. The peers also do this by themselves, after some minutes.',
   arguments: { '[pin]': 'name or CID of the pin' },
   options: { '--local': 'only on the peer that you ask', ...OWNER_OPTION },
-  examples: ['pinset retry', 'pinset retry photos'],
-  run: retry,
+  examples: ['pinset recover', 'pinset recover photos'],
+  run: recover,
 }
 
-async function retry(context: Context, what: string | undefined, { local = false }): Promise<void> {
+async function recover(context: Context, what: string | undefined, { local = false }): Promise<void> {
   const { client, names } = context
   const list = { nothing: 'no pin has failed', removing: true, isLocal: local }
   if (what === undefined) return await printAll(context, client.recoverAll({ local }), list)

@@ -1,4 +1,4 @@
-/** `pinset undelete` and `pinset ls --removed`. */
+/** `pinset undelete`. */
 import type { ListedRequest, RemovedRequest } from '@pinset/client'
 import { LISTED_REQUEST, REMOVED_REQUEST } from '@pinset/endpoints'
 import {
@@ -11,7 +11,7 @@ import {
 } from '@pinset/interface'
 import { attempt, countText, ownerToName, parseCid, sizeText, visibilityOf } from '@pinset/model'
 
-import { refusal } from '../command-error.ts'
+import { CommandError, refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { ALLOW_SECRETS_OPTION, OWNER_OPTION } from '../options/arguments.ts'
@@ -33,15 +33,22 @@ const REFUSALS = [DeniedError, NotFoundError, QuotaExceededError, RefusedError, 
 export const UNDELETE: Command = {
   summary: 'Bring back what was removed',
   description:
-    'Bring back pins that were removed in the last 7 days, if a machine still has their content. `pinset ls --removed` lists them. A version gets its old place, and replaces no other version.',
-  arguments: { '<removed...>': 'NAME, NAME@VERSION or CID of a removed pin' },
+    'Bring back pins that were removed in the last 7 days, if a machine still has their content. Without arguments, list them. A version gets its old place, and replaces no other version.',
+  arguments: { '[removed...]': 'NAME, NAME@VERSION or CID of a removed pin' },
   options: OPTIONS,
-  examples: ['pinset undelete photos', 'pinset undelete photos@2 --name old-photos'],
-  run: undelete,
+  examples: ['pinset undelete', 'pinset undelete photos', 'pinset undelete photos@2 --name old-photos'],
+  async run(context, wanted: readonly string[], flags: Flags<typeof OPTIONS>) {
+    if (wanted.length > 0) return await undelete(context, wanted, flags)
+
+    if ((flags.all ?? flags.name ?? flags.public) !== undefined) {
+      throw new CommandError('name what to bring back; `pinset undelete` lists the removed pins')
+    }
+    await listRemoved(context)
+  },
 }
 
-export async function listRemoved(context: Context, name: string | undefined): Promise<void> {
-  const removed = context.client.removed({ owner: context.options.owner, name })
+async function listRemoved(context: Context): Promise<void> {
+  const removed = context.client.removed({ owner: context.options.owner })
   if (context.json) return await context.printAll(removed, REMOVED_REQUEST.write)
 
   const columns: readonly Column<RemovedRequest>[] = [
@@ -107,7 +114,7 @@ function findMatches(all: readonly RemovedRequest[], text: string): readonly Rem
       ? all.filter((each) => each.name !== '' && [each.name, labelOf(each)].includes(text))
       : all.filter((each) => each.cid.equals(cid))
   if (matches.length === 0) {
-    throw refusal(`${text} is not among your removed pins; \`pinset ls --removed\` lists them, with their owners`)
+    throw refusal(`${text} is not among your removed pins; \`pinset undelete\` lists them, with their owners`)
   }
   return cid === undefined ? matches.toSorted((a, b) => b.createdMs - a.createdMs) : matches
 }

@@ -42,7 +42,7 @@ export const UP: Command = {
     '[invitation]': 'the output of `pinset invite`, a file with it, or - for standard input (env PINSET_JOIN)',
   },
   options: OPTIONS,
-  examples: ['pinset up', 'pinset up pinset1…', 'pinset up --peers nas,office,attic --prepared-secret secret'],
+  examples: ['pinset up', 'pinset up pinset1…', 'pinset up --peers nas,office,attic --secret secret'],
   run: up,
 }
 
@@ -69,8 +69,8 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
   if (bootstrap !== undefined && invitation !== undefined) {
     throw new CommandError('give an invitation or --peers, not both')
   }
-  const { peers, preparedSecret = '' } = flags
-  const startOptions = peers === undefined ? [] : ['--peers', peers, '--prepared-secret', resolve(preparedSecret)]
+  const { peers, secret = '' } = flags
+  const startOptions = peers === undefined ? [] : ['--peers', peers, '--secret', resolve(secret)]
   const services = flags.foreground === true ? [] : listServices(directory, startOptions)
   const prepare = (): Promise<void> => preparePeer(context, flags, { invitation, bootstrap })
   if (services.length === 0) {
@@ -113,11 +113,11 @@ async function checkServiceOptions(
   // Wrong settings must not stop a peer that runs.
   const settings = flags.force === true ? undefined : await readConfigFile(join(directory, 'config.json'))
   if (settings !== undefined) effectiveConfig(settings, {})
-  if (flags.preparedSecret === '-') throw new CommandError('a service reads the secret at each start; name a file')
+  if (flags.secret === '-') throw new CommandError('a service reads the secret at each start; name a file')
   // The file on Windows has UTF-16.
   const definition = installed && readFileSync(installed.file, 'latin1').replaceAll('\0', '')
-  if (flags.peers === undefined && definition?.includes('--prepared-secret') === true) {
-    throw new CommandError('the service was installed with --peers and --prepared-secret; give these options again')
+  if (flags.peers === undefined && definition?.includes('--secret') === true) {
+    throw new CommandError('the service was installed with --peers and --secret; give these options again')
   }
 }
 
@@ -137,7 +137,7 @@ async function preparePeer(
 ): Promise<void> {
   const { directory, io, options } = context
   const stays = flags.force !== true && (await (await io.loadPeer()).hasPeer(directory))
-  if (stays && (flags.name ?? flags.tag ?? flags.listen ?? flags.ipfs ?? options.api) !== undefined) {
+  if (stays && (flags.name ?? flags.listen ?? flags.ipfs ?? options.api) !== undefined) {
     context.note(withDataOption('The peer exists, and keeps its settings; `pinset config` changes them.', options.data))
   }
   if (stays && invitation !== undefined && !isInvitationThere(invitation)) {
@@ -216,7 +216,7 @@ async function printNextStep(context: Context, service: Service): Promise<void> 
   }
   if (members.length === 2) {
     next +=
-      '\nIf you stay with two, run `pinset peers vote NAME off` for the one that is off more often. Otherwise, changes need both.'
+      '\nIf you stay with two, run `pinset peers set NAME vote off` for the one that is off more often. Otherwise, changes need both.'
   }
   const text = [
     `Pinset runs as the service ${service.name}, and starts with this machine.`,

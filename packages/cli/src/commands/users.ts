@@ -136,7 +136,7 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
 async function noteRemovedPins(context: Context, owner: string): Promise<void> {
   for await (const _ of context.client.removed({ owner })) {
     return context.note(
-      `warning: the removed pins of an earlier ${owner} belong to this user; \`pinset ls --removed\` lists them`,
+      `warning: the removed pins of an earlier ${owner} belong to this user; \`pinset undelete\` lists them`,
     )
   }
 }

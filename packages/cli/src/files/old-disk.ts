@@ -62,7 +62,7 @@ async function openServer({ signal }: Context, url: string): Promise<OldDisk> {
   return {
     title,
     hasWholePinset: false,
-    advice: 'run `pinset state import --private --from URL`',
+    advice: 'run `pinset state import --private URL`',
     getBlock,
     listPins: () => Array.fromAsync(readPins(list())),
     [Symbol.dispose]() {},

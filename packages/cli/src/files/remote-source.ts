@@ -1,5 +1,5 @@
 /**
- * The sources of `pinset state import --from` and `import-blocks`. The command reads them, so the peer needs no token
+ * The sources of `pinset state import URL` and `import-blocks`. The command reads them, so the peer needs no token
  * and no way to reach them.
  */
 import { bytesText, countText, numberText } from '@pinset/model'

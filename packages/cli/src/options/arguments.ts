@@ -55,6 +55,17 @@ export const content = parsing((text) => {
   return text
 }, '. To add files or folders, use `pinset add`')
 
+/**
+ * Reads an argument whose choices depend on another argument.
+ *
+ * @throws {CommandError} when the text is none of the choices.
+ */
+export function parseChoice<const Choice extends string>(text: string, choices: readonly Choice[]): Choice {
+  const choice = choices.find((each) => each === text)
+  if (choice === undefined) throw new CommandError(`'${text}' is not one of ${choices.join(', ')}`)
+  return choice
+}
+
 export function integer(text: string): number {
   if (!/^-?\d{1,9}$/u.test(text)) throw new InvalidArgumentError('it takes a whole number')
   return Number(text)
@@ -204,16 +215,15 @@ export async function pinOptionsOf(client: PinsetClient, flags: PinFlags): Promi
     ...(flags.name === undefined ? {} : { name: flags.name }),
     ...(preferred === undefined ? {} : { userAllocations }),
     ...(flags.expireIn === undefined ? {} : { expireAtMs: Date.now() + flags.expireIn }),
-    ...(flags.metadata === undefined ? {} : { metadata: keysAndValues(flags.metadata, 'metadata') }),
+    ...(flags.metadata === undefined ? {} : { metadata: parseMetadata(flags.metadata) }),
   }
 }
 
-/** @param what - the name of the option, for the message. */
-export function keysAndValues(texts: readonly string[], what: string): Record<string, string> {
+function parseMetadata(texts: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     texts.map((text) => {
       const at = text.indexOf('=')
-      if (at <= 0) throw new CommandError(`write ${what} as key=value, not ${JSON.stringify(text)}`)
+      if (at <= 0) throw new CommandError(`write metadata as key=value, not ${JSON.stringify(text)}`)
       return [text.slice(0, at), text.slice(at + 1)]
     }),
   )

@@ -7,6 +7,7 @@ import { isContentAddress } from './names.ts'
 /** What to use instead of words that people know from other programs. */
 const ADVICE = new Map([
   ['backup', '`pinset add` for files, or `pinset state export` for the state of the cluster'],
+  ['daemon', '`pinset up`, or `pinset start` to run the peer in this terminal'],
   ['download', '`pinset get`'],
   ['export', '`pinset state export`'],
   ['import', '`pinset state import`'],
@@ -18,6 +19,7 @@ const ADVICE = new Map([
     'restore',
     '`pinset get` for files, `pinset undelete` for removed pins, or `pinset cluster restore` for a backup of the cluster',
   ],
+  ['retry', '`pinset recover`'],
   ['service', '`pinset up`'],
   ['share', '`pinset link`'],
   ['stop', '`pinset down`'],
@@ -45,7 +47,8 @@ export function usageMessage(text: string, program: Command, argv: readonly stri
     .replace(/\.$/u, '')
     .replaceAll(/\s*\n\s*/gu, ' ')
     .replace(HARMFUL_GUESS, '')
-  const path = commandWords(program, argv)
+
+  const { path } = findCommand(program, argv)
   const unknown = /^unknown command '(.*?)'/su.exec(message)?.[1] ?? ''
   if (path === 'pinset' && ADVICE.has(unknown)) return `unknown command '${unknown}'; use ${ADVICE.get(unknown)}`
   if (path === 'pinset pin' && isContentAddress(unknown)) {
@@ -57,15 +60,24 @@ export function usageMessage(text: string, program: Command, argv: readonly stri
   return needsHelp ? `${message}; see \`${path} --help\`` : message
 }
 
-/** The words of the command that the command line names, such as `pinset pin add`. */
-function commandWords(program: Command, argv: readonly string[]): string {
-  let group = program
+/** Drops `--help` after an unknown command. Otherwise commander prints the help of its group, and succeeds. */
+export function withoutMisleadingHelp(program: Command, argv: readonly string[]): readonly string[] {
+  const { command, nextWord } = findCommand(program, argv)
+  const isUnknown = command.commands.length > 0 && nextWord !== undefined && !nextWord.startsWith('-')
+  return isUnknown ? argv.filter((word) => word !== '--help' && word !== '-h') : argv
+}
+
+/** Returns the command that the line begins with, its path such as `pinset pin add`, and the word after it. */
+function findCommand(program: Command, argv: readonly string[]): { command: Command; path: string; nextWord?: string } {
+  let command = program
   let path = program.name()
+
   for (const word of argv.filter((argument) => argument !== '--json')) {
-    const next = group.commands.find((candidate) => candidate.name() === word)
-    if (next === undefined) break
-    group = next
+    const next = command.commands.find((candidate) => candidate.name() === word || candidate.alias() === word)
+    if (next === undefined) return { command, path, nextWord: word }
+
+    command = next
     path += ` ${word}`
   }
-  return path
+  return { command, path }
 }

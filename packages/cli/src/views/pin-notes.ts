@@ -43,7 +43,7 @@ export function noteNewExpiry(context: Context, before: readonly ListedRequest[]
   if (request.expireAtMs === null || !before.some(({ id, expireAtMs }) => id === request.id && expireAtMs === null)) {
     return
   }
-  const undo = commandText('pin set --no-expiry', context.options.owner, versionText(request))
+  const undo = commandText('pin set --expire-in never', context.options.owner, versionText(request))
   context.note(
     `${versionText(request)} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`,
   )

@@ -39,7 +39,7 @@ export async function undelete(
 ): Promise<RequestResult> {
   const removed = await findRemoved(components.consensus, target, options)
   if (removed === undefined) {
-    throw new NotFoundError('this owner has no such removed pin; `pinset ls --removed` lists those of the last 7 days')
+    throw new NotFoundError('this owner has no such removed pin; `pinset undelete` lists those of the last 7 days')
   }
 
   let holders: readonly PeerId[]

@@ -1,5 +1,5 @@
 /**
- * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset retry`, `pinset verify
+ * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset recover`, `pinset verify
  * --content` and the scrub all use it.
  */
 import { pinsetPages } from '@pinset/consensus/internal'

@@ -29,7 +29,7 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'name-in-use': () => 'Stop that member, or give the new peer another name with PINSET_NAME',
   'other-cluster': () => 'only a new peer (pinset init) can be added to this one',
   'other-epoch': () => 'Run `pinset invite` here, and then `pinset up --force INVITATION` on its machine',
-  'last-voter': () => 'Give another peer a vote first: `pinset invite`, or `pinset peers vote PEER on`',
+  'last-voter': () => 'Give another peer a vote first: `pinset invite`, or `pinset peers set PEER vote on`',
   'voter-needed': ({ peerId }) => `\`--force\` (HTTP: \`?force=true\`) removes ${peerId} anyway`,
 
   // This peer takes no part.
@@ -44,7 +44,7 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
     `remove ${peerId} on a member, and run "pinset up --force INVITATION" here. Otherwise, start them`,
   halted: () => 'If it halts again, run `pinset invite` on another peer, and then `pinset up --force INVITATION` here',
   'states-disputed': () =>
-    'If that does not help, choose the state to keep, and run "pinset peers vote NAME off" for the other voters',
+    'If that does not help, choose the state to keep, and run "pinset peers set NAME vote off" for the other voters',
 
   // Lost data.
   'no-database': () => 'run "pinset init" first, or name the right data directory',

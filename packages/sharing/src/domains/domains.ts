@@ -157,5 +157,5 @@ function notPublished(host: string): NotFoundError {
 function inUse(host: string, present: OwnedName | undefined): RefusedError {
   const name = present === undefined ? 'another name' : JSON.stringify(present.name)
   const owner = present?.owner ? ` of ${present.owner}` : ''
-  return new RefusedError(`${host} already serves ${name}${owner}; use --reassign to serve this name instead`)
+  return new RefusedError(`${host} already serves ${name}${owner}; use --replace to serve this name instead`)
 }

@@ -137,7 +137,7 @@ export class Follows implements Startable {
       )
     }
     if (present !== undefined && present.source !== source && !replace) {
-      throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --reassign`)
+      throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --replace`)
     }
 
     const before = present ?? DEFAULTS
@@ -162,7 +162,7 @@ export class Follows implements Startable {
       const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
       if (isForeign && !replace) {
         throw new RefusedError(
-          `${name} has other versions, which ${path} would replace; choose another name, or add --reassign`,
+          `${name} has other versions, which ${path} would replace; choose another name, or add --replace`,
         )
       }
     }
@@ -339,9 +339,9 @@ function checkName(name: string): void {
 /** @throws {InvalidRequestError} when an option does not fit the kind of the source. */
 function checkOptions(follow: NewFollow, isPublicList: boolean): void {
   const isList = isPublicList || !followsName(follow)
-  if (isList && follow.keep !== undefined) refuse('this source is a list, so use --keep-removed instead of --keep')
+  if (isList && follow.keep !== undefined) refuse('this source is a list, so give --keep a time: 30d, or forever')
   if (!isList && follow.keepRemovedMs !== undefined) {
-    refuse('this source is no list, so use --keep instead of --keep-removed')
+    refuse('this source is no list, so give --keep a number of versions, or all')
   }
 }
 

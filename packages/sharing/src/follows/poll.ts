@@ -36,7 +36,7 @@ const REASONS = new Map<string, string>([
   [QUOTA_REFUSALS.bytes, OVER_BYTES],
 ])
 const WENT_BACK =
-  'the source was restored or replaced, or went back, or an earlier follow has left pins, so nothing is removed. Copy back what the source lacks, or accept the loss: repeat `pinset follow` with --reassign'
+  'the source was restored or replaced, or went back, or an earlier follow has left pins, so nothing is removed. Copy back what the source lacks, or accept the loss: repeat `pinset follow` with --replace'
 
 /** One poll of one follow. Its writes to the follow's tables throw `RefusedError` after a change of the follow. */
 export class Poll {

@@ -54,7 +54,7 @@ export class Server {
     }
     if (url?.protocol !== 'http:' && url?.protocol !== 'https:') {
       throw new InvalidRequestError(
-        `${JSON.stringify(address.slice(0, 200))} is not a URL such as http://127.0.0.1:5001; a file needs no --from`,
+        `${JSON.stringify(address.slice(0, 200))} is not a URL such as http://127.0.0.1:5001`,
       )
     }
     this.url = url
