@@ -19,7 +19,7 @@ import type { ServedVersions } from './versions/served-versions.ts'
 export interface Feature {
   /** Its replicated tables, and the command that changes them. */
   readonly extension?: Extension
-  /** Runs at each start of a peer. It must start nothing itself, but return `workers`. */
+  /** Runs at each start of a peer. It must not start anything: the peer starts the returned `workers`. */
   create(peer: PeerParts): FeatureParts
 }
 

@@ -33,14 +33,17 @@ export class Features {
     this.routing = createPublicRouting(peer, this.#parts)
   }
 
+  /** Returns the present problems of all features. Needs no quorum. */
   problems(): readonly FeatureProblem[] {
     return this.#parts.flatMap((each) => each.problems?.() ?? [])
   }
 
+  /** Returns the metrics of all features. Needs no quorum. */
   gauges(): readonly FeatureGauge[] {
     return this.#parts.flatMap((each) => each.gauges?.() ?? [])
   }
 
+  /** Returns the website for the header `Host` of a request, or undefined if no feature serves this host. */
   findWebsite(host: string): Website | undefined {
     return this.#parts.map((each) => each.findWebsite?.(host)).find((website) => website !== undefined)
   }

@@ -23,9 +23,11 @@ const result = z.object({
   nextMs: field.int(),
   problem: field.note(3 * MAX_PROBLEM_CHARACTERS),
 })
+
 /** The response of the call with which members copy the results. */
 export const jobResults = field.list(result, MAX_RESULTS)
 type Result = z.output<typeof result>
+
 /** By name. A new revision restarts the job, without a result. */
 type Rows = ReadonlyMap<string, { readonly revision: number }>
 
@@ -47,40 +49,33 @@ interface LeaderJobsInit {
 }
 
 export class LeaderJobs implements Startable {
-  readonly #init: LeaderJobsInit & { readonly logger: Logger }
+  readonly #components: LeaderJobsComponents
+  readonly #init: LeaderJobsInit
   readonly #worker: Worker
   readonly #results = new Map<string, Result>()
   readonly #jobs = new Map<string, { readonly revision: number; readonly worker: Worker }>()
+  /** The rows of the last round. */
+  #rows: Rows
   /** The rows that this peer found when it last became the leader. */
   #inherited: { readonly term: number; readonly rows: Rows } | undefined
 
-  constructor({ consensus, logger, rpc }: LeaderJobsComponents, init: LeaderJobsInit) {
-    const { self, table, results } = init
-    this.#init = { ...init, logger }
-    let known: Rows = consensus.all(table)
+  constructor(components: LeaderJobsComponents, init: LeaderJobsInit) {
+    const { consensus, logger, rpc } = components
+    const { table, results } = init
+    this.#components = components
+    this.#init = init
+    this.#rows = consensus.all(table)
+
     const subscribe = (): (() => void)[] => [
       rpc.handle(results, async () => [...this.#results.values()]),
       consensus.events.on('leader:change', () => this.#worker.wake()),
       consensus.events.on('snapshot:install', () => this.#worker.wake()),
-      consensus.events.on('entries:apply', () => known === consensus.all(table) || this.#worker.wake()),
+      consensus.events.on('entries:apply', () => {
+        if (this.#rows !== consensus.all(table)) this.#worker.wake()
+      }),
     ]
-    this.#worker = new Worker(
-      { task: `keep the jobs of the table ${table.name}`, logger, subscribe },
-      async (signal) => {
-        if (consensus.leader() === self) await this.#takeOver(consensus, signal)
-
-        known = consensus.all(table)
-        const leader = consensus.leader()
-        await this.#setJobs(leader === self && !consensus.isOnHold() ? known : new Map())
-        for (const name of this.#results.keys()) {
-          if (!known.has(name)) this.#results.delete(name)
-        }
-        if (known.size > 0 && leader !== null && leader !== self) {
-          for (const each of await rpc.call(leader, results, null, { signal })) this.report(each)
-        }
-        return known.size === 0 ? Infinity : ROUND_MS
-      },
-    )
+    const task = `keep the jobs of the table ${table.name}`
+    this.#worker = new Worker({ task, logger, subscribe }, (signal) => this.#reconcile(signal))
   }
 
   async start(): Promise<void> {
@@ -92,6 +87,7 @@ export class LeaderJobs implements Startable {
     await this.#setJobs(new Map())
   }
 
+  /** Ends the pause of a job. Does nothing if this peer does not run the job. */
   wake(name: string): void {
     this.#jobs.get(name)?.worker.wake()
   }
@@ -100,13 +96,36 @@ export class LeaderJobs implements Startable {
     this.#results.set(newest.name, newest)
   }
 
+  /** Returns the last result for this revision of a row. Before the first round, it has no success and no problem. */
   findResult({ name, revision }: Pick<Result, 'name' | 'revision'>): Result {
     const found = this.#results.get(name)
     return found?.revision === revision ? found : { name, revision, lastSuccessMs: null, nextMs: 0, problem: '' }
   }
 
+  /** Starts and stops jobs, or copies the results from the leader. Returns the pause before the next round. */
+  async #reconcile(signal: AbortSignal): Promise<number> {
+    const { consensus, rpc } = this.#components
+    const { self, table, results } = this.#init
+    if (consensus.leader() === self) await this.#takeOver(signal)
+
+    this.#rows = consensus.all(table)
+    const leader = consensus.leader()
+    await this.#setJobs(leader === self && !consensus.isOnHold() ? this.#rows : new Map())
+
+    for (const name of this.#results.keys()) {
+      if (!this.#rows.has(name)) this.#results.delete(name)
+    }
+    if (this.#rows.size === 0) return Infinity
+
+    if (leader !== null && leader !== self) {
+      for (const each of await rpc.call(leader, results, null, { signal })) this.report(each)
+    }
+    return ROUND_MS
+  }
+
   /** Once in each term, notes the rows that earlier leaders have committed. */
-  async #takeOver(consensus: Consensus & ExtensionHost, signal: AbortSignal): Promise<void> {
+  async #takeOver(signal: AbortSignal): Promise<void> {
+    const { consensus } = this.#components
     const { term } = consensus.status()
     if (this.#init.takeOverMs === undefined || this.#inherited?.term === term) return
 
@@ -117,9 +136,12 @@ export class LeaderJobs implements Startable {
 
   /** Afterwards, exactly these rows have a job. */
   async #setJobs(rows: Rows): Promise<void> {
-    const { logger, table, createRound, takeOverMs = () => 0 } = this.#init
+    const { logger } = this.#components
+    const { table, createRound, takeOverMs = () => 0 } = this.#init
+
     const ended = [...this.#jobs].filter(([name, { revision }]) => rows.get(name)?.revision !== revision)
     await Promise.all(ended.map(([name, { worker }]) => worker.stop().then(() => this.#jobs.delete(name))))
+
     for (const [name, { revision }] of rows) {
       if (this.#jobs.has(name)) continue
 

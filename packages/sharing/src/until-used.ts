@@ -6,7 +6,7 @@ import { raceSignal } from 'race-signal'
  * Resolves when `isUsed` is true.
  *
  * @param isUsed - must be quick. Only a change of the replicated state may make it true.
- * @throws when the signal is aborted.
+ * @throws {AbortError} when the signal is aborted.
  */
 export async function untilUsed(
   { events }: Pick<Consensus, 'events'>,

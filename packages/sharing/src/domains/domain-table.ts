@@ -8,7 +8,7 @@ import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
 
-/** Each peer keeps all domains in memory. The length is that of DNS (RFC 1035, section 2.3.4). */
+/** Each peer keeps all domains in memory. The limit of the length is from RFC 1035, section 2.3.4. */
 export const DOMAIN_LIMITS = Object.freeze({ maxDomains: 10_000, maxDomainBytes: 253 })
 
 const host = field.text({ min: 1, max: DOMAIN_LIMITS.maxDomainBytes })
@@ -25,7 +25,7 @@ const domainChange = field.oneof({
 })
 export type DomainChange = ValueOf<typeof domainChange>
 
-/** By host name. A visitor of a site needs no disk, and a crash must not bring back a removed domain. */
+/** By host name. In memory, so that visitors do not wait for the disk. Synced, so that no crash undoes a removal. */
 export const DOMAINS: Table<Domain> = { name: 'domain', inMemory: true, sync: true, ...domainRow }
 
 export const DOMAIN_EXTENSION: Extension<DomainChange> = {
@@ -40,6 +40,7 @@ export const DOMAIN_EXTENSION: Extension<DomainChange> = {
 function changeDomain(change: DomainChange, { rows }: ApplyContext): ChangeOutcome {
   if (change.kind === 'unpublish') {
     if (rows.get(DOMAINS, change.domain) === undefined) return refused('the domain is not published')
+
     rows.set(DOMAINS, change.domain, undefined)
     return { kind: 'done' }
   }
@@ -47,6 +48,7 @@ function changeDomain(change: DomainChange, { rows }: ApplyContext): ChangeOutco
   const { domain: wanted, replace } = change
   const present = rows.get(DOMAINS, wanted.domain)
   if (present && !replace && !isSameName(present, wanted)) return refused('the domain serves another name')
+
   rows.set(DOMAINS, wanted.domain, wanted)
   return { kind: 'done' }
 }

@@ -34,7 +34,7 @@ export class Domains {
     this.#peer = peer
   }
 
-  /** Sorted by domain, each with the version that this peer serves. */
+  /** Yields the selected domains in alphabetical order, each with the version that this peer serves. */
   async *list(
     { owner, name }: { readonly owner: string | undefined; readonly name: string | undefined },
     options: AbortOptions,
@@ -49,7 +49,11 @@ export class Domains {
     }
   }
 
-  /** @param host - the header `Host` of a request: case, a port and a dot at the end are ignored. */
+  /**
+   * Returns the website of a host name, or undefined if it is not published.
+   *
+   * @param host - the header `Host` of a request. Case, a port and a dot at the end are ignored.
+   */
   findWebsite(host: string): Website | undefined {
     const name = hostToDomain(host)
     if (!this.#peer.consensus.all(DOMAINS).has(name)) return undefined
@@ -60,6 +64,7 @@ export class Domains {
    * Serves a name under a domain, and makes its newest version public. Later uploads inherit this. It is
    * safe to repeat the call.
    *
+   * @returns what the domain serves now, and the revision of the last change.
    * @throws {InvalidRequestError} when `domain` is not a host name that Pinset can serve.
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the domain serves another name, when the name has no complete version, or when there
@@ -98,6 +103,7 @@ export class Domains {
   async unpublish(text: string, options: AbortOptions): Promise<DomainResult> {
     const { consensus } = this.#peer
     const host = parseDomain(text)
+
     await consensus.find([], { consistency: 'linearizable', signal: options.signal })
     const found = consensus.all(DOMAINS).get(host)
     if (found === undefined) throw notPublished(host)
@@ -109,8 +115,8 @@ export class Domains {
   }
 
   /**
-   * The version that this peer serves. After the start of the peer, it waits up to five seconds to catch up.
-   * It may be denied: the gateway checks the rules for each path.
+   * Returns the version that this peer serves, if any. After its start, the peer first waits up to five seconds to
+   * catch up. Deny rules are not checked here, because the gateway checks them for each path.
    *
    * @throws {NoLeaderError} when an entry that this peer has not applied yet may take the website down.
    */

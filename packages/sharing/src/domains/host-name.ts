@@ -20,6 +20,7 @@ const EXAMPLE = 'give a host name such as www.example.org'
 export function parseDomain(text: string): string {
   const refusal = (reason: string): Error =>
     new InvalidRequestError(`${JSON.stringify(text.slice(0, 300))} is not a domain: ${reason}`)
+
   // A URL may have a password, so the error does not repeat it.
   if (text.includes('@')) throw new InvalidRequestError(`a domain has no "@"; ${EXAMPLE}`)
   if (text.length > TEXT_LIMITS.maxAddressCharacters) throw refusal(`it is too long; ${EXAMPLE}`)
@@ -30,21 +31,21 @@ export function parseDomain(text: string): string {
   if (isIP(host) !== 0 || isIP(domain) !== 0 || host.startsWith('[')) {
     throw refusal('it is an IP address; to try a site without DNS, use a name such as site.localhost')
   }
+
   const labels = domain.split('.')
   if (labels[0] === '*') throw refusal('Pinset has no wildcards; publish the name under each host name')
   // `domainToASCII` also accepts percent signs, backslashes and tabs.
-  if (
-    /[%\\\s]/u.test(host) ||
-    domain.length > DOMAIN_LIMITS.maxDomainBytes ||
-    !labels.every((each) => LABEL.test(each))
-  ) {
+  const isWellFormed = !/[%\\\s]/u.test(host) && labels.every((each) => LABEL.test(each))
+  if (!isWellFormed || domain.length > DOMAIN_LIMITS.maxDomainBytes) {
     throw refusal(`${EXAMPLE}, with letters, digits and hyphens`)
   }
   if (withoutPort !== text) throw refusal(`give only the host name, ${domain}`)
+
   if (domain === 'localhost') throw refusal('it is the address of the gateway; use a name such as site.localhost')
   if ((labels[1] === 'ipfs' || labels[1] === 'ipns') && labels.length > 2) {
     throw refusal('the gateway uses host names like CID.ipfs.example.org for CIDs; choose another one')
   }
+
   return domain
 }
 

@@ -1,4 +1,4 @@
-/** Copies content from a source, within the quota of the follow. A pin that fails stops no other. */
+/** Copies content from a source, within the quota of the follow. If one pin fails, the other pins are still copied. */
 import { MAX_CIDS_ASKED, messageOf, type Pin } from '@pinset/interface'
 import { inBatches } from '@pinset/model'
 import { copyContent, type Destination, type Source } from '@pinset/sources'
@@ -22,7 +22,8 @@ interface BlockSource extends Pick<Source, 'title' | 'getBlock'> {
 }
 
 /**
- * Notes the failed and the overdue pins in the poll. Without `getBlock`, the content is left to the IPFS nodes.
+ * Copies the content of the pins, and notes the failed and the overdue pins in the poll. If the source has no
+ * `getBlock`, the IPFS nodes have to fetch the content.
  *
  * @throws {SourceError} when the source is down, or refuses the token.
  */
@@ -54,6 +55,7 @@ export async function copyPins(
     try {
       const { failures } = await copyContent(source, some, destination)
       for (const [cid, reason] of failures) poll.skip(cid, reason)
+
       for (const pin of some.filter(({ cid }) => !failures.has(cid.toString()))) {
         meter.finish(pin.cid)
         if (!pin.isNew) due.push(pin)
@@ -71,17 +73,19 @@ export async function copyPins(
   poll.overdue = await countUnverified(poll, due)
 }
 
-/** A peer needs a moment to verify content that has just arrived. */
+/** Returns the number of pins that still have no verified copy after `VERIFY_MS`. New content needs this time. */
 async function countUnverified({ peer, signal }: Poll, pins: readonly LackingPin[]): Promise<number> {
   const endMs = performance.now() + VERIFY_MS
   let cids: readonly CID[] = pins.map(({ cid }) => cid)
   while (cids.length > 0 && performance.now() < endMs) {
     await delay(VERIFY_PAUSE_MS, undefined, { signal })
+
     const lacking: CID[] = []
     for await (const batch of inBatches(cids, MAX_CIDS_ASKED)) {
       lacking.push(...(await peer.cluster.retry(batch, { dryRun: true, signal })))
     }
     cids = lacking
   }
+
   return cids.length
 }

@@ -24,15 +24,18 @@ export interface Seen {
   readonly records: readonly SeenRecord[]
   /** The last CIDs of a name, the newest first. */
   readonly values: readonly string[]
-  /** Changes when a Pinset is restored, recovered or replaced. Empty: the source is no Pinset. */
+  /** Changes when the source is restored, recovered or replaced. May be `NO_HISTORY`. */
   readonly history: string
   /** The source may have lost content, so the follow removes nothing. */
   readonly wentBack: boolean
 }
 
+/** The stored history of a source that is not a Pinset cluster, or has not been read yet. */
+export const NO_HISTORY = ''
+
 interface SeenRecord {
   readonly name: string
-  /** It has 64 bits, so it is in decimal digits. */
+  /** In decimal digits, because a `number` cannot hold 64 bits. */
   readonly sequence: string
   readonly expiresMs: number
 }
@@ -62,6 +65,7 @@ const revision = field.int()
 /** A CID, or the id of a request. */
 const id = field.text({ min: 1, max: 300 })
 const ids = field.list(id, FOLLOW_LIMITS.maxIdsPerCommand)
+
 const follow = z.object({
   name,
   source: field.text({ min: 1, max: REQUEST_LIMITS.maxSourceBytes }),
@@ -74,6 +78,7 @@ const follow = z.object({
   maxPins: field.int(),
   origins: field.list(field.text({ max: REQUEST_LIMITS.maxSourceBytes }), FOLLOW_LIMITS.maxOrigins),
 })
+
 const record = z.object({ name: field.text({ max: 128 }), sequence: field.id(/^\d{1,20}$/), expiresMs: field.int() })
 const seen = z.object({
   records: field.list(record, FOLLOW_LIMITS.maxRecords),
@@ -120,13 +125,13 @@ export const FOLLOW_EXTENSION: Extension<FollowChange> = {
   apply: changeFollow,
 }
 
-/** The name of a follow has no slash. */
+/** Returns the key of a row in `PROOFS` or `UNLISTED`. Keys are unique, because the name of a follow has no slash. */
 export function rowKey(name: string, id: string): string {
   return `${name}/${id}`
 }
 
-/** A new follow cannot know whether the pins of an earlier one are the last copies. */
-const NOTHING_SEEN: Seen = { records: [], values: [], history: '', wentBack: true }
+/** `wentBack` is set at first, because an earlier follow with this name may have left the last copies of pins. */
+const NOTHING_SEEN: Seen = { records: [], values: [], history: NO_HISTORY, wentBack: true }
 const DONE = { kind: 'done' } as const
 
 /** The result of a poll is refused if the follow has changed since this poll began. */
@@ -163,6 +168,7 @@ function changeFollow(change: FollowChange, context: ApplyContext): ChangeOutcom
       for (const id of change.ids) rows.set(UNLISTED, rowKey(name, id), { sinceMs: change.sinceMs })
       break
   }
+
   return DONE
 }
 

@@ -4,6 +4,7 @@ import { type Follow, followOwner, followsName, type FollowStatus, LIST_NAME, ty
 import {
   type AbortOptions,
   InvalidRequestError,
+  type ListedRequest,
   messageOf,
   NotFoundError,
   type OwnedName,
@@ -33,16 +34,23 @@ import { SCHEDULE_HEADER, scheduleText } from './schedule.ts'
 import { Volunteer } from './volunteer.ts'
 
 const DEFAULTS = { everyMs: 600_000, keep: 1, keepRemovedMs: 30 * 86_400_000, maxBytes: 100e9, maxPins: 100_000 }
+/** The limits for the options `everyMs` and `keepRemovedMs`. */
 const MIN_MS = 1_000
 const MAX_MS = 3650 * 86_400_000
 /** After a failure, a follow with a longer interval polls again after this time. */
 const RETRY_MS = 600_000
+/** If a problem repeats, the pause is at least this many times as long as the poll. */
 const REST_FACTOR = 10
 const CHECK_SOURCE_MS = 60_000
 const MIN_TAKE_OVER_MS = 5_000
 const MAX_TAKE_OVER_MS = 30_000
 
 const RESULTS = declareCall('follows.results', z.null(), jobResults)
+
+/** A source is a list of pins at a URL, a name that points to content, or a name that points to a public list. */
+type SourceKind = 'list' | 'name' | 'public-list'
+
+type FollowOptions = Omit<StoredFollow, 'isPublicList' | 'revision' | 'seen'>
 
 /** What the polls of a follow share, until the follow or the leader changes. */
 interface Job {
@@ -52,17 +60,17 @@ interface Job {
 }
 
 export class Follows implements Startable {
-  readonly #components: PeerParts
+  readonly #peer: PeerParts
   readonly #jobs: LeaderJobs
 
-  constructor(components: PeerParts) {
-    this.#components = components
-    this.#jobs = new LeaderJobs(components, {
-      self: components.peerId,
+  constructor(peer: PeerParts) {
+    this.#peer = peer
+    this.#jobs = new LeaderJobs(peer, {
+      self: peer.peerId,
       table: FOLLOWS,
       results: RESULTS,
       createRound: (name) => {
-        const job = { name, meter: new QuotaMeter(), volunteer: new Volunteer(components, name) }
+        const job = { name, meter: new QuotaMeter(), volunteer: new Volunteer(peer, name) }
         return (signal) => this.#poll(job, signal)
       },
       takeOverMs: this.#takeOverMs.bind(this),
@@ -77,7 +85,7 @@ export class Follows implements Startable {
     await this.#jobs.stop()
   }
 
-  /** Sorted by name. Reads only memory; the results of the polls are up to two seconds behind the leader. */
+  /** Returns all follows, sorted by name. Reads only memory: the results may be two seconds behind the leader. */
   list(): readonly FollowStatus[] {
     const follows = this.#all().sort((a, b) => (a.name < b.name ? -1 : 1))
     return follows.map((follow) => {
@@ -87,29 +95,29 @@ export class Follows implements Startable {
     })
   }
 
-  /** The name that has the versions of this key or domain. */
+  /** Returns the name that has the versions of this IPNS key or domain, or undefined if it is not followed. */
   findName(root: string): OwnedName | undefined {
     const follow = this.#all().find((each) => findFollowedName(each) === root)
     return follow && versionsOf(follow)
   }
 
-  /**
-   * The records of the served versions for a key, the newest first. Each has a schedule that is no newer than the
-   * record, so the next volunteer misses no poll.
-   */
+  /** Returns the records of the served versions of an IPNS name, the newest first. */
   async findRecords(ipnsName: string): Promise<readonly KnownRecord[]> {
     const found = []
     for (const follow of this.#all()) {
       const accepted = follow.seen.records.find(({ name }) => name === ipnsName)
       if (accepted === undefined) continue
 
+      // Read the schedule before the record. With a newer schedule, the next volunteer would miss a poll.
       const { nextMs } = this.#jobs.findResult(follow)
-      const record = (await findProof(this.#components, follow))?.records.find(({ name }) => name === ipnsName)
+      const record = (await findProof(this.#peer, follow))?.records.find(({ name }) => name === ipnsName)
       if (record === undefined) continue
 
-      const schedule = scheduleText(record.sequence === accepted.sequence ? nextMs - Date.now() : 0, follow.everyMs)
+      const isCurrent = record.sequence === accepted.sequence
+      const schedule = scheduleText(isCurrent ? nextMs - Date.now() : 0, follow.everyMs)
       found.push({ ...record, ...versionsOf(follow), headers: { [SCHEDULE_HEADER]: schedule } })
     }
+
     return found.sort((a, b) => Number(BigInt(b.sequence) - BigInt(a.sequence)))
   }
 
@@ -118,13 +126,16 @@ export class Follows implements Startable {
    * only the given options, and `replace` accepts that the source went back. Without `replace`, a new follow removes
    * no pins that an earlier one has left.
    *
+   * @returns the revision of the change.
+   * @throws {InvalidRequestError} when an option is malformed, or does not fit the kind of the source.
+   * @throws {OnHoldError} when the cluster is on hold.
    * @throws {SourceError} when the source cannot be read now.
    * @throws {NotFoundError} when the name of the source has no record.
    * @throws {RefusedError} when the name is in use, or there are too many follows.
    */
   async add(given: NewFollow, options: AbortOptions = {}): Promise<Written> {
     const signal = AbortSignal.any([AbortSignal.timeout(CHECK_SOURCE_MS), ...(options.signal ? [options.signal] : [])])
-    const { consensus } = this.#components
+    const { consensus } = this.#peer
     const { name, source, replace = false } = given
     checkFollow(given)
     checkNotOnHold(consensus)
@@ -140,57 +151,39 @@ export class Follows implements Startable {
       throw new RefusedError(`${name} follows ${withoutQuery(present.source)}; choose another name, or add --replace`)
     }
 
-    const before = present ?? DEFAULTS
-    const { everyMs = before.everyMs, keep = before.keep, keepRemovedMs = before.keepRemovedMs } = given
-    const { maxBytes = before.maxBytes, maxPins = before.maxPins } = given
-    // A token must never go to another source.
-    const same = present?.source === source ? present : undefined
-    const { token = same?.token ?? '', origins = same?.origins ?? [] } = given
+    const merged = mergeOptions(given, present)
+    const isSameSource = present?.source === source
+    // A volunteer can change its quota while the source is down.
+    const isKnownList = isSameSource && present.isPublicList && !replace
+    const kind = isKnownList ? 'public-list' : await this.#checkSource(merged, replace ? undefined : newest, signal)
+    checkOptions(given, kind)
 
-    // A volunteer can change the budget while the source is down.
-    let isPublicList = same?.isPublicList === true && !replace
-    if (!followsName(given)) {
-      await openSource(source, { token, signal })
-    } else if (!isPublicList) {
-      const { path } = await resolveSource(this.#components, { source, origins }, { signal })
-      isPublicList = parseListPath(path) !== undefined
-      if (!isPublicList) {
-        const gateways = { origins: listGateways({ source, origins }), allowsPrivate: true }
-        await this.#components.cluster.content.resolve(path, { ...gateways, signal })
-      }
-
-      const isForeign = newest !== undefined && newest.source !== withoutQuery(source)
-      if (isForeign && !replace) {
-        throw new RefusedError(
-          `${name} has other versions, which ${path} would replace; choose another name, or add --replace`,
-        )
-      }
-    }
-    checkOptions(given, isPublicList)
-
-    let isConfirmed = replace && same !== undefined
+    let isConfirmed = replace && isSameSource
     if (present === undefined) {
-      const scope = { peer: this.#components, follow: given, signal }
+      const scope = { peer: this.#peer, follow: given, signal }
       await forgetPolls(scope)
       isConfirmed = replace || !(await hasPins(scope))
     }
 
-    const follow = { name, source, token, origins, isPublicList, everyMs, keep, keepRemovedMs, maxBytes, maxPins }
+    const follow = { ...merged, isPublicList: kind === 'public-list' }
     return await consensus.logChange(FOLLOW_EXTENSION, { kind: 'add', follow, isConfirmed }, options)
   }
 
   /**
    * Ends a follow. Its pins stay, also those that have left its list. `removePins` removes them, also in a later call.
    *
+   * @returns the revision of the last change.
+   * @throws {InvalidRequestError} when the name is malformed.
    * @throws {NotFoundError} when there is no such follow, and no pin to remove.
    */
   async remove(name: string, options: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written> {
     checkName(name)
-    const { consensus } = this.#components
+
+    const { consensus } = this.#peer
     const written = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'remove', name }, options)
 
-    // Also without a follow, so that a repeated call finishes this.
-    const scope = { peer: this.#components, follow: { name }, signal: options.signal }
+    // Clean up even if the follow is gone, so that a repeated call completes an interrupted removal.
+    const scope = { peer: this.#peer, follow: { name }, signal: options.signal }
     await forgetPolls(scope)
     const revision = options.removePins ? await removePins(scope) : undefined
     if (revision !== undefined) return { revision }
@@ -200,20 +193,49 @@ export class Follows implements Startable {
   }
 
   #all(): StoredFollow[] {
-    return [...this.#components.consensus.all(FOLLOWS).values()]
+    return [...this.#peer.consensus.all(FOLLOWS).values()]
   }
 
   /**
-   * A poll may have stopped the last leader, which could not report this. So a new leader leaves time for `unfollow`.
+   * Reads the source once, and returns its kind.
+   *
+   * @param protectedVersion - a version that only its own source may replace.
    */
+  async #checkSource(
+    follow: FollowOptions,
+    protectedVersion: ListedRequest | undefined,
+    signal: AbortSignal,
+  ): Promise<SourceKind> {
+    const { name, source, token } = follow
+    if (!followsName(follow)) {
+      await openSource(source, { token, signal })
+      return 'list'
+    }
+
+    const { path } = await resolveSource(this.#peer, follow, { signal })
+    const kind = parseListPath(path) === undefined ? 'name' : 'public-list'
+    if (kind === 'name') {
+      const options = { origins: listGateways(follow), allowsPrivate: true, signal }
+      await this.#peer.cluster.content.resolve(path, options)
+    }
+
+    if (protectedVersion !== undefined && protectedVersion.source !== withoutQuery(source)) {
+      throw new RefusedError(
+        `${name} has other versions, which ${path} would replace; choose another name, or add --replace`,
+      )
+    }
+    return kind
+  }
+
+  /** A poll may have crashed the last leader. So a new leader waits, and a person has time for `pinset unfollow`. */
   #takeOverMs(name: string): number {
-    const { everyMs } = this.#components.consensus.all(FOLLOWS).get(name) ?? DEFAULTS
+    const { everyMs } = this.#peer.consensus.all(FOLLOWS).get(name) ?? DEFAULTS
     return Math.min(Math.max(everyMs, MIN_TAKE_OVER_MS), MAX_TAKE_OVER_MS)
   }
 
-  /** @returns the pause before the next poll. */
+  /** Polls the source once, and reports the result. Returns the pause before the next poll. */
   async #poll({ name, meter, volunteer }: Job, signal: AbortSignal): Promise<number> {
-    const { consensus, logger } = this.#components
+    const { consensus, logger } = this.#peer
     // A new leader may not have applied the newest records yet.
     await consensus.find([], { consistency: 'linearizable', signal })
     const follow = consensus.all(FOLLOWS).get(name)
@@ -228,11 +250,11 @@ export class Follows implements Startable {
     }
     using _ = setTimeout(() => this.#jobs.report(slow), RETRY_MS)
 
-    const poll = new Poll(this.#components, follow, meter, signal)
+    const poll = new Poll(this.#peer, follow, meter, signal)
     const failures: string[] = []
     let pauseMs = follow.everyMs
     try {
-      pauseMs = await this.#read(poll, volunteer)
+      pauseMs = await pollSource(poll, volunteer)
       lastSuccessMs = Date.now()
     } catch (error) {
       signal.throwIfAborted()
@@ -241,24 +263,49 @@ export class Follows implements Startable {
 
     const text = [...failures, ...poll.problems].join('. Also, ')
     const problem = hideSecrets(text, follow.source, follow.token).slice(0, MAX_PROBLEM_CHARACTERS)
-    if (problem !== '' && problem !== before.problem) logger.warn('A follow has a problem', { follow: name, problem })
-    // A failed pin may be downloaded again at each poll. So a long poll with the same problem gets a long pause.
-    const restMs = problem === before.problem ? REST_FACTOR * (performance.now() - beginMs) : 0
-    if (problem !== '') pauseMs = Math.max(Math.min(pauseMs, RETRY_MS), restMs)
+    if (problem !== '') {
+      const isRepeated = problem === before.problem
+      if (!isRepeated) logger.warn('A follow has a problem', { follow: name, problem })
+
+      // A failed pin may be downloaded again at each poll. So a long poll with the same problem gets a long pause.
+      const restMs = isRepeated ? REST_FACTOR * (performance.now() - beginMs) : 0
+      pauseMs = Math.max(Math.min(pauseMs, RETRY_MS), restMs)
+    }
+
     this.#jobs.report({ ...before, lastSuccessMs, problem, nextMs: Math.ceil(Date.now() + pauseMs) })
     return pauseMs
   }
+}
 
-  /** @returns the pause before the next poll. */
-  async #read(poll: Poll, volunteer: Volunteer): Promise<number> {
-    const { follow } = poll
-    if (!follow.isPublicList) {
-      await (followsName(follow) ? pollName(poll) : pollList(poll))
-      return follow.everyMs
-    }
-
+/** Returns the pause before the next poll. */
+async function pollSource(poll: Poll, volunteer: Volunteer): Promise<number> {
+  const { follow } = poll
+  if (follow.isPublicList) {
     await volunteer.run(poll)
     return volunteer.pauseMs
+  }
+
+  if (followsName(follow)) await pollName(poll)
+  else await pollList(poll)
+  return follow.everyMs
+}
+
+/** An option that is not given keeps its present value, or gets its default. */
+function mergeOptions(given: NewFollow, present: StoredFollow | undefined): FollowOptions {
+  const before = present ?? DEFAULTS
+  // A token must never go to another source.
+  const ofSameSource = present?.source === given.source ? present : undefined
+
+  return {
+    name: given.name,
+    source: given.source,
+    token: given.token ?? ofSameSource?.token ?? '',
+    origins: given.origins ?? ofSameSource?.origins ?? [],
+    everyMs: given.everyMs ?? before.everyMs,
+    keep: given.keep ?? before.keep,
+    keepRemovedMs: given.keepRemovedMs ?? before.keepRemovedMs,
+    maxBytes: given.maxBytes ?? before.maxBytes,
+    maxPins: given.maxPins ?? before.maxPins,
   }
 }
 
@@ -290,7 +337,7 @@ async function removePins(scope: RowScope): Promise<number | undefined> {
   return ofList ?? ofPins
 }
 
-/** Visitors must not make a peer parse all sources for each request. */
+/** A cache, so that the request of a visitor does not parse all sources. */
 const followedNames = new WeakMap<Follow, string | undefined>()
 
 /**
@@ -337,10 +384,11 @@ function checkName(name: string): void {
 }
 
 /** @throws {InvalidRequestError} when an option does not fit the kind of the source. */
-function checkOptions(follow: NewFollow, isPublicList: boolean): void {
-  const isList = isPublicList || !followsName(follow)
-  if (isList && follow.keep !== undefined) refuse('this source is a list, so give --keep a time: 30d, or forever')
-  if (!isList && follow.keepRemovedMs !== undefined) {
+function checkOptions(follow: NewFollow, kind: SourceKind): void {
+  if (kind !== 'name' && follow.keep !== undefined) {
+    refuse('this source is a list, so give --keep a time: 30d, or forever')
+  }
+  if (kind === 'name' && follow.keepRemovedMs !== undefined) {
     refuse('this source is no list, so give --keep a number of versions, or all')
   }
 }

@@ -10,7 +10,7 @@ import type { PeerParts } from '../feature.ts'
 import type { StoredFollow } from './follow-table.ts'
 import type { Poll } from './poll.ts'
 
-/** A large list needs many requests, and one that fails must not end the poll. */
+/** A large list needs many requests, so a single failed request must not end the poll. */
 const RETRY_PAUSES_MS = [200, 2_000]
 const BLOCK_MS = 60_000
 /** The time for the IPFS node, after all gateways have failed. */
@@ -18,16 +18,17 @@ const FALLBACK_MS = 5_000
 
 type Addresses = Pick<StoredFollow, 'source' | 'origins'>
 
-/** A query may contain a secret. */
+/** Returns the source in the form that people may see. The query of a URL may contain a secret. */
 export function withoutQuery(source: string): string {
   return source.startsWith('/') ? source : source.replace(/[?#].*/su, '')
 }
 
-/** The gateway of the source, and the other origins. */
+/** Returns the gateway in the URL of the source, if it has one, and then the other origins. */
 export function listGateways({ source, origins }: Addresses): string[] {
   return [parseContentAddress(source)?.gateway ?? [], origins].flat()
 }
 
+/** Returns the path to which the followed name points now, and its verified records. */
 export function resolveSource({ ipfs }: PeerParts, follow: Addresses, options: ResolveOptions): Promise<ResolvedName> {
   const { path = '' } = parseContentAddress(withoutQuery(follow.source)) ?? {}
   return ipfs.resolveName(path, { ...options, origins: listGateways(follow), allowsPrivate: true })
@@ -42,6 +43,7 @@ export async function openBlocks({ peer, follow, signal }: Poll, root: CID): Pro
   const client = new GatewayClient()
   async function getBlock(cid: CID): Promise<Uint8Array> {
     let failure: unknown
+
     for (const pauseMs of [0, ...RETRY_PAUSES_MS]) {
       if (pauseMs > 0) await delay(pauseMs, undefined, { signal: AbortSignal.any([signal]) })
       for (const gateway of gateways.slice()) {
@@ -61,5 +63,6 @@ export async function openBlocks({ peer, follow, signal }: Poll, root: CID): Pro
       throw failure
     })
   }
+
   return { getBlock, [Symbol.dispose]: () => node[Symbol.dispose]() }
 }

@@ -27,12 +27,16 @@ import { removeUnlisted } from './removals.ts'
 
 /** Each pin of the list needs about 150 bytes of memory. */
 const MAX_LISTED = 5_000_000
-/** A poll reads so many pins beyond its quota, to find the end of the list. */
+/** A poll reads up to this many pins beyond its quota, to find the end of the list. */
 const MAX_OVER_QUOTA = 100_000
 const MAX_WRONG_LINES = 100
 const RESOLVE_MS = 30_000
 
-/** @throws {SourceError} when the list is incomplete, wrong or empty. Then nothing is removed. */
+/**
+ * Reads the list, records and copies its pins, and then removes the pins that have left it.
+ *
+ * @throws {SourceError} when the list is incomplete, wrong or empty. Then nothing is removed.
+ */
 export async function pollList(poll: Poll): Promise<void> {
   await new ListPoll(poll, await openList(poll)).run()
 }
@@ -46,7 +50,7 @@ class ListPoll {
   readonly #source: Source
   /** A source on the internet must not lead the peers to gateways in their private network. */
   readonly #allowsPrivate: boolean
-  /** The requests that the list names, as from `toKey`. */
+  /** The `toKey` of each request in the list. */
   readonly #listed = new Set<string>()
   /** The pins of the list that had no verified copy when they were read, by `toKey`. */
   readonly #lacking = new Map<string, LackingPin>()
@@ -72,17 +76,19 @@ class ListPoll {
       this.#lacking.delete(listedKey(refused))
       this.#noteIncomplete(refused)
     }
+
     // Another cluster may have taken the address meanwhile.
     await this.#seeHistory()
     await copyPins(poll, { ...this.#source, probe: () => openList(poll) }, [...this.#lacking.values()])
 
     if (this.#failure !== undefined) throw new SourceError(this.#failure)
     if (this.#listed.size === 0) throw new SourceError(`${this.#source.title} has no pins, so nothing was changed`)
+
     await removeUnlisted(poll, await Array.fromAsync(this.#findUnlisted()), (request) => this.#isNeeded(request))
   }
 
   async #seeHistory(): Promise<void> {
-    await this.#poll.seeHistory((await this.#source.readHistory?.()) ?? '')
+    await this.#poll.seeHistory(await this.#source.readHistory?.())
   }
 
   async *#findChanges(): AsyncGenerator<PinRequest> {
@@ -118,7 +124,7 @@ class ListPoll {
   /**
    * Whether to record and copy a pin. The pinset checks the quota too, but each of its refusals costs a log entry.
    *
-   * @param free - the rest of the quota. A new pin takes its place there.
+   * @param free - the rest of the quota. The call subtracts a new pin from it.
    */
   #admit({ cid, visibility }: PinRequest, isNew: boolean, free: { pins: number; readonly bytes: number }): boolean {
     const skip = (reason: string): false => {
@@ -136,7 +142,7 @@ class ListPoll {
     return true
   }
 
-  /** A pin without a name is no version of another pin. */
+  /** Only pins with a name have versions. */
   #noteIncomplete({ name }: PinRequest): void {
     if (name !== '') this.#incomplete.add(name)
   }
@@ -145,6 +151,7 @@ class ListPoll {
   async *#read(): AsyncGenerator<PinRequest> {
     const maxListed = Math.min((this.#poll.follow.maxPins || Infinity) + MAX_OVER_QUOTA, MAX_LISTED)
     let count = 0
+
     try {
       for await (const listed of this.#readLines()) {
         count += 1
@@ -158,6 +165,7 @@ class ListPoll {
         const request = this.#toRequest(cid, listed)
         const key = listedKey(request)
         if (this.#listed.has(key)) continue
+
         this.#listed.add(key)
         yield request
       }
@@ -169,12 +177,14 @@ class ListPoll {
   async *#readLines(): AsyncGenerator<PinRequest | ListedPath> {
     const read = listedPinReader({}, { fallback: '' }, isOrigin)
     let wrongLines = 0
+
     for await (const lines of readList(this.#source.list())) {
       for (const { text, line } of lines) {
         if (isSliceOver()) await pause()
+
         try {
           const listed = read(text)
-          // Otherwise, two clusters that follow each other would keep each removed pin for ever.
+          // Skip the source's own follows. Two clusters that follow each other would keep removed pins for ever.
           if (listed !== null && !isReservedOwner(listed.owner)) yield listed
         } catch (error) {
           this.#failure ??= `${this.#source.title}: line ${line}: ${messageOf(error)}`
@@ -216,6 +226,7 @@ class ListPoll {
   async *#findUnlisted(): AsyncGenerator<IndexedRequest> {
     const { peer, owner, signal } = this.#poll
     await using view = await peer.consensus.state({ signal })
+
     for await (const request of view.requests({ by: 'owner', owner }, { signal })) {
       const isListed = [request.createdMs, undefined].some((date) => this.#listed.has(toKey(request, date)))
       if (!isListed) yield request
@@ -252,7 +263,7 @@ function listedKey(request: PinRequest): string {
   return toKey(request, versionDate(request))
 }
 
-/** A hash has the same size for any name. */
+/** The key is a hash, so that a long name needs no more memory than a short name. */
 function toKey({ cid, name }: Pick<PinRequest, 'cid' | 'name'>, createdMs: number | undefined): string {
   return hash('sha256', [cidKey(cid), name, createdMs].join('\0'), 'binary')
 }

@@ -21,12 +21,17 @@ import type { CID } from 'multiformats/cid'
 import { readHistory } from '../ipns/keys.ts'
 import { parseListPath } from '../public-list/list-paths.ts'
 import { copyPins } from './copy-pins.ts'
-import { FOLLOW_LIMITS } from './follow-table.ts'
+import { FOLLOW_LIMITS, NO_HISTORY } from './follow-table.ts'
 import { listGateways, openBlocks, resolveSource, withoutQuery } from './name-source.ts'
 import type { Poll } from './poll.ts'
 import { keepProof, versionsOf } from './proofs.ts'
 
-/** Writes nothing if the name has the same value and the same records. */
+/**
+ * Resolves the name, and pins its value. Writes nothing if the name has the same value and the same records.
+ *
+ * @throws {SourceError} when the source fails, sends an old record, or has become a list.
+ * @throws {RefusedError} when the value is private content of this cluster, or cannot be pinned.
+ */
 export async function pollName(poll: Poll): Promise<void> {
   const { peer, follow, signal } = poll
   const newest = await findNewest(peer.consensus, versionsOf(follow), signal)
@@ -36,6 +41,7 @@ export async function pollName(poll: Poll): Promise<void> {
   const [, rootText = '', ...names] = path.split('/').filter((name) => name !== '')
   const root = parseCid(rootText)
   if (!root.equals(newest?.cid)) await checkNotPrivate(poll, root)
+
   using source = await openBlocks(poll, root)
   const { cid, blocks } = await readPath(source.getBlock, root, names)
 
@@ -45,6 +51,7 @@ export async function pollName(poll: Poll): Promise<void> {
   await acceptValue(poll, cid, records, isNewest)
   await keepProof(poll, cid, records, blocks)
 
+  // After the source went back, all versions stay.
   const settings = { keep: poll.seen.wentBack ? 0 : follow.keep, source: withoutQuery(follow.source) }
   if (isNewest && newest?.keep === settings.keep && newest.source === settings.source) {
     await copyVersion(poll, cid, source.getBlock, { isNew: false })
@@ -68,8 +75,8 @@ export async function pollName(poll: Poll): Promise<void> {
 }
 
 /**
- * The IPFS node asks no gateway for a private pin. So the poll copies the value that the source itself has published.
- * Other content is left to the node.
+ * Copies a private version from the gateways of the follow, because the IPFS node asks no gateway for a private pin.
+ * This reveals nothing: the source itself has published the CID. The IPFS node fetches a public version.
  */
 async function copyVersion(poll: Poll, cid: CID, getBlock: GetBlock, { isNew }: { isNew: boolean }): Promise<void> {
   const { peer, follow, signal } = poll
@@ -86,6 +93,7 @@ async function copyVersion(poll: Poll, cid: CID, getBlock: GetBlock, { isNew }: 
   await copyPins(poll, source, [{ ...pin, isNew }])
 }
 
+/** Returns the newest committed version of a name, or undefined if it has none. Needs a quorum. */
 export async function findNewest(
   consensus: Consensus,
   name: OwnedName,
@@ -105,7 +113,9 @@ async function hasVisibility({ peer, follow, signal }: Poll): Promise<boolean> {
 
 /** A new value may be private content of this cluster. No gateway is asked for it, and no source may publish it. */
 async function checkNotPrivate({ peer, signal }: Poll, cid: CID): Promise<void> {
-  if (!(await peer.privateContent.check([cid], { signal })).some(isHidden)) return
+  const findings = await peer.privateContent.check([cid], { signal })
+  if (!findings.some(isHidden)) return
+
   throw new RefusedError(
     `${cid.toString()} is private here, or a peer with private pins is off; start all peers, or check the source`,
   )
@@ -143,10 +153,10 @@ async function acceptValue(poll: Poll, cid: CID, found: readonly NameRecord[], i
   const history = await readHistory(found)
   if (!isNewest) await poll.seeHistory(history)
 
-  // Only the records of a Pinset tell a restore from a rollback.
-  const isEarlier = history === '' && !isNewest && poll.seen.values.indexOf(cidText(cid)) > 0
+  // Without a history, a restore looks like a deliberate rollback. So any earlier value means "went back".
+  const isEarlier = history === undefined && !isNewest && poll.seen.values.indexOf(cidText(cid)) > 0
   const values = [...new Set([cidText(cid), ...poll.seen.values])].slice(0, FOLLOW_LIMITS.maxValues)
-  await poll.see({ records, values, history, wentBack: poll.seen.wentBack || isEarlier })
+  await poll.see({ records, values, history: history ?? NO_HISTORY, wentBack: poll.seen.wentBack || isEarlier })
 }
 
 function explainQuota(cause: unknown): never {

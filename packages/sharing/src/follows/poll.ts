@@ -21,6 +21,7 @@ import {
   FOLLOW_EXTENSION,
   FOLLOW_LIMITS,
   type FollowChange,
+  NO_HISTORY,
   rowKey,
   type Seen,
   type StoredFollow,
@@ -45,10 +46,10 @@ export class Poll {
   readonly owner: string
   readonly meter: QuotaMeter
   readonly signal: AbortSignal
-  /** The pins of earlier polls without a verified copy. */
+  /** The number of pins from earlier polls that still have no verified copy. */
   overdue = 0
-  /** The length of a public list of which no pin fits into the quota. */
-  unfitting = 0
+  /** The number of pins in a public list, if none of them fits into the quota. */
+  unfitting: number | undefined
   #seen: Seen
   #skipped = 0
   #firstSkipped: string | undefined
@@ -66,12 +67,12 @@ export class Poll {
     return this.#seen
   }
 
-  /** What a person should know, although the source was read. */
+  /** The problems that did not end the poll, as texts for people. */
   get problems(): readonly string[] {
     return [
       this.#seen.wentBack && WENT_BACK,
       this.#skipped > 0 && `cannot copy ${countText(this.#skipped, 'pin')}: ${this.#firstSkipped}`,
-      this.unfitting > 0 &&
+      this.unfitting !== undefined &&
         `0 of ${countText(this.unfitting, 'pin')} fit into the quota of the follow; raise its --max-bytes`,
       this.overdue > 0 &&
         `the content of ${countText(this.overdue, 'pin')} has not arrived yet; \`pinset status\` shows why`,
@@ -84,7 +85,7 @@ export class Poll {
     this.#firstSkipped ??= `${pin.toString().slice(0, MAX_SHOWN_PATH_CHARACTERS)}: ${REASONS.get(reason) ?? reason}`
   }
 
-  /** @returns the refused requests, which count as skipped. */
+  /** Records the requests in the pinset. Returns the refused requests, which count as skipped. */
   async pin(requests: AsyncIterable<PinRequest>): Promise<readonly PinRequest[]> {
     const all: PinRequest[] = []
     // An administrator may have given settings to a name of the list.
@@ -111,8 +112,10 @@ export class Poll {
   }
 
   /**
-   * @returns what `Seen.records` becomes with these records.
-   * @throws {SourceError} when a record is older than the accepted one.
+   * Compares the records of the source with the accepted records. Writes nothing.
+   *
+   * @returns the next value of `Seen.records`.
+   * @throws {SourceError} when a record is older than the accepted record of its key.
    */
   checkRecords(records: readonly NameRecord[], hasSameValue: boolean): Seen['records'] {
     const newest = records.map(({ name, sequence, expiresMs }) => {
@@ -125,6 +128,7 @@ export class Poll {
           `the record of ${name} with the sequence number ${sequence} is older than the last one (${known.sequence}); to accept it, unfollow and follow again`,
         )
       }
+
       // Kubo renews a record without a new sequence number.
       return expiresMs > known.expiresMs ? found : known
     })
@@ -133,13 +137,13 @@ export class Poll {
     return [...newest, ...others].slice(0, FOLLOW_LIMITS.maxRecords)
   }
 
-  /** Call this before anything from the source can replace a pin. A source with another history went back. */
-  async seeHistory(history: string): Promise<void> {
-    const isOther = this.#seen.history !== '' && history !== this.#seen.history
+  /** Notes that the source went back if its history has changed. Call this before the source can replace a pin. */
+  async seeHistory(history: string = NO_HISTORY): Promise<void> {
+    const isOther = this.#seen.history !== NO_HISTORY && history !== this.#seen.history
     await this.see({ history, wentBack: this.#seen.wentBack || isOther })
   }
 
-  /** Writes to the log only if something is new. */
+  /** Commits what the poll has learned about the source. Writes nothing if nothing is new. */
   async see(news: Partial<Seen>): Promise<void> {
     const seen = { ...this.#seen, ...news }
     if (JSON.stringify(seen) === JSON.stringify(this.#seen)) return
@@ -154,7 +158,7 @@ export class Poll {
   }
 }
 
-/** The part of a `Poll` that reading and deleting rows needs. So both also work after a follow has ended. */
+/** The part of a `Poll` that is needed to read and delete rows. It also exists after a follow has ended. */
 export interface RowScope extends AbortOptions {
   readonly peer: Pick<PeerParts, 'consensus'>
   readonly follow: Pick<StoredFollow, 'name'>
@@ -168,11 +172,13 @@ export async function readRows<Value>(
   const prefix = rowKey(follow.name, '')
   const found = new Map<string, Value>()
   let cursor: string | undefined
+
   do {
     const page = await peer.consensus.range(table, { prefix, cursor, limit: PAGE_ROWS, signal })
     for (const { key, value } of page.rows) found.set(key.slice(prefix.length), value)
     cursor = page.cursor
   } while (cursor !== undefined)
+
   return found
 }
 
@@ -183,7 +189,10 @@ export async function forgetRows({ peer, follow, signal }: RowScope, all: Iterab
   }
 }
 
-/** A present request changes only if it has become recursive or private, or needs a new origin. */
+/**
+ * Returns the request to write for a listed pin, or an empty list. A present request changes only if it has become
+ * recursive or private, or needs a new origin.
+ */
 export function findChange(
   listed: PinRequest,
   record: PinRecord | undefined,
@@ -199,6 +208,7 @@ export function findChange(
   return isSame && !needsOrigin ? [] : [{ ...present, mode, visibility, origins: listed.origins }]
 }
 
+/** Returns the request that an earlier poll has recorded for a listed pin, if there is one. */
 export function findPresent(listed: PinRequest, record: PinRecord | undefined): StoredRequest | undefined {
   return record?.requests.find(
     ({ owner, name, createdMs }) =>
@@ -206,7 +216,10 @@ export function findPresent(listed: PinRequest, record: PinRecord | undefined): 
   )
 }
 
-/** Only the dates of versions tell requests apart. Other programs give a pin a new date whenever they write it. */
+/**
+ * Returns the date of a version, which tells it from other versions with the same CID. Other pins have no stable date:
+ * other programs change it at each write.
+ */
 export function versionDate({ version, createdMs }: PinRequest): number | undefined {
   return version ? createdMs : undefined
 }

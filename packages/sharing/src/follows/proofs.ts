@@ -19,7 +19,10 @@ export function versionsOf({ name, isPublicList }: Pick<StoredFollow, 'name' | '
   return { owner: isPublicList ? INTERNAL_OWNER : followOwner({ name }), name }
 }
 
-/** The proof of the served version. While a volunteer records the pins of this version: the one before. */
+/**
+ * Returns the proof of the served version. While a volunteer still records the pins of this version, it returns the
+ * proof of the previous version.
+ */
 export async function findProof({ consensus, served }: PeerParts, follow: StoredFollow): Promise<Proof | undefined> {
   const name = versionsOf(follow)
   const [versions, choice] = await Promise.all([served.candidates(name), served.choose(name)])
@@ -46,7 +49,7 @@ export async function keepProof(
 ): Promise<void> {
   const { name, revision } = poll.follow
   const cid = cidText(version)
-  // As raw blocks, they have no links. So their other entries are not kept, and do not count as private content.
+  // Raw blocks have no links. So the other entries of these folders are neither kept nor counted as private content.
   const path = blocks.map((block) => ({ ...block, cid: CID.createV1(RAW, block.cid.multihash) }))
   const proof: Proof = {
     records: records.slice(0, FOLLOW_LIMITS.maxProofRecords).map((each) => ({ ...each, sequence: `${each.sequence}` })),
@@ -82,13 +85,17 @@ function pathBlocksOf(proofs: ReadonlyMap<string, Proof>): Set<string> {
 /** Without a visibility, these pins publish nothing private. */
 async function pinPath(poll: Poll, path: readonly Block[]): Promise<void> {
   if (path.length === 0) return
+
   const { peer, owner, signal } = poll
   const cids = path.map(({ cid }) => cid)
 
   const requests = cids.map((cid) => ({ ...DEFAULT_PIN_OPTIONS, cid, owner, mode: 'direct' }))
-  if ((await poll.pin(Readable.from(requests))).length > 0) throw new RefusedError('its path was not pinned')
+  const refused = await poll.pin(Readable.from(requests))
+  if (refused.length > 0) throw new RefusedError('its path was not pinned')
 
-  if ((await peer.cluster.retry(cids, { dryRun: true, signal })).length === 0) return
+  const lacking = await peer.cluster.retry(cids, { dryRun: true, signal })
+  if (lacking.length === 0) return
+
   await poll.store([carHeader([]), ...path.flatMap((block) => carSection(block))])
   await peer.cluster.retry(cids, { signal })
 }

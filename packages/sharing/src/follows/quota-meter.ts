@@ -31,7 +31,7 @@ interface Account {
   arrived: number
   /** A resumed copy reads the blocks above the missing ones again. They count only once. */
   counted: CidSet
-  /** Like `arrived`, but with a refused block. */
+  /** The pin has at least this size: `arrived`, and a block that did not fit. */
   minBytes: number
   /** The share of the free quota in this poll. */
   reserved: number
@@ -62,7 +62,11 @@ export class QuotaMeter {
     }
   }
 
-  /** @throws {QuotaExceededError} when the pin does not fit. */
+  /**
+   * Returns the block `cid` of a pin from the source, and counts its bytes.
+   *
+   * @throws {QuotaExceededError} when the pin does not fit.
+   */
   async read(cid: CID, pin: CID, getBlock: NonNullable<Source['getBlock']>): Promise<Uint8Array> {
     const key = cidKey(pin)
     const mode = this.#modes.get(key)
@@ -95,6 +99,7 @@ export class QuotaMeter {
   #reserve(account: Account, bytes: number): void {
     const needed = Math.max(0, bytes - account.reserved)
     if (needed > this.#freeBytes) throw new QuotaExceededError(OVER_BYTES)
+
     account.reserved += needed
     this.#freeBytes -= needed
   }

@@ -1,6 +1,6 @@
 /**
- * Removes the pins of a followed list. A pin goes only at a successful poll that still lacks it, or because a volunteer
- * needs its room. Nothing goes after the source went back.
+ * Removes the pins of a followed list. A pin is removed only if a successful poll does not find it in the list, or if a
+ * volunteer needs its space. Nothing is removed after the source went back.
  */
 import { type IndexedRequest, RefusedError } from '@pinset/interface'
 import { cidKey, type FoundRequest, inBatches, requestIdOf } from '@pinset/model'
@@ -10,10 +10,11 @@ import { FOLLOW_LIMITS, UNLISTED } from './follow-table.ts'
 import { forgetRows, type Poll, readRows, type RowScope } from './poll.ts'
 
 /**
- * The last step of a poll that has read the whole list.
+ * Notes when each request has left the list, and removes it `keepRemovedMs` later. Call this only after a poll has read
+ * the whole list.
  *
  * @param unlisted - all requests of the follow that the list lacks.
- * @param isNeeded - whether one of them has to stay although its time is over.
+ * @param isNeeded - whether a request has to stay although its time is over.
  */
 export async function removeUnlisted(
   poll: Poll,
@@ -21,6 +22,7 @@ export async function removeUnlisted(
   isNeeded: (request: IndexedRequest) => Promise<boolean> = async () => false,
 ): Promise<void> {
   const { name, revision, keepRemovedMs } = poll.follow
+  // A source that lists all pins of the follow has lost none of them.
   if (unlisted.length === 0) await poll.see({ wentBack: false })
   const leaving = poll.seen.wentBack || keepRemovedMs === 0 ? [] : unlisted
 
@@ -29,6 +31,7 @@ export async function removeUnlisted(
   const obsolete = new Set(dates.keys())
   const due: IndexedRequest[] = []
   const undated: string[] = []
+
   for (const request of leaving) {
     const id = requestIdOf(request)
     const sinceMs = dates.get(id)?.sinceMs
@@ -40,7 +43,9 @@ export async function removeUnlisted(
   await unpin(poll, due)
   await forgetRows(poll, obsolete)
 
+  // The time of the cluster is not known yet. A later poll notes the dates.
   if (!Number.isFinite(latestMs)) return
+
   const sinceMs = Math.ceil(Math.max(latestMs, Date.now()))
   for await (const ids of inBatches(undated, FOLLOW_LIMITS.maxIdsPerCommand)) {
     await poll.write({ kind: 'unlist', name, revision, ids, sinceMs })
@@ -48,10 +53,10 @@ export async function removeUnlisted(
 }
 
 /**
- * The pins outside of a volunteer's share that do not fit.
+ * Returns the requests that a volunteer must remove to stay within its quota. Pins without a copy are chosen first.
  *
- * @param surplus - pins without a copy go first, and then the first ones.
- * @param room - what the share leaves of the quota.
+ * @param surplus - the pins outside of the share. Later entries are kept before earlier entries.
+ * @param room - the part of the quota that is left for these pins.
  */
 export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], room: Amount): IndexedRequest[] {
   if (poll.seen.wentBack) return []
@@ -71,10 +76,16 @@ export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], ro
       evicted.push(request)
     }
   }
+
   return evicted
 }
 
-/** @returns the last revision. Undefined: there was no request. */
+/**
+ * Removes the requests in batches.
+ *
+ * @returns the revision of the last removal, or undefined if there was no request.
+ * @throws {RefusedError} when the pinset refuses a batch. The earlier batches stay removed.
+ */
 export async function unpin(
   { peer, signal }: RowScope,
   requests: Iterable<IndexedRequest> | AsyncIterable<IndexedRequest>,
@@ -89,5 +100,6 @@ export async function unpin(
       revision = written.revision
     }
   }
+
   return revision
 }

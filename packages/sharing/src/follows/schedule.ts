@@ -21,9 +21,13 @@ export function scheduleText(nextMs: number, everyMs: number): string {
  * an interval.
  */
 export function alignPause(schedule: string, everyMs: number): number {
-  const [, nextMs = Infinity, theirsMs = 1] =
-    /^next=(\d{1,15}), every=([1-9]\d{0,14})$/u.exec(schedule)?.map(Number) ?? []
+  const match = /^next=(\d{1,15}), every=([1-9]\d{0,14})$/u.exec(schedule)
+  if (match === null) return everyMs
+
+  const nextMs = Number(match[1])
+  const theirsMs = Number(match[2])
   if (nextMs >= everyMs) return everyMs
+
   const skipped = Math.ceil((everyMs - nextMs) / theirsMs) - 1
   return nextMs + skipped * theirsMs + Math.max(MIN_MARGIN_MS, everyMs * MARGIN)
 }

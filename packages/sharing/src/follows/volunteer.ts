@@ -13,6 +13,7 @@ import { readDenylist } from '@pinset/cluster'
 import {
   DEFAULT_PIN_OPTIONS,
   type Denylist,
+  type IndexedRequest,
   MAX_CIDS_ASKED,
   type NameRecord,
   type PinRequest,
@@ -37,7 +38,7 @@ import { alignPause, SCHEDULE_HEADER } from './schedule.ts'
 /** Even the smallest quota allows a list of this size. */
 const MIN_LIST_BYTES = 1 << 20
 
-/** How the pinset differs from the share of one list, under these deny rules. */
+/** How the pinset differs from the volunteer's share of a list. Only valid for this root and these deny rules. */
 interface Plan {
   readonly root: CID
   readonly denylist: Denylist
@@ -47,15 +48,15 @@ interface Plan {
   readonly wanted: Set<string>
   /** The CIDs outside of the share that may have a pin, in the order in which they have left it. */
   readonly surplus: Set<string>
-  /** The part of `surplus` that the list lacks. Other copies go only for room. */
+  /** The part of `surplus` that has left the list. The other copies stay until their space is needed. */
   readonly unlisted: Set<string>
   /** See `Poll.unfitting`. */
-  readonly unfitting: number
+  readonly unfitting: number | undefined
 }
 
 /** The result of step 1. */
 interface StoredList extends ListVersion {
-  /** The list before it. Undefined: `changes` is the whole list. */
+  /** The root of the previous list. Undefined: `changes` is the whole list. */
   readonly base: CID | undefined
   readonly changes: ListChanges
 }
@@ -63,6 +64,7 @@ interface StoredList extends ListVersion {
 /** For one revision of a follow, on one leader. */
 export class Volunteer {
   readonly #versions: ListVersions
+  /** The result of the last step 3. Undefined during this step, so a poll after an error compares the whole list. */
   #plan: Plan | undefined
   #nextPollMs = 0
 
@@ -75,32 +77,50 @@ export class Volunteer {
     return Math.max(0, this.#nextPollMs - performance.now())
   }
 
+  /**
+   * Polls the source once.
+   *
+   * @throws {SourceError} when the source fails, or its list is old, malformed, too large or has become empty.
+   */
   async run(poll: Poll): Promise<void> {
     const { unknownSizes } = await poll.usage()
     const stored = await this.#versions.newest(poll.signal)
-    // Neither a new leader nor a new quota has to wait for the source.
-    if (stored && !this.#findPlan(poll, stored.root)) await this.#recordPins(poll, unchanged(stored), 'stored')
+    if (stored && !this.#findPlan(poll, stored.root)) await this.#resume(poll, stored)
 
     const { root, records } = await this.#resolve(poll)
     const isStored = stored !== undefined && root.equals(stored.root)
     const accepted = poll.checkRecords(records, isStored)
     await poll.seeHistory(await readHistory(records))
 
+    // Steps 1 to 4. Their order makes a crash safe.
     const list = isStored ? unchanged(stored) : await this.#store(poll, root, stored)
     await poll.see({ records: accepted })
-    const plan = await this.#recordPins(poll, list, 'confirmed')
+    const plan = await this.#recordPins(poll, list)
     await keepProof(poll, list.index, records)
 
     const surplus = await readSurplus(poll, plan)
-    const unlisted = surplus.map(({ request }) => request).filter(({ cid }) => plan.unlisted.has(cidText(cid)))
-    await removeUnlisted(poll, unlisted)
-
-    // A listed pin outside of the share is worth keeping, but not worth fetching.
-    const lacking = surplus.filter(({ record }) => record.pin.bytes === undefined).map(({ request }) => request)
-    const unwanted = lacking.filter(({ cid }) => !plan.unlisted.has(cidText(cid)))
-    if (!poll.seen.wentBack) await unpin(poll, unwanted)
-    poll.overdue = unknownSizes - lacking.length
+    await removeSurplus(poll, plan, surplus)
+    poll.overdue = unknownSizes - surplus.filter(lacksCopy).length
     poll.unfitting = plan.unfitting
+  }
+
+  /**
+   * Repeats step 3 for the stored list, before the source is asked. So a new leader, a new quota and new deny rules
+   * take effect even if the source is down.
+   */
+  async #resume(poll: Poll, stored: ListVersion): Promise<void> {
+    this.#plan = undefined
+    const plan = await createPlan(poll, unchanged(stored))
+
+    const evicted = await findEvictions(poll, plan)
+    if (evicted.length === 0) {
+      this.#plan = await pinWanted(poll, plan)
+      return
+    }
+
+    // The source may have lost its content. Until it confirms the list, no copy is removed in favor of a new pin.
+    await shrinkToQuota(poll, plan)
+    this.#plan = plan
   }
 
   /** Asks the source for its list, and sets the time of the next poll. */
@@ -120,7 +140,7 @@ export class Volunteer {
     return { root, records }
   }
 
-  /** Step 1. */
+  /** Step 1: fetches the blocks that differ from `base`, and pins the list as the next version. */
   async #store(poll: Poll, root: CID, base: ListVersion | undefined): Promise<StoredList> {
     const { peer, follow, signal } = poll
     const maxBytes = Math.min(LIST_LIMITS.maxBytes, Math.max(follow.maxBytes || Infinity, MIN_LIST_BYTES))
@@ -134,32 +154,19 @@ export class Volunteer {
     return { ...version, base: base?.root, changes }
   }
 
-  /**
-   * Step 3. The next poll repeats the refused pins. After an error, it compares the whole list again.
-   *
-   * @param state - `stored`: the source has not confirmed the list in this poll.
-   */
-  async #recordPins(poll: Poll, list: StoredList, state: 'stored' | 'confirmed'): Promise<Plan> {
+  /** Step 3: frees the space that the share needs, and records its pins. */
+  async #recordPins(poll: Poll, list: StoredList): Promise<Plan> {
     const before = this.#findPlan(poll, list.base)
     this.#plan = undefined
-    const plan = (before && (await updatePlan(before, list))) ?? (await createPlan(poll, list))
+    const updated = before && (await updatePlan(before, list))
+    const plan = updated ?? (await createPlan(poll, list))
 
-    const surplus = plan.share ? await readSurplus(poll, plan) : []
-    const evicted = plan.share ? chooseEvictions(poll, surplus, plan.share.room) : []
-    if (evicted.length > 0 && state === 'stored') {
-      // The source may have lost its content. Until it confirms the list, no copy makes room for a new pin.
-      await unpin(poll, chooseEvictions(poll, surplus, await findPresentRoom(poll, surplus)))
-      this.#plan = plan
-      return plan
-    }
-
-    await unpin(poll, evicted)
-    const refused = await poll.pin(findWrites(poll, plan.wanted))
-
-    this.#plan = { ...plan, wanted: new Set(refused.map(({ cid }) => cidText(cid))) }
+    await unpin(poll, await findEvictions(poll, plan))
+    this.#plan = await pinWanted(poll, plan)
     return this.#plan
   }
 
+  /** Returns the last plan, if it was made for this list and the present deny rules. */
   #findPlan({ peer }: Poll, root: CID | undefined): Plan | undefined {
     const plan = this.#plan
     return plan?.root.equals(root) && plan.denylist === readDenylist(peer.consensus) ? plan : undefined
@@ -170,12 +177,44 @@ function quotaOf({ maxBytes, maxPins }: Poll['follow']): Amount {
   return { bytes: maxBytes || Infinity, pins: maxPins || Infinity }
 }
 
-/** What the quota leaves for the surplus, if the follow gets no new pins. */
-async function findPresentRoom(poll: Poll, surplus: readonly FoundRequest[]): Promise<Amount> {
+/** Records the pins of the share. The returned plan wants only the refused pins, which the next poll repeats. */
+async function pinWanted(poll: Poll, plan: Plan): Promise<Plan> {
+  const refused = await poll.pin(findWrites(poll, plan.wanted))
+  return { ...plan, wanted: new Set(refused.map(({ cid }) => cidText(cid))) }
+}
+
+/** Returns the requests that must be removed so that the whole share fits. */
+async function findEvictions(poll: Poll, plan: Plan): Promise<readonly IndexedRequest[]> {
+  if (plan.share === undefined) return []
+  return chooseEvictions(poll, await readSurplus(poll, plan), plan.share.room)
+}
+
+/** Removes only as much of the surplus as the quota demands if the follow gets no new pins. */
+async function shrinkToQuota(poll: Poll, plan: Plan): Promise<void> {
+  const surplus = await readSurplus(poll, plan)
+  const surplusBytes = surplus.reduce((sum, { record }) => sum + (record.pin.bytes ?? 0), 0)
+
   const quota = quotaOf(poll.follow)
   const { pins, bytes } = await poll.usage()
-  const surplusBytes = surplus.reduce((sum, { record }) => sum + (record.pin.bytes ?? 0), 0)
-  return { pins: quota.pins - pins + surplus.length, bytes: quota.bytes - bytes + surplusBytes }
+  const room = { pins: quota.pins - pins + surplus.length, bytes: quota.bytes - bytes + surplusBytes }
+  await unpin(poll, chooseEvictions(poll, surplus, room))
+}
+
+/** Removes the pins that have left the list long enough ago, and the listed surplus that has no copy. */
+async function removeSurplus(poll: Poll, plan: Plan, surplus: readonly FoundRequest[]): Promise<void> {
+  const unlisted = surplus.map(({ request }) => request).filter(({ cid }) => plan.unlisted.has(cidText(cid)))
+  await removeUnlisted(poll, unlisted)
+  if (poll.seen.wentBack) return
+
+  // A listed pin outside of the share is worth keeping, but not worth fetching.
+  const lacking = surplus.filter(lacksCopy).map(({ request }) => request)
+  const unwanted = lacking.filter(({ cid }) => !plan.unlisted.has(cidText(cid)))
+  await unpin(poll, unwanted)
+}
+
+/** A pin gets its size with its first verified copy. */
+function lacksCopy({ record }: FoundRequest): boolean {
+  return record.pin.bytes === undefined
 }
 
 function unchanged(version: ListVersion): StoredList {
@@ -190,7 +229,8 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
 
   const quota = quotaOf(follow)
   const share = follow.maxBytes || follow.maxPins ? new Share(consensus.status().clusterId ?? '', quota) : undefined
-  const wanted = new Set(((await share?.update(all)) ?? all).keys())
+  const chosen = (await share?.update(all)) ?? all
+  const wanted = new Set(chosen.keys())
 
   const surplus: string[] = []
   await using view = await consensus.state({ signal })
@@ -199,7 +239,7 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
   }
 
   const unlisted = new Set(surplus.filter((cid) => !all.has(cid)))
-  const unfitting = share?.isEmpty === true ? all.size : 0
+  const unfitting = share?.isEmpty === true && all.size > 0 ? all.size : undefined
   return {
     root,
     denylist: readDenylist(consensus),
@@ -211,7 +251,7 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
   }
 }
 
-/** Looks only at the changes of the list. Undefined: the share needs the whole list. */
+/** Applies the changes of the list to the sets of `plan`. Returns undefined if the share needs the whole list. */
 async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefined> {
   const { share, wanted, surplus, unlisted } = plan
   const changes = share === undefined || list.changes.size === 0 ? list.changes : await share.update(list.changes)
@@ -229,15 +269,17 @@ async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefine
     if (bytes === null && surplus.has(cid)) unlisted.add(cid)
     else unlisted.delete(cid)
   }
-  return { ...plan, root: list.root, unfitting: share?.isEmpty === true ? plan.unfitting : 0 }
+
+  return { ...plan, root: list.root, unfitting: share?.isEmpty === true ? plan.unfitting : undefined }
 }
 
-/** The requests outside of the share. The plan forgets those that are gone. */
+/** Returns the requests outside of the share. Deletes the CIDs that have no request any more from the plan. */
 async function readSurplus({ peer, owner, signal }: Poll, { surplus, unlisted }: Plan): Promise<FoundRequest[]> {
   const found: FoundRequest[] = []
   for await (const names of inBatches([...surplus], MAX_CIDS_ASKED)) {
     const cids = names.map((name) => parseCid(name))
     const { records } = await peer.consensus.find(cids, { signal })
+
     for (const [at, name] of names.entries()) {
       const record = records[at]
       const own = record?.requests.flatMap((request) => (request.owner === owner ? { request, record } : [])) ?? []
@@ -248,10 +290,11 @@ async function readSurplus({ peer, owner, signal }: Poll, { surplus, unlisted }:
       found.push(...own)
     }
   }
+
   return found
 }
 
-/** Without a visibility, a request never publishes private content. */
+/** Yields the requests that the wanted CIDs need. They have no visibility, so they publish no private content. */
 async function* findWrites(
   { peer, follow, owner, signal }: Poll,
   wanted: Iterable<string>,

@@ -59,12 +59,12 @@ export async function signRecord(
   return ipns.marshalIPNSRecord({ ...record, data, signatureV2 })
 }
 
-/** The history of the cluster that has signed the last of these verified records. Empty: it is no Pinset. */
-export async function readHistory(records: readonly NameRecord[]): Promise<string> {
+/** Returns the history in the last of these verified records, or undefined if no Pinset cluster has signed it. */
+export async function readHistory(records: readonly NameRecord[]): Promise<string | undefined> {
   const last = records.at(-1)
-  if (last === undefined) return ''
+  if (last === undefined) return undefined
 
   const { data } = (await import('ipns')).unmarshalIPNSRecord(last.bytes)
   const history = attempt(() => (dagCbor.decode(data) as Record<string, unknown>)[HISTORY_FIELD])
-  return typeof history === 'string' && /^[0-9a-f]{1,64}$/u.test(history) ? history : ''
+  return typeof history === 'string' && /^[0-9a-f]{1,64}$/u.test(history) ? history : undefined
 }

@@ -66,6 +66,7 @@ const UNSIGNED = { record: new Uint8Array(), cid: '', value: '', sequence: '0', 
 function changePublication(change: PublicationChange, { rows, index }: ApplyContext): ChangeOutcome {
   const { ipnsName } = change
   const present = rows.get(PUBLICATIONS, ipnsName)
+
   if (change.kind === 'add') {
     if (present && (present.owner !== change.owner || present.name !== change.name)) {
       return refused('this key publishes another name; end that with `pinset unpublish` first')
@@ -81,5 +82,6 @@ function changePublication(change: PublicationChange, { rows, index }: ApplyCont
   } else {
     return refused('the publication has ended or changed')
   }
+
   return { kind: 'done' }
 }

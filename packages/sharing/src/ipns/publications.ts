@@ -27,14 +27,14 @@ export class Publications {
     this.#publisher = publisher
   }
 
-  /** Sorted by name. Reads only memory. */
+  /** Returns all publications, sorted by name. Reads only memory. */
   list(): readonly PublicationStatus[] {
     const all = [...this.#peer.consensus.all(PUBLICATIONS).values()].sort((a, b) => (a.name < b.name ? -1 : 1))
     return all.map((each) => this.#publisher.describe(each))
   }
 
   /**
-   * A publication with its private key, also one that another peer has just added.
+   * Returns a publication with its private key, even if another peer has just added it. Needs a quorum.
    *
    * @throws {NotFoundError} when the IPNS name is not published.
    */
@@ -47,6 +47,7 @@ export class Publications {
     throw new NotFoundError('this IPNS name is not published; `pinset publish` lists the names')
   }
 
+  /** Returns the record of an IPNS name, or an empty list if it is not published or may be outdated. */
   findRecords(ipnsName: string): readonly KnownRecord[] {
     const found = this.#peer.consensus.all(PUBLICATIONS).get(ipnsName)
     if (found === undefined || this.#publisher.mayBeOutdated(found)) return []
@@ -57,6 +58,8 @@ export class Publications {
    * Publishes a name, and makes its newest version public, as `Domains.publish` does. A repeated call sends the record
    * again.
    *
+   * @returns the status of the publication, and a revision that includes it.
+   * @throws {InvalidRequestError} when the key is malformed, or the request is neither for a name nor for the list.
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the key publishes another name, or there are too many publications.
    * @throws {OnHoldError} when the cluster is on hold.
@@ -74,6 +77,7 @@ export class Publications {
     const present = [...consensus.all(PUBLICATIONS).values()].find((each) => each.owner === owner && each.name === name)
     const privateKey = given.privateKey ?? present?.privateKey ?? (await createKey())
     const ipnsName = await keyToName(privateKey)
+
     const { maxPublications: max } = PUBLICATION_LIMITS
     if (!consensus.all(PUBLICATIONS).has(ipnsName) && consensus.all(PUBLICATIONS).size >= max) {
       throw new RefusedError(`the cluster has the maximum of ${max} IPNS names; end one with \`pinset unpublish\``)
@@ -92,7 +96,8 @@ export class Publications {
   /**
    * Ends a publication and deletes its key. The versions stay.
    *
-   * @throws {RefusedError} without `deleteKey`.
+   * @returns the revision of the removal.
+   * @throws {RefusedError} when `deleteKey` is not set.
    * @throws {NotFoundError} when the IPNS name is not published.
    */
   async remove(text: string, options: AbortOptions & { readonly deleteKey: boolean | undefined }): Promise<Written> {

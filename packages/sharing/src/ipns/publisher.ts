@@ -54,10 +54,12 @@ export class Publisher implements Startable {
   readonly #components: PublisherComponents
   readonly #jobs: LeaderJobs
   readonly #signer: Worker
+  /** By IPNS name: its sequence number and the problem of the list, as one text. A change wakes the job. */
+  #states = new Map<string, string>()
   #epoch = 0
 
   constructor(components: PublisherComponents, self: PeerId) {
-    const { consensus, logger } = components
+    const { logger } = components
     this.#components = components
     this.#jobs = new LeaderJobs(components, {
       self,
@@ -65,21 +67,7 @@ export class Publisher implements Startable {
       results: RESULTS,
       createRound: (name) => (signal) => this.#send(name, signal),
     })
-
-    /** By IPNS name: its sequence number and the problem of the list. When they change, the job must run. */
-    let due = new Map<string, string>()
-    this.#signer = new Worker({ task: 'sign IPNS records', logger }, async (signal) => {
-      const before = due
-      due = new Map()
-      for (const name of consensus.leader() === self ? consensus.all(PUBLICATIONS).keys() : []) {
-        // The job meets the same error, and reports it.
-        const signed = await this.sign(name, { signal }).catch(() => signal.throwIfAborted())
-        due.set(name, [signed?.sequence, components.list.problem].join())
-        if (due.get(name) !== before.get(name)) this.#jobs.wake(name)
-      }
-      if (due.size === 0) await untilUsed(consensus, () => consensus.all(PUBLICATIONS).size > 0, signal)
-      return ROUND_MS
-    })
+    this.#signer = new Worker({ task: 'sign IPNS records', logger }, (signal) => this.#signAll(self, signal))
   }
 
   async start(): Promise<void> {
@@ -92,15 +80,17 @@ export class Publisher implements Startable {
 
   /**
    * A restore or a recovery may have lost a newer record. Until a person publishes the name again, the cluster neither
-   * signs nor serves a record. The old record would hide the restore from followers.
+   * signs nor serves a record. The old record would hide the restore from the clusters that follow the name.
    */
   mayBeOutdated({ epoch }: StoredPublication): boolean {
     return epoch !== this.#findEpoch()
   }
 
+  /** Returns the status of a publication, without its key. Reads only memory. */
   describe(publication: StoredPublication): PublicationStatus {
     const { ipnsName, owner, name, isList, value, sequence, revision } = publication
     const { lastSuccessMs, ...result } = this.#jobs.findResult({ name: ipnsName, revision })
+
     const isOnHold = this.#components.consensus.isOnHold()
     const ofRecord = this.mayBeOutdated(publication) ? outdatedText(publication, isOnHold) : result.problem
     const ofName = this.#components.names.find({ owner, name })
@@ -114,6 +104,7 @@ export class Publisher implements Startable {
    * `above`.
    *
    * @returns the publication with its committed record. Undefined: no version may be published now.
+   * @throws {RefusedError} when the key has no sequence numbers left.
    */
   async sign(
     ipnsName: string,
@@ -150,10 +141,26 @@ export class Publisher implements Startable {
     return consensus.all(PUBLICATIONS).get(ipnsName)
   }
 
-  /**
-   * After a restore or a recovery, the epoch is its time. So it is above the sequence numbers of the records that were
-   * lost.
-   */
+  /** One round of the signer. Returns the pause before the next round. */
+  async #signAll(self: PeerId, signal: AbortSignal): Promise<number> {
+    const { consensus, list } = this.#components
+    const before = this.#states
+    this.#states = new Map()
+
+    const names = consensus.leader() === self ? consensus.all(PUBLICATIONS).keys() : []
+    for (const name of names) {
+      // The job gets the same error, and reports it.
+      const signed = await this.sign(name, { signal }).catch(() => signal.throwIfAborted())
+      const state = [signed?.sequence, list.problem].join()
+      this.#states.set(name, state)
+      if (state !== before.get(name)) this.#jobs.wake(name)
+    }
+
+    if (this.#states.size === 0) await untilUsed(consensus, () => consensus.all(PUBLICATIONS).size > 0, signal)
+    return ROUND_MS
+  }
+
+  /** The epoch is the time of the last restore or recovery. So it is above the sequence numbers of lost records. */
   #findEpoch(): number {
     this.#epoch ||= this.#components.consensus.status().epoch
     return this.#epoch
@@ -173,7 +180,7 @@ export class Publisher implements Startable {
     return versions.find(({ cid }) => cid.equals(chosen?.cid) || cid.toString() === publication.cid)
   }
 
-  /** @returns the pause before the next round. */
+  /** One round of a job: sends the record, and reports the result. Returns the pause before the next round. */
   async #send(ipnsName: string, signal: AbortSignal): Promise<number> {
     const { consensus, logger } = this.#components
     // A new leader may not have applied yet that a version has become private.
@@ -184,7 +191,8 @@ export class Publisher implements Startable {
     const before = this.#jobs.findResult({ name: ipnsName, revision: publication.revision })
     try {
       const isReadBack = await this.#exchange(publication, signal)
-      const problem = publication.isList ? this.#components.list.problem.slice(0, MAX_PROBLEM_CHARACTERS) : ''
+      const ofList = publication.isList ? this.#components.list.problem : undefined
+      const problem = ofList?.slice(0, MAX_PROBLEM_CHARACTERS) ?? ''
       this.#jobs.report({ ...before, ...(isReadBack && { lastSuccessMs: Date.now() }), problem })
       return isReadBack ? RESEND_MS : RETRY_MS
     } catch (error) {
@@ -199,8 +207,8 @@ export class Publisher implements Startable {
   /**
    * Sends the record.
    *
-   * @returns whether it was read back.
-   * @throws {Error} with a problem that needs a person.
+   * @returns whether the network has returned the same record.
+   * @throws {RefusedError} when the public list is gone, or the network keeps an older record.
    */
   async #exchange(publication: StoredPublication, signal: AbortSignal): Promise<boolean> {
     const { consensus, ipfs, logger, served } = this.#components
@@ -211,7 +219,7 @@ export class Publisher implements Startable {
       if (!publication.isList) return false
       if (publication.value === '' || (await served.candidates(publication)).length > 0) return false
       throw new RefusedError(
-        this.#components.list.problem || 'the public list is private or gone; `pinset unpublish` can end it',
+        this.#components.list.problem ?? 'the public list is private or gone; `pinset unpublish` can end it',
       )
     }
 

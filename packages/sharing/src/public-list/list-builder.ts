@@ -54,13 +54,13 @@ const RETRY_MS = 10_000
 const ROUND_MS = 500
 
 export class ListBuilder implements Startable {
-  /** Why the list is not current. Empty: there is no problem. */
-  problem = ''
+  /** Why the last update has failed, if it has. */
+  problem: string | undefined
   readonly #peer: PeerParts
   readonly #worker: Worker
   readonly #versions: ListVersions
-  /** The CIDs that may have changed since `#version`. Undefined: all. */
-  #changed: Set<string> | undefined
+  /** The CIDs that may have changed since `#version`. */
+  #changed: Set<string> | 'all' = 'all'
   #version: ListVersion | undefined
   /** The rules of `#version`. */
   #denylist: Denylist | undefined
@@ -70,6 +70,7 @@ export class ListBuilder implements Startable {
   constructor(peer: PeerParts, isPublished: () => boolean) {
     this.#peer = peer
     this.#versions = new ListVersions(peer, LIST_NAME)
+
     const { consensus, logger, peerId } = peer
     const subscribe = (): (() => void)[] => [
       consensus.events.on('size:apply', ({ cids }) => cids.forEach((cid) => this.#note(cid))),
@@ -81,7 +82,8 @@ export class ListBuilder implements Startable {
     this.#worker = new Worker({ task, logger, logLevel: 'warn', subscribe }, async (signal) => {
       if (isPublished() && consensus.leader() === peerId) await this.#update(signal)
       else this.#noteAll()
-      if (this.#changed === undefined) await untilUsed(consensus, isPublished, signal)
+
+      if (this.#changed === 'all') await untilUsed(consensus, isPublished, signal)
       return ROUND_MS
     })
   }
@@ -100,7 +102,7 @@ export class ListBuilder implements Startable {
   }
 
   #noteChanges(changes: readonly PinsetChange[]): void {
-    if (this.#changed === undefined) return
+    if (this.#changed === 'all') return
 
     for (const change of changes) {
       if (this.#endsList(change)) this.#noteAll()
@@ -114,47 +116,63 @@ export class ListBuilder implements Startable {
   }
 
   #note(cid: CID): void {
-    this.#changed?.add(cidText(cid))
-    if (this.#changed?.size === MAX_CHANGED) this.#noteAll()
+    if (this.#changed === 'all') return
+
+    this.#changed.add(cidText(cid))
+    if (this.#changed.size === MAX_CHANGED) this.#noteAll()
   }
 
   #noteAll(): void {
-    this.#changed = undefined
+    this.#changed = 'all'
   }
 
   /** Adds a version if one is due. */
   async #update(signal: AbortSignal): Promise<void> {
     const { consensus, tracker } = this.#peer
     const beginMs = performance.now()
-    const isStream = tracker.pace.gatherMs() > 0
-    const isCurrent = this.#changed?.size === 0 && this.#denylist === readDenylist(consensus)
-    if (isCurrent) this.#dueMs = Math.max(this.#dueMs, beginMs)
-    if (isCurrent || beginMs < this.#dueMs + (isStream ? STREAM_PAUSE_MS : 0)) return
+    const gatherMs = tracker.pace.gatherMs() > 0 ? STREAM_PAUSE_MS : 0
+    const hasChanges = this.#changed === 'all' || this.#changed.size > 0 || this.#denylist !== readDenylist(consensus)
+    if (!hasChanges) {
+      this.#dueMs = Math.max(this.#dueMs, beginMs)
+      return
+    }
+    if (beginMs < this.#dueMs + gatherMs) return
 
     const versions = this.#versions
     const stored = await versions.newest(signal)
-    const base = stored?.index.equals(this.#version?.index) ? stored : undefined
-    const changed = base && this.#changed
-    const [oldDenylist, denylist] = [this.#denylist, readDenylist(consensus)]
-    this.#changed = new Set()
-    this.#denylist = denylist
-
     try {
-      if (changed && oldDenylist && oldDenylist !== denylist) {
-        for await (const cid of this.#findAffected(oldDenylist, denylist, signal)) changed.add(cidText(cid))
-      }
-      const changes = await (changed ? this.#readChanged(changed, denylist, signal) : this.#readAll(denylist, signal))
-      this.#version = await versions.add({ base: changed && base, changes }, signal)
-      this.problem = ''
+      this.#version = await this.#addVersion(stored, signal)
+      this.problem = undefined
     } catch (error) {
       this.problem = `the list is not current: ${messageOf(error)}`
-      this.#changed = undefined
+      this.#noteAll()
       throw error
     } finally {
       const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), MAX_REST_MS)
-      const minRestMs = this.problem === '' ? (await versions.list(signal)).length * PAUSE_MS_PER_VERSION : RETRY_MS
+      const hasFailed = this.problem !== undefined
+      const minRestMs = hasFailed ? RETRY_MS : (await versions.list(signal)).length * PAUSE_MS_PER_VERSION
       this.#dueMs = performance.now() + Math.max(restMs, minRestMs)
     }
+  }
+
+  /** Builds on the stored list if this peer has built it, and knows what has changed since then. */
+  async #addVersion(stored: ListVersion | undefined, signal: AbortSignal): Promise<ListVersion> {
+    const changed = stored && this.hasBuilt(stored.index) ? this.#changed : 'all'
+    const oldDenylist = this.#denylist
+    const denylist = readDenylist(this.#peer.consensus)
+    this.#changed = new Set()
+    this.#denylist = denylist
+
+    if (changed === 'all') {
+      const changes = await this.#readAll(denylist, signal)
+      return await this.#versions.add({ base: undefined, changes }, signal)
+    }
+
+    if (oldDenylist && oldDenylist !== denylist) {
+      for await (const cid of this.#findAffected(oldDenylist, denylist, signal)) changed.add(cidText(cid))
+    }
+    const changes = await this.#readChanged(changed, denylist, signal)
+    return await this.#versions.add({ base: stored, changes }, signal)
   }
 
   /** The public pins that only one of these lists denies, and their shards. */
@@ -220,7 +238,7 @@ function withShards({ cid, shards = [] }: Pick<Pin, 'cid' | 'shards'>): readonly
   return [cid, ...shards]
 }
 
-/** Null if the pin is not in the list. */
+/** Returns the size with which the pin is listed, or null if it is not in the list. */
 function listedBytes(
   record: PinRecord | undefined,
   offeredRoots: ReadonlySet<string>,
@@ -234,8 +252,9 @@ function listedBytes(
 }
 
 /**
- * Null if the pin is not for volunteers. Direct pins are left out, because a mirror would ask for the blocks below
- * them. So are the pins of follows, because two clusters that follow each other would keep them for ever.
+ * Returns the size of a pin that is offered to volunteers, or else null. Direct pins are left out, because a volunteer
+ * would ask for the blocks below them. The pins of follows are left out, because two clusters that follow each other
+ * would keep them for ever.
  */
 function publicBytes({ pin, requests = [] }: Partial<PinRecord> = {}): number | null {
   if (pin?.bytes === undefined || visibilityOf(pin) !== 'public' || pin.mode !== 'recursive') return null

@@ -39,6 +39,9 @@ interface Entry {
   readonly hash: string
 }
 
+/** A position in a shard has a shard of the next level, or one entry. */
+type Slot = Indexed | Entry
+
 interface Blocks {
   readonly get: GetBlock
   readonly put: PutBlock
@@ -57,6 +60,7 @@ export async function updateList(index: ListReader | undefined, changes: ListCha
     entries.push(toEntry(name, bytes))
     if (isSliceOver()) await pause()
   }
+
   const old = index && (await readIndex(index.get, index.root)).children.get(LIST_FOLDER)
   const top = (await updateShard(blocks, old?.cid, entries, 0)) as Indexed
   return await writeIndexed(blocks, createFolder([[LIST_FOLDER, top.block]]), [[LIST_FOLDER, top.index]])
@@ -74,26 +78,36 @@ async function updateShard(
   index: CID | undefined,
   changes: readonly Entry[],
   depth: number,
-): Promise<Indexed | Entry | undefined> {
-  const slots = index === undefined ? new Map<number, Indexed | Entry>() : await readSlots(blocks.get, index, depth)
+): Promise<Slot | undefined> {
+  const slots = index === undefined ? new Map<number, Slot>() : await readSlots(blocks.get, index, depth)
   for (const [position, group] of Map.groupBy(changes, ({ hash }) => hash.charCodeAt(depth))) {
     let slot = slots.get(position)
     if (slot !== undefined && 'index' in slot) {
       slot = await updateShard(blocks, slot.index.cid, group, depth + 1)
     } else {
-      const old = slot
-      const unchanged = old === undefined || group.some(({ name }) => name === old.name) ? [] : [old]
-      const entries = [...unchanged, ...group.filter(({ bytes }) => bytes !== null)]
+      const entries = mergeEntries(slot, group)
       // UnixFS has no place for a second name with the same hash.
       const needsShard = entries.length > 1 && depth < MAX_DEPTH
       slot = needsShard ? await updateShard(blocks, undefined, entries, depth + 1) : entries[0]
     }
+
     if (slot === undefined) slots.delete(position)
     else slots.set(position, slot)
   }
+
   const [first] = slots.values()
   if (first === undefined) return depth > 0 ? undefined : await writeIndexed(blocks, createFolder([]), [])
   if (depth > 0 && slots.size === 1 && 'name' in first) return first
+  return await writeShard(blocks, slots)
+}
+
+/** Returns the entries that one position has after the changes. */
+function mergeEntries(old: Entry | undefined, changes: readonly Entry[]): readonly Entry[] {
+  const unchanged = old === undefined || changes.some(({ name }) => name === old.name) ? [] : [old]
+  return [...unchanged, ...changes.filter(({ bytes }) => bytes !== null)]
+}
+
+async function writeShard(blocks: Blocks, slots: ReadonlyMap<number, Slot>): Promise<Indexed> {
   const links = [...slots].map(([position, slot]) =>
     'index' in slot
       ? { position, ...slot.block }
@@ -105,14 +119,16 @@ async function updateShard(
   return await writeIndexed(blocks, createShard(links, FANOUT), children)
 }
 
-async function readSlots(get: GetBlock, index: CID, depth: number): Promise<Map<number, Indexed | Entry>> {
+async function readSlots(get: GetBlock, index: CID, depth: number): Promise<Map<number, Slot>> {
   const { raw, children } = await readIndex(get, index)
   const { entries, shards } = decodeFolder(CID.createV1(DAG_PB, raw.multihash), await get(raw))
-  const slots = new Map<number, Indexed | Entry>()
+
+  const slots = new Map<number, Slot>()
   for (const { name, dagBytes } of entries) {
     const entry = toEntry(name.toString(), dagBytes)
     slots.set(entry.hash.charCodeAt(depth), entry)
   }
+
   for (const { name, ...block } of shards) {
     const position = Number.parseInt(name.toString(), 16)
     slots.set(position, { block, index: children.get(`${position}`) as Built })
@@ -134,6 +150,7 @@ async function writeIndexed({ put }: Blocks, node: NewNode, children: readonly N
   await put({ cid: raw.cid, bytes })
   if (isSliceOver()) await pause()
   if (children.length === 0) return { block, index: raw }
+
   const { bytes: indexBytes, ...index } = encode(createFolder([['block', raw], ...children]))
   await put({ cid: index.cid, bytes: indexBytes })
   return { block, index }
@@ -161,11 +178,11 @@ export interface ListReader {
 }
 
 /**
- * Reads only the blocks that differ. The result also has the unchanged entries of these blocks.
- * `next` may be malformed: it is sound only if `updateList` makes its root from the result.
+ * Returns the changes from `old` to `next`. Reads only the blocks that differ, and also returns their unchanged
+ * entries. The caller must still check that `updateList` makes the root of `next` from the result.
  *
  * @throws {SourceError} when `next` is too large or malformed, or has lost all its pins.
- * @throws {UnixfsError} when `next` is no tree of folders.
+ * @throws {UnixfsError} when `next` is not a tree of folders.
  */
 export async function diffLists(
   old: ListReader | undefined,
@@ -174,23 +191,29 @@ export async function diffLists(
 ): Promise<ListChanges> {
   const changes: ListChanges = new Map()
   if (next.root.equals(old?.root)) return changes
+
   const seen = new CidSet()
   const read = { bytes: 0, pins: 0, blocks: 0 }
   const readTop = async ({ root, get }: ListReader): Promise<CID | undefined> =>
     decodeFolder(root, await get(root)).entries[0]?.cid
+  // Pairs of an old and a new shard at the same position.
   const waiting = [[old && (await readTop(old)), await readTop(next)]]
+
   const compare = async ([oldCid, nextCid]: readonly (CID | undefined)[]): Promise<void> => {
     const before = old && oldCid && decodeFolder(oldCid, await old.get(oldCid))
     const after = nextCid && decodeFolder(nextCid, await next.get(nextCid))
+
     read.bytes += after?.blockBytes ?? 0
     read.pins += after?.entries.length ?? 0
     read.blocks += after?.shards.length ?? 0
     checkSize(read, maxBytes)
     if (after?.entries.some(({ cid }) => cid.multihash.size > PIN_LIMITS.maxDigestBytes)) throw malformedList()
+
     for (const { cid } of before?.entries ?? []) {
       if (!changes.has(cidText(cid))) changes.set(cidText(cid), null)
     }
     for (const { cid, dagBytes } of after?.entries ?? []) changes.set(cidText(cid), Math.max(0, dagBytes))
+
     const oldShards = new Map(before?.shards.map(({ name, cid }) => [name.toString(), cid]))
     for (const { name, cid } of after?.shards ?? []) {
       if (!seen.add(cid)) throw malformedList()
@@ -200,15 +223,22 @@ export async function diffLists(
     }
     for (const cid of oldShards.values()) waiting.push([cid, undefined])
   }
+
   while (waiting.length > 0) await Promise.all([pause(), ...waiting.splice(-PARALLEL_READS).map(compare)])
+
   const isEmpty = read.pins + read.blocks === 0
   if (isEmpty && changes.size > 0) throw new SourceError('the list has become empty, so nothing was changed')
   return changes
 }
 
-/** @throws {SourceError} */
+/**
+ * Checks the size of a list.
+ *
+ * @throws {SourceError} when the list has more than `maxBytes`, or more pins or blocks than `LIST_LIMITS` allows.
+ */
 export function checkSize({ bytes = 0, pins = 0, blocks = 0 }, maxBytes: number = LIST_LIMITS.maxBytes): void {
   if (bytes <= maxBytes && pins <= LIST_LIMITS.maxPins && blocks <= LIST_LIMITS.maxBlocks) return
+
   const advice = maxBytes < LIST_LIMITS.maxBytes ? 'raise --max-bytes' : 'its cluster must have fewer public pins'
   throw new SourceError(
     `the list is too large: it may have ${bytesText(maxBytes)} and ${countText(LIST_LIMITS.maxPins, 'pin')}; ${advice}`,

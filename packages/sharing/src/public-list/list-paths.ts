@@ -37,7 +37,7 @@ export async function versionToContent(
   return { cid, openJoined: (publicContent, visiting) => openList(publicContent, cid, visiting) }
 }
 
-/** Reads one block, which a member must have. */
+/** Returns the root of the list with this index. Reads one block, which a member must have. */
 export async function indexToRoot(content: Content, index: CID, given?: AbortSignal): Promise<CID> {
   const limit = AbortSignal.timeout(READ_INDEX_MS)
   using reader = await content.open(index, {
@@ -59,6 +59,7 @@ async function openList(content: Content, root: CID, signal: AbortSignal): Promi
     using reader = await content.open(cid, { isOneBlock: cid.multihash.code !== IDENTITY, signal })
     return await reader.getBlock(cid)
   }
+
   const { cid } = await walkPath(getBlock, root, [LIST_FOLDER])
   return { cid, content: { open: async () => ({ getBlock, [Symbol.dispose]() {} }) } }
 }

@@ -2,8 +2,8 @@
  * Keeps a public list as the versions of a name, for its cluster and for each volunteer. A version pins the index of
  * the list.
  *
- * Old versions expire. Retention would hash the whole list at each change, and take it away from those who still read
- * it.
+ * Old versions get an expiry. Retention does not fit here: it would hash the whole list at each change, and remove a
+ * version that volunteers still read.
  */
 import { carHeader, carSection } from '@pinset/dag'
 import {
@@ -38,7 +38,7 @@ export interface ListVersion {
 }
 
 interface NextVersion {
-  /** This peer must store it. Undefined: `changes` is the whole list. */
+  /** The previous version, which this peer must store. Undefined: `changes` is the whole list. */
   readonly base: ListVersion | undefined
   readonly changes: ListChanges
   /** For a volunteer: the signed root, and the limit for the blocks. */
@@ -49,7 +49,7 @@ interface NextVersion {
 export class ListVersions {
   readonly #components: ListVersionsComponents
   readonly #name: string
-  /** The size of the blocks that each index has added, by `cidKey`. Those of an earlier leader count in full. */
+  /** The bytes that each version has added, by the `cidKey` of its index. Other versions count with their full size. */
   readonly #newBytes = new LRUCache<string, number>({ max: MAX_VERSIONS })
 
   constructor(components: ListVersionsComponents, name: string) {
@@ -57,13 +57,13 @@ export class ListVersions {
     this.#name = name
   }
 
-  /** The newest first. */
+  /** Returns the versions, the newest first. Needs a quorum. */
   async list(signal: AbortSignal): Promise<readonly ListedRequest[]> {
     await using view = await this.#components.consensus.state({ consistency: 'linearizable', signal })
     return await Array.fromAsync(listRequests(view, { owner: INTERNAL_OWNER, name: this.#name, signal }))
   }
 
-  /** Undefined unless this peer stores the newest version. */
+  /** Returns the newest version, or undefined if there is none or this peer does not store it. */
   async newest(signal: AbortSignal): Promise<ListVersion | undefined> {
     const { content } = this.#components.cluster
     const index = (await this.list(signal))[0]?.cid
@@ -74,9 +74,10 @@ export class ListVersions {
   }
 
   /**
-   * Writes nothing to the log if the list stays the same.
+   * Builds the next version, pins it, and returns it. Adds no version if the list stays the same.
    *
-   * @throws {SourceError} when the result is too large, or has another root.
+   * @throws {SourceError} when the list is too large, or its root differs from `root`.
+   * @throws {RefusedError} when the pinset refuses the version.
    */
   async add(
     { base, changes, root, maxBytes = LIST_LIMITS.maxBytes }: NextVersion,
@@ -85,12 +86,14 @@ export class ListVersions {
     const { cluster } = this.#components
     const leases: AsyncDisposable[] = []
     await using _ = {
-      [Symbol.asyncDispose]: async () =>
-        void (await Promise.all(leases.map(async (lease) => lease[Symbol.asyncDispose]()))),
+      async [Symbol.asyncDispose]() {
+        await Promise.all(leases.map(async (lease) => lease[Symbol.asyncDispose]()))
+      },
     }
 
     const sections: Uint8Array[] = []
-    let [newBytes, sentBytes] = [0, 0]
+    let newBytes = 0
+    let sentBytes = 0
     const upload = async (roots: readonly CID[]): Promise<void> => {
       const content = [carHeader(roots), ...joinSmall(sections.splice(0))]
       const options: ImportOptions = {
@@ -109,11 +112,8 @@ export class ListVersions {
     }
 
     using reader = base && (await cluster.content.open(base.index, { offline: true, signal }))
-    const { block, index } = await updateList(
-      reader && base && { root: base.index, get: reader.getBlock },
-      changes,
-      put,
-    )
+    const oldIndex = reader && base && { root: base.index, get: reader.getBlock }
+    const { block, index } = await updateList(oldIndex, changes, put)
     if (root?.equals(block.cid) === false) throw malformedList()
     checkSize({ bytes: index.dagBytes }, maxBytes)
 
@@ -156,6 +156,7 @@ export class ListVersions {
   async #retire(maxBytes: number, signal: AbortSignal): Promise<void> {
     const { cluster } = this.#components
     const versions = await this.list(signal)
+
     let newerBytes = 0
     for (const [at, request] of versions.entries()) {
       if (newerBytes > maxBytes || at >= MAX_VERSIONS) {

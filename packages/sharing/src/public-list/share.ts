@@ -64,6 +64,7 @@ export class Share {
     const seen = { bytes: 0, pins: 0 }
     const hasSeen = (budgets: number): boolean =>
       seen.bytes > budgets * this.#budget.bytes || seen.pins > budgets * this.#budget.pins
+
     for (const [at, bucket] of this.#buckets.entries()) {
       for (const [cid, { bytes }] of [...bucket].sort(([, one], [, other]) => one.rank - other.rank)) {
         seen.bytes += bytes
@@ -75,6 +76,7 @@ export class Share {
         chosen.set(cid, bytes)
         if (!this.#chosen.delete(cid)) result.set(cid, bytes)
       }
+
       if (hasSeen(REMEMBERED)) this.#buckets.length = at + 1
       if (isSliceOver()) await pause()
     }
@@ -82,6 +84,8 @@ export class Share {
     for (const cid of this.#chosen.keys()) result.set(cid, null)
     this.#chosen = chosen
     this.#room = room
-    return this.#buckets.length < BUCKETS && !hasSeen(CONSIDERED) ? undefined : result
+
+    const needsForgotten = this.#buckets.length < BUCKETS && !hasSeen(CONSIDERED)
+    return needsForgotten ? undefined : result
   }
 }

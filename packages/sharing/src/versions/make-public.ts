@@ -31,6 +31,8 @@ export async function checkPublishable(
  * Makes the `versionsToPublish` public, also those that somebody adds meanwhile.
  *
  * @returns the revision of the last change. Undefined: they were public.
+ * @throws {NotFoundError} when the name has no version.
+ * @throws {RefusedError} when the name has no complete version, or a version must not become public.
  */
 export async function makePublic(
   { consensus, cluster }: { readonly consensus: Consensus; readonly cluster: Pick<Cluster, 'changeRequest'> },

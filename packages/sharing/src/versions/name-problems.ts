@@ -1,4 +1,4 @@
-/** Notices published names that serve nothing, or not their newest complete version. Needs no visitor for that. */
+/** Finds the published names that serve nothing, or an old version, before a visitor notices it. */
 import type { Cluster, Consensus, Logger, OwnedName, Startable } from '@pinset/interface'
 import { nameKey } from '@pinset/model'
 import { Worker } from '@pinset/resources'
@@ -49,7 +49,7 @@ export class NameProblems {
     })
   }
 
-  /** A sentence without its subject, such as `serves nothing, because …`. Reads only memory. */
+  /** Returns the problem of a name, if any, in the form `serves nothing, because …`. Reads only memory. */
   find(name: OwnedName): string | undefined {
     return this.#problems.size === 0 ? undefined : this.#problems.get(nameKey(name))
   }

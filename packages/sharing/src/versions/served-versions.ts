@@ -90,7 +90,10 @@ export class ServedVersions implements Startable {
     for (const end of this.#ends.splice(0)) end()
   }
 
-  /** Concurrent calls share their work, so it has a time limit instead of a signal. */
+  /**
+   * Returns the version that this peer serves, and why it is not the newest version. Concurrent calls share their work,
+   * so there is a time limit instead of a signal.
+   */
   choose(name: OwnedName): Promise<Choice> {
     const cached = this.#names.memo(nameKey(name))
     if (cached.choice !== undefined && performance.now() < cached.untilMs) return cached.choice
@@ -144,6 +147,7 @@ export class ServedVersions implements Startable {
     const usable = all.filter(isUsable)
     const chosen = await this.#newestWithCopy(untilPrivate(usable), cached.chosenCreatedMs)
     cached.chosenCreatedMs = chosen?.createdMs ?? cached.chosenCreatedMs
+
     return {
       served: chosen === undefined ? null : { cid: chosen.cid, version: chosen.version },
       problem: problemOf(name, all[0], usable[0], chosen),
@@ -175,10 +179,12 @@ export class ServedVersions implements Startable {
 
     const silent = new Set<PeerId>()
     const whole = await this.#countCopies(newer, here, silent)
+
     let fallback = own
     for (const [at, version] of newer.entries()) {
       const parts = (await this.#countShardCopies(version, silent)) ?? whole.slice(at, at + 1)
-      if (parts.every(version.createdMs === chosenMs ? mayStay : isSafe)) return version
+      const hasEnoughCopies = version.createdMs === chosenMs ? mayStay : isSafe
+      if (parts.every(hasEnoughCopies)) return version
       if (parts.every(({ complete }) => complete > 0)) fallback ??= version
     }
     return fallback
@@ -214,6 +220,7 @@ export class ServedVersions implements Startable {
     const signal = AbortSignal.timeout(MEMBER_WAIT_MS)
     const copies = new Map([[self, here]])
     const asked = [...new Set(parts.flatMap(holdersOf))].filter((peerId) => peerId !== self && !silent.has(peerId))
+
     const ask = async (peerId: PeerId): Promise<void> => {
       const found: CID[] = []
       for await (const page of inBatches(cids, MAX_CIDS_PER_REQUEST)) {
@@ -238,7 +245,7 @@ function mayStay({ complete, hasSilentHolder }: Copies): boolean {
   return complete > 0 || hasSilentHolder
 }
 
-/** Without a copy of its own, a peer waits for as many as `pinset add`. */
+/** A peer without its own copy waits for as many copies as `pinset add` does. */
 function isSafe({ complete, holders }: Copies): boolean {
   return complete >= Math.max(1, Math.min(SAFE_COPIES, holders))
 }
@@ -255,6 +262,7 @@ function untilPrivate(usable: readonly ListedRequest[]): readonly ListedRequest[
 
 function forget(cached: CachedName | undefined): void {
   if (cached === undefined) return
+
   cached.versions = undefined
   cached.choice = undefined
   cached.changes += 1
@@ -264,14 +272,24 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
   return (version?.expireAtMs ?? Infinity) - Date.now()
 }
 
-/** @param usable - the newest version that could be served if it had copies. */
-function problemOf(name: OwnedName, ...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
+/**
+ * Returns `DomainStatus.problem`: why the newest version is not served, or an empty text.
+ *
+ * @param usable - the newest version that could be served if it had copies.
+ */
+function problemOf(
+  name: OwnedName,
+  newest: ListedRequest | undefined,
+  usable: ListedRequest | undefined,
+  chosen: ListedRequest | undefined,
+): string {
   if (newest === undefined) {
     return `the name has no version, or is not public any more; ${nameCommand('undelete', name)} brings a removed version back, ${nextSteps(name)}`
   }
   if (usable !== undefined && visibilityOf(usable) === 'private') {
     return `version ${usable.version} is private; to serve another version, first run ${nameCommand('rollback', name, 'VERSION')}, then ${nameCommand('pin set --public', name)}. The second command alone publishes the private version. ${nameCommand('unpublish', name)} ends the site`
   }
+
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
   if (chosen === newest) return ''
   if (msUntilExpiry(newest) <= 0) return `version ${newest.version} has expired; add a new version`
