@@ -41,7 +41,7 @@ export const API_DEFAULTS = {
   maxConcurrentFiles: 64,
   /** Uploads that are received at the same time. */
   maxConcurrentUploads: 256,
-  /** Clients that follow the cluster at the same time. They do not count as requests. */
+  /** Clients that watch the events at the same time. They do not count as requests. */
   maxConcurrentEventStreams: 1000,
   /** At this limit, the server closes a silent connection. */
   maxConnections: 2048,
@@ -63,6 +63,7 @@ export const API_DEFAULTS = {
   deadlineMs: 60_000,
   /** Time for the IPFS node to find the first bytes of some content. */
   findContentMs: 30_000,
+  /** Time for running requests to finish when the API stops. */
   stopGraceMs: 2000,
 }
 

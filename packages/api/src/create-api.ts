@@ -37,6 +37,11 @@ interface RestComponents extends ApiComponents {
   readonly featureRoutes?: readonly FeatureRoutes[]
 }
 
+/**
+ * Creates the server of the REST API, with the routes of the core and of the features. It listens after `start()`.
+ *
+ * @throws {InvalidRequestError} when the TLS certificate cannot be used.
+ */
 export function createApi({ featureRoutes = [], ...components }: RestComponents, init?: ApiInit): Api {
   const tables = [CORE_REST, ...featureRoutes.map(({ table }) => table)]
   checkRouteNames(tables)

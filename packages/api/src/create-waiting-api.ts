@@ -10,8 +10,8 @@ const MESSAGE =
   'this peer has lost its state, and waits for a snapshot from the leader. Start the other peers, and keep this one running, because it still votes. Its log says more'
 
 /**
- * `/health` succeeds, so that no service manager ends the peer. Every other request gets 503 and the reason. The server
- * knows no users, and has nothing to protect.
+ * Creates a server that responds with 503 and the reason. Only `/health` succeeds, so that no service manager ends the
+ * peer. The server has no data, so it needs no authentication.
  */
 export function createWaitingApi(init: ApiInit): Api {
   const settings = { ...API_DEFAULTS, ...init }

@@ -26,11 +26,7 @@ export class Page<Item> {
 /** The items are values. The server writes them in the format that the endpoint declares. */
 export type ApiResponse<Item = unknown> =
   | { readonly kind: 'json'; readonly status?: number; readonly headers?: ResponseHeaders; readonly value: Item }
-  /**
-   * No body.
-   *
-   * @default 204
-   */
+  /** No body. The default status is 204. */
   | { readonly kind: 'empty'; readonly status?: number; readonly headers?: ResponseHeaders }
   /** One JSON document per line. The status is 204 if there are no items. */
   | {

@@ -55,6 +55,7 @@ export const ERROR_STATUS: Readonly<Record<string, number>> = Object.freeze({
 /** Somebody else has changed the pin. This request changed nothing. */
 export class ConflictError extends errorClass('ConflictError', 'ERR_CONFLICT') {
   readonly modifiedIndex: number
+
   constructor(subject: CID | string, modifiedIndex: number) {
     const now = modifiedIndex === 0 ? 'it is not pinned' : `its modified index is ${modifiedIndex}`
     super(`${subject.toString()} has changed since you read it: ${now}. Read it again, then decide`)
@@ -106,8 +107,10 @@ export class TooManyRequestsError extends errorClass('TooManyRequestsError', 'ER
 /** The path has an endpoint, but not for this method. */
 export class MethodNotAllowedError extends errorClass('MethodNotAllowedError', 'ERR_METHOD_NOT_ALLOWED') {}
 
+/** The peer runs, but cannot serve requests now. */
 export class NotReadyError extends errorClass('NotReadyError', 'ERR_NOT_READY') {}
 
+/** An error in the form that is sent to a client. */
 export interface Failure {
   readonly status: number
   readonly code: string
@@ -127,12 +130,15 @@ export function toFailure(thrown: unknown, effect: Effect): Failure {
   // The code of a `DOMException` is a number.
   const code = typeof given === 'string' ? given : 'ERR_INTERNAL'
   const message = messageOf(error) || name
+
   const known = error instanceof MethodNotAllowedError ? 405 : ERROR_STATUS[code]
   if (known !== undefined) return { status: known, code, message, modifiedIndex, retryAfterSeconds }
   if (name !== 'AbortError' && name !== 'TimeoutError') return { status: 500, code, message }
+
   if (effect === 'read') {
     return { status: 503, code: 'ERR_OVERLOADED', message: 'no response in time; repeat the request later' }
   }
+
   const unknown =
     'the change was not confirmed in time and may still take effect; check the current state, or repeat the request'
   return { status: 504, code: 'ERR_COMMIT_OUTCOME_UNKNOWN', message: unknown }

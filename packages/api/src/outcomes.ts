@@ -17,7 +17,13 @@ import { ConflictError, IdempotencyExpiredError, NOT_PINNED, NotNewestError } fr
 
 type Outcome = PinOutcome | VersionOutcome | UnpinOutcome
 
-/** @throws the error for an outcome other than `pinned`. */
+/**
+ * Returns the outcome if it is `pinned`.
+ *
+ * @throws {RefusedError} when the pinset has refused the pin.
+ * @throws {ConflictError | NotNewestError} when a condition of the write does not match.
+ * @throws {IdempotencyExpiredError} when the idempotency key is too old.
+ */
 export function pinnedOrThrow<Given extends PinOutcome | VersionOutcome>(
   outcome: Given,
   subject: CID | string,
@@ -27,16 +33,20 @@ export function pinnedOrThrow<Given extends PinOutcome | VersionOutcome>(
   return outcome as Extract<Given, { readonly kind: 'pinned' }>
 }
 
-/** @throws the error for an outcome other than `unpinned`. */
+/**
+ * Returns the outcome if it is `unpinned`. Other outcomes give the same errors as in `pinnedOrThrow`.
+ *
+ * @throws {NotFoundError} when the CID is not pinned.
+ */
 export function unpinnedOrThrow(outcome: UnpinOutcome, cid: CID): UnpinOutcome & { readonly kind: 'unpinned' } {
   if (outcome.kind !== 'unpinned') throw errorOf(outcome, cid)
   return outcome
 }
 
 /**
- * The record of a CID, and the revision of the read.
+ * Returns the record of a CID, and the revision of the read.
  *
- * @throws the error of `notPinned`.
+ * @throws {NotFoundError} when the CID is not pinned.
  */
 export async function findPin(cluster: Cluster, cid: CID, options: ReadOptions): Promise<PinRecord & Written> {
   const { records, revision } = await cluster.find([cid], options)

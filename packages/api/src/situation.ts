@@ -1,10 +1,10 @@
 /** Tells from the counters of the peers whether the same pins are unfinished as before. */
 import type { PeerId, PeerInfo } from '@pinset/interface'
 
-/** A repair and a loss may leave the counters as they were. So a result for one key counts only this long. */
+/** A repair and a loss together may leave the counters unchanged. So a cached result is valid only this long. */
 export const SITUATION_MS = 60_000
 
-/** Whether one of these peers has told its counters, and has then fallen silent. Its unfinished pins are not known. */
+/** Whether a peer has sent its counters, and then stopped responding. Its unfinished pins are not known. */
 export function hasLostPeer(peers: readonly PeerInfo[], silent: ReadonlySet<PeerId>): boolean {
   return peers.some(({ id, pins }) => pins !== null && silent.has(id))
 }

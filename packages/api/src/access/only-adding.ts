@@ -1,7 +1,4 @@
-/**
- * What a token with the scope `add` may write. Whoever steals it must not be able to destroy or publish what its owner
- * has pinned.
- */
+/** The writes of a token with the scope `add`. A stolen token must not be able to destroy or publish any pin. */
 import type { Committed, PinOutcome, PinRequest, PinWriteOptions, StoredRequest } from '@pinset/interface'
 import { isWeaker, newestRequest, withOptions } from '@pinset/model'
 
@@ -9,7 +6,11 @@ import { ForbiddenError } from '../failure.ts'
 import { checkOwner, findOwn, type Owned } from './owner-view.ts'
 import { pinOwn } from './owner-writes.ts'
 
-/** Like `Cluster.pin`. An existing request only gets more copies, more blocks or a later expiry. */
+/**
+ * Like `Cluster.pin`, but an existing request can only get more copies, more blocks or a later expiry.
+ *
+ * @throws {ForbiddenError} when the request has another owner, weakens a pin, or changes its visibility.
+ */
 export async function addRequest(
   owned: Owned,
   request: PinRequest,
@@ -19,6 +20,7 @@ export async function addRequest(
   const options = { ...given, onlyAdds: true }
   const { signal } = options
   checkOwner(owned, request.owner)
+
   for (;;) {
     const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
     const present = newestRequest(record, (each) => each.name === name)
@@ -26,14 +28,15 @@ export async function addRequest(
     if (record === undefined || present === undefined || options.isNew === true) {
       return await pinOwn(owned, request, { isNew: true, ...options })
     }
-    // A repeated call finds the request of the first one, so it needs no key.
+
+    // A repeated call finds the request of the first call, so it needs no idempotency key.
     const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, idempotencyKey: undefined }
-    const written = await pinOwn(owned, strengthened(present, request), { ...options, ...condition })
+    const written = await pinOwn(owned, strengthen(present, request), { ...options, ...condition })
     if (written.outcome.kind !== 'conflict' || options.ifModifiedIndex !== undefined) return written
   }
 }
 
-function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
+function strengthen(present: StoredRequest, asked: PinRequest): PinRequest {
   const { replicationFactorMin, replicationFactorMax, mode, expireAtMs } = asked
   const visibility = present.visibility ?? 'public'
   const next = withOptions(present, { replicationFactorMin, replicationFactorMax, mode, expireAtMs })
@@ -45,7 +48,7 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   return { ...asked, ...next, ...factors, visibility: asked.visibility, pinUpdate: null, createdMs: undefined }
 }
 
-/** @param action - for example `remove a pin`. */
+/** Returns the error for an action that the scope `add` does not allow, such as `remove a pin`. */
 export function onlyAdds(action: string): ForbiddenError {
   return new ForbiddenError(`this token has the scope "add", so it cannot ${action}; use a token with the scope "pin"`)
 }

@@ -5,7 +5,15 @@
  * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner
  * may do with it.
  */
-import type { Cluster, ClusterPeers, ClusterPins, ClusterRemoved, ClusterVersions, User } from '@pinset/interface'
+import type {
+  Cluster,
+  ClusterPeers,
+  ClusterPins,
+  ClusterRemoved,
+  ClusterVersions,
+  Scope,
+  User,
+} from '@pinset/interface'
 
 import { ForbiddenError } from '../failure.ts'
 import { restrictOrigins } from '../origins.ts'
@@ -31,9 +39,9 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
   const owned = { cluster, owner }
   return {
     ...peerMethods(owned),
-    ...pinMethods(owned, scope === 'pin'),
-    ...versionMethods(owned, scope === 'pin'),
-    ...removedMethods(owned, scope === 'pin'),
+    ...pinMethods(owned, scope),
+    ...versionMethods(owned, scope),
+    ...removedMethods(owned, scope),
     get invitations() {
       return needsAdmin()
     },
@@ -82,19 +90,20 @@ function peerMethods(owned: Owned): ClusterPeers {
   }
 }
 
-/** @param mayChange - false for the scope `add`. */
-function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
+function pinMethods(owned: Owned, scope: Scope): ClusterPins {
   const { cluster, owner } = owned
+  const mayChange = scope === 'pin'
+
   return {
     checkPinOptions: (options) => cluster.checkPinOptions(restrictOrigins(options)),
     pin: async (request, options) => (mayChange ? pinOwn : addRequest)(owned, restrictOrigins(request), options),
     pinMany(requests, options) {
-      checkMayChange(mayChange, 'import a list')
+      checkMayChange(scope, 'import a list')
       if (options?.adopt === true) needsAdmin()
       return cluster.pinMany(allAsOwn(owned, requests), { ...options, onlyOwner: owner })
     },
     async unpin(cid, options) {
-      checkMayChange(mayChange, 'remove a pin')
+      checkMayChange(scope, 'remove a pin')
       const own = { ...options, owner: checkOwner(owned, options?.owner) }
       return await writeIf(owned, cid, own, (condition) => cluster.unpin(cid, condition))
     },
@@ -105,10 +114,8 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     recover: (cid, options) => recoverOwn(owned, cid, options),
     async retry(cids, options) {
       const { records } = await findOwn(owned, cids, options)
-      return await cluster.retry(
-        cids.filter((_, at) => records[at] !== undefined),
-        options,
-      )
+      const own = cids.filter((_, at) => records[at] !== undefined)
+      return await cluster.retry(own, options)
     },
     copies: async (options) => (await countOwn(owned, options)).copies,
     async verify(options) {
@@ -116,7 +123,7 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
       await using view = await cluster.state({ signal: options?.signal })
       return { ...verified, pins: await countOwnPins(view, owner) }
     },
-    content: ownContent(owned, mayChange),
+    content: ownContent(owned, scope),
     async *createImportStream(source, options = {}) {
       using meter = await createQuotaMeter(cluster, owner, options)
       yield* cluster.createImportStream(source, { ...options, meter: (chunks) => meter.count(chunks) })
@@ -128,51 +135,51 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
   }
 }
 
-function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
+function versionMethods(owned: Owned, scope: Scope): ClusterVersions {
   const { cluster, owner: onlyOwner } = owned
   return {
     async addVersion(given, options = {}) {
       const request = { ...restrictOrigins(given), owner: checkOwner(owned, given.owner) }
       return await writeIf(owned, request.cid, options, (condition) =>
-        cluster.addVersion(request, { ...condition, onlyAdds: !mayChange }),
+        cluster.addVersion(request, { ...condition, onlyAdds: scope !== 'pin' }),
       )
     },
     async rollback(target, options) {
-      checkMayChange(mayChange, 'roll back')
+      checkMayChange(scope, 'roll back')
       return await cluster.rollback({ ...target, owner: checkOwner(owned, target.owner) }, options)
     },
     async rename(target, options) {
-      checkMayChange(mayChange, 'rename')
+      checkMayChange(scope, 'rename')
       return await cluster.rename({ ...target, owner: checkOwner(owned, target.owner) }, options)
     },
     prune(target, options) {
-      checkMayChange(mayChange, 'remove old versions')
+      checkMayChange(scope, 'remove old versions')
       return cluster.prune({ ...target, owner: checkOwner(owned, target.owner) }, options)
     },
     async changeRequest(id, change, options) {
-      checkMayChange(mayChange, 'change a pin')
+      checkMayChange(scope, 'change a pin')
       return await cluster.changeRequest(id, restrictOrigins(change), { ...options, onlyOwner })
     },
     async rmRequest(id, options) {
-      checkMayChange(mayChange, 'remove a pin')
+      checkMayChange(scope, 'remove a pin')
       return await cluster.rmRequest(id, { ...options, onlyOwner })
     },
   }
 }
 
-function removedMethods(owned: Owned, mayChange: boolean): ClusterRemoved {
+function removedMethods(owned: Owned, scope: Scope): ClusterRemoved {
   const { cluster } = owned
   return {
     removed: (filter) => cluster.removed({ ...filter, owner: checkOwner(owned, filter?.owner) }),
     async undelete(target, options) {
-      checkMayChange(mayChange, 'bring back a removed pin')
+      checkMayChange(scope, 'bring back a removed pin')
       return await cluster.undelete({ ...target, owner: checkOwner(owned, target.owner) }, options)
     },
   }
 }
 
-function checkMayChange(mayChange: boolean, action: string): void {
-  if (!mayChange) throw onlyAdds(action)
+function checkMayChange(scope: Scope, action: string): void {
+  if (scope !== 'pin') throw onlyAdds(action)
 }
 
 function needsAdmin(): never {

@@ -5,7 +5,7 @@
  * IPFS network is not readable either, because the peer would store it outside of every quota. The owner can pin such
  * content first.
  */
-import { type AbortOptions, type IpfsContent, NotFoundError, type Pin } from '@pinset/interface'
+import { type AbortOptions, type IpfsContent, NotFoundError, type Pin, type Scope } from '@pinset/interface'
 import { bothVersionsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
@@ -14,36 +14,47 @@ import { restrictOrigins } from '../origins.ts'
 import { onlyAdds } from './only-adding.ts'
 import { findOwn, type Owned } from './owner-view.ts'
 
-/** Like `Cluster.content`, for one request. */
-export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
+/** How much of a DAG is read. A direct pin allows only its root block. */
+type Extent = 'root-block' | 'whole-dag'
+
+/**
+ * Like `Cluster.content`, for one request. Reads throw `NotFoundError` for content that the owner does not pin, and
+ * `ForbiddenError` for the scope `add`.
+ */
+export function ownContent(owned: Owned, scope: Scope): IpfsContent {
   const { content } = owned.cluster
-  const check = async (cid: CID, options: AbortOptions = {}, isOneBlock = false): Promise<void> => {
+  const mayRead = scope === 'pin'
+  const check = async (cid: CID, extent: Extent, options?: AbortOptions): Promise<void> => {
     if (!mayRead) throw onlyAdds('read content')
-    if (!(await isReadable(owned, cid, { ...options, isOneBlock }))) throw notOwn(cid)
+    if (!(await isReadable(owned, cid, extent, options))) throw notOwn(cid)
   }
+
   return {
     async open(root, options) {
       if (!mayRead) throw onlyAdds('read content')
-      if (await isReadable(owned, root, { signal: options?.signal })) return await content.open(root, options)
-      await check(root, options, true)
-      // A direct pin has only one block.
+      if (await isReadable(owned, root, 'whole-dag', options)) return await content.open(root, options)
+
+      await check(root, 'root-block', options)
       const reader = await content.open(root, options)
       return {
         getBlock: (cid) => (cid.toV1().equals(root.toV1()) ? reader.getBlock(cid) : Promise.reject(notOwn(cid))),
         [Symbol.dispose]: () => reader[Symbol.dispose](),
       }
     },
+
     async *blocks(cids, options = {}) {
       const { pin } = options
       const isPin = (cid: CID): boolean => cid.toV1().equals(pin?.toV1())
       if (pin === undefined) {
-        for (const cid of cids) await check(cid, options, true)
+        for (const cid of cids) await check(cid, 'root-block', options)
       } else {
-        await check(pin, options, cids.every(isPin))
+        await check(pin, cids.every(isPin) ? 'root-block' : 'whole-dag', options)
       }
+
       yield* content.blocks(cids, { ...options, within: pin })
     },
-    // These two tell only what a pin of the CID would tell too. `pinset add` needs `has` to send only new blocks.
+
+    // These two methods reveal no more than pinning the CID would. `pinset add` needs `has` to send only new blocks.
     has: (cids, options) => content.has(cids, options),
     async resolve(path, options = {}) {
       restrictOrigins(options)
@@ -52,23 +63,20 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
   }
 }
 
-/**
- * Whether the owner has a pin of this CID.
- *
- * @param options.isOneBlock - only the first block is read, so a direct pin is enough.
- */
-async function isReadable(
-  owned: Owned,
-  cid: CID,
-  { isOneBlock = false, signal }: AbortOptions & { readonly isOneBlock?: boolean },
-): Promise<boolean> {
-  const isEnough = ({ mode }: Pin): boolean => mode === 'recursive' || isOneBlock || cid.code === raw.code
+/** Whether the owner has a pin of this CID that covers the extent. */
+async function isReadable(owned: Owned, cid: CID, extent: Extent, { signal }: AbortOptions = {}): Promise<boolean> {
+  const isEnough = ({ mode }: Pin): boolean => mode === 'recursive' || extent === 'root-block' || cid.code === raw.code
   const hasPin = async (): Promise<boolean> => {
     // The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0.
     const { records } = await findOwn(owned, bothVersionsOf(cid), { signal })
     return records.some((record) => record !== undefined && isEnough(record.pin))
   }
-  return (await hasPin()) || (await owned.cluster.catchUp({ signal }).then(hasPin))
+
+  if (await hasPin()) return true
+
+  // Another peer may have added the pin just now.
+  await owned.cluster.catchUp({ signal })
+  return await hasPin()
 }
 
 /** The error for a CID that is not readable. */

@@ -71,7 +71,11 @@ interface Queue {
 
 const queues = new WeakMap<Cluster, Map<string, Queue>>()
 
-/** @param options.local - ask only this peer. */
+/**
+ * Returns the numbers of the owner's pins, in total and for each peer.
+ *
+ * @param options.local - ask only this peer.
+ */
 export async function countOwn(
   owned: Owned,
   { local = false, signal }: AbortOptions & { readonly local?: boolean } = {},
@@ -80,18 +84,20 @@ export async function countOwn(
   const key = `${local} ${owned.owner}`
   const queue: Queue = byOwner.get(key) ?? { last: Promise.resolve(), waiting: null }
   queues.set(owned.cluster, byOwner.set(key, queue))
+
   queue.waiting ??= queue.last.then(() => {
     queue.waiting = null
     return count(owned, queue, { local, signal: AbortSignal.timeout(COUNT_TIMEOUT_MS) })
   })
   const counts = queue.waiting
   queue.last = counts.catch(() => {})
+
   const aborted = Promise.withResolvers<never>()
   using _ = signal && addAbortListener(signal, () => aborted.reject(signal.reason))
   return await Promise.race([counts, aborted.promise])
 }
 
-/** The peer with the counts of the owner instead of its own. */
+/** Returns the information about a peer, with counts that include only the pins of the owner. */
 export function withOwnCounts(info: PeerInfo, { copies, byPeer }: OwnCounts): PeerInfo {
   const counts = copies.total === 0 ? { byStatus: {}, arrivingBytes: 0 } : byPeer.get(info.id)
   return { ...info, pins: info.pins && (counts ?? null) }
@@ -225,16 +231,19 @@ function addPin(
   const holders = peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
   const silent = holders.filter(({ status }) => status === 'cluster_error')
   const isUnfinished = peers.some(({ status }) => FETCHING_STATUSES.includes(status))
+
   copies.total += pins
   if (isUnfinished) copies.unfinished += pins
   if (isUnfinished || silent.length > 0) copies.incomplete += pins
   if (peers.some(({ status }) => status === 'pin_error')) copies.failed += pins
+
   const { isReachable, onlyOn } = countCopies(info)
   if (onlyOn.length > 0) copies.onOneDisk += pins
   if (!isReachable) {
     copies.withoutCopy += pins
     if (silent.length === holders.length) copies.unreachable += pins
   }
+
   for (const { peerId } of silent) silentPeers.add(peerId)
   for (const peer of peers.map((each) => withOwnShards(each, info))) {
     if (peer.status !== 'cluster_error') byPeer.set(peer.peerId, plus(byPeer.get(peer.peerId), peer, pins))

@@ -12,6 +12,7 @@ export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: str
       if (own !== undefined && pending !== undefined) yield { ...pending, more: true }
       pending = own ?? pending
       if (event.more === true || pending === undefined) continue
+
       yield pending
       pending = undefined
     } else if (event.kind === 'status' || event.kind === 'shard') {
@@ -24,22 +25,25 @@ export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: str
   }
 }
 
-/** `allocatedPins` is only 0 or 1, because clients need to know whether a member holds any pin. */
+/** Hides how many pins the members have. `allocatedPins` becomes 0 or 1, because clients need to know that much. */
 export function withoutCounts(members: readonly MemberStatus[]): readonly MemberStatus[] {
   return members.map((member) => ({ ...member, allocatedPins: Math.min(1, member.allocatedPins) }))
 }
 
-/** Undefined: the owner sees no difference. */
+/** Returns the change as the owner sees it, or undefined if the owner sees no difference. */
 function ownChange(change: PinsetChange, owner: string): PinsetChange | undefined {
   const { revision, actor, owners = [] } = change
   const isOwn = owners.includes(owner)
   const common = { revision, ...(isOwn && actor !== undefined && { actor }) }
+
   const before = ownedBy(change.before, owner)?.pin
   const record = change.kind === 'pin' ? { pin: change.pin, requests: change.requests ?? [] } : undefined
   const pin = ownedBy(record && { ...record, modifiedIndex: revision }, owner)?.pin
   if (pin === undefined) return before && { ...common, kind: 'unpin', cid: before.cid, name: before.name }
+
   const isSame = pin.allocations.join() === before?.allocations.join() && pin.visibility === before.visibility
   if (isSame && !isOwn) return undefined
+
   const isUpload = isOwn && change.kind === 'pin' && change.isUpload === true
   return { ...common, kind: 'pin', pin, isNew: before === undefined, ...(isUpload && { isUpload }) }
 }

@@ -8,7 +8,7 @@ import { findOwn, openOwnView, type Owned } from './owner-view.ts'
 /** Each page waits once for a member that does not respond. */
 const CIDS_IN_PAGE = 2048
 const INFOS_IN_BATCH = 128
-/** It is quicker to read so many pins than to ask the peers for their counters first. */
+/** Up to this number of pins, reading each pin is quicker than asking the peers for their counters. */
 export const FEW_PINS = 256
 /**
  * The list of all pins needs no request to the members for a complete pin. So it is quicker for an owner with this
@@ -21,16 +21,20 @@ export async function ownStatus(owned: Owned, cid: CID, options: PinStatusOption
   // Only a recursive pin allows its owner to read the files.
   const missingPaths =
     options.missingPaths === true && (await findOwn(owned, [cid], options)).records[0]?.pin.mode === 'recursive'
-  const [info] = await narrowed(owned, [await owned.cluster.status(cid, { ...options, missingPaths })], options.signal)
-  return info ?? unpinned(owned, cid, options)
+  const [info] = await narrowToOwner(
+    owned,
+    [await owned.cluster.status(cid, { ...options, missingPaths })],
+    options.signal,
+  )
+  return info ?? describeUnpinned(owned, cid, options)
 }
 
 /** Like `Cluster.recover`. Does nothing for the pins of others. */
 export async function recoverOwn(owned: Owned, cid: CID, options: PinStatusOptions = {}): Promise<GlobalPinInfo> {
   const [own] = (await findOwn(owned, [cid], { signal: options.signal })).records
   const infos = own === undefined ? [] : [await owned.cluster.recover(cid, options)]
-  const [info] = await narrowed(owned, infos, options.signal)
-  return info ?? unpinned(owned, cid, options)
+  const [info] = await narrowToOwner(owned, infos, options.signal)
+  return info ?? describeUnpinned(owned, cid, options)
 }
 
 /** Like `Cluster.statusAll`. */
@@ -38,16 +42,14 @@ export async function* ownStatuses(owned: Owned, filter: StatusFilter = {}): Asy
   const { cids, signal } = filter
   // Without CIDs, the cluster has applied the filter.
   const statuses = cids && filter.statuses
+  const isWanted = ({ peers }: GlobalPinInfo): boolean =>
+    statuses === undefined || peers.some(({ status }) => statuses.includes(status))
+
   for await (const batch of inBatches(candidates(owned, filter), INFOS_IN_BATCH)) {
-    const own = await narrowed(owned, batch, signal)
+    const own = await narrowToOwner(owned, batch, signal)
     for (const [at, { cid }] of batch.entries()) {
-      const info = own[at] ?? (cids && unpinned(owned, cid, filter))
-      if (
-        info !== undefined &&
-        (statuses === undefined || info.peers.some(({ status }) => statuses.includes(status)))
-      ) {
-        yield info
-      }
+      const info = own[at] ?? (cids && describeUnpinned(owned, cid, filter))
+      if (info !== undefined && isWanted(info)) yield info
     }
   }
 }
@@ -59,6 +61,7 @@ async function* candidates(owned: Owned, filter: StatusFilter): AsyncGenerator<G
   const { statuses: _statuses, ...unfiltered } = filter
   if (filter.cids !== undefined) return yield* cluster.statusAll(unfiltered)
   if (await isWholeListQuicker(owned, filter)) return yield* cluster.statusAll(filter)
+
   for (let after: CID | undefined; ;) {
     const cids = await pageOf(owned, after, filter)
     if (cids.length > 0) yield* cluster.statusAll({ ...filter, cids })
@@ -82,7 +85,7 @@ async function isWholeListQuicker({ cluster, owner }: Owned, filter: StatusFilte
   )
 }
 
-/** @param options.local - ask only this peer. */
+/** Returns the information about all peers, or with `local` only about this peer. */
 export async function askPeers(cluster: Cluster, { local, signal }: PinStatusOptions): Promise<readonly PeerInfo[]> {
   return local === true ? [await cluster.id({ signal })] : await Array.fromAsync(cluster.peers({ signal }))
 }
@@ -94,7 +97,7 @@ async function pageOf(owned: Owned, after: CID | undefined, options: PinStatusOp
 }
 
 /** The infos with the name and the options of the owner. Undefined: the owner does not pin this CID. */
-async function narrowed(
+async function narrowToOwner(
   owned: Owned,
   infos: readonly GlobalPinInfo[],
   signal?: AbortSignal,
@@ -104,6 +107,7 @@ async function narrowed(
   return infos.map((info, at) => {
     const pin = records[at]?.pin
     if (pin === undefined) return undefined
+
     const { cid, name, allocations, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
     const known = { ...(visibility && { visibility }), ...(bytes !== undefined && { bytes }) }
     const peers = { peers: info.peers, ...(info.away && { away: info.away }) }
@@ -114,8 +118,8 @@ async function narrowed(
   })
 }
 
-/** The same for every CID that the owner does not pin. */
-function unpinned({ cluster }: Owned, cid: CID, { local = false }: PinStatusOptions): GlobalPinInfo {
+/** The status of a CID that the owner does not pin. It does not reveal whether another owner pins the CID. */
+function describeUnpinned({ cluster }: Owned, cid: CID, { local = false }: PinStatusOptions): GlobalPinInfo {
   const { members, peerId: self, appliedIndex: revision } = cluster.clusterStatus()
   const nowMs = Date.now()
   const nothing = { ipfsPeerId: '', ipfsAddresses: [], error: '', attemptCount: 0, priorityPin: false }

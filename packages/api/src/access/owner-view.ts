@@ -32,11 +32,13 @@ export async function findOwn(
   return { revision, records: records.map((record) => ownedBy(record, owner)) }
 }
 
-/** Like `Cluster.visibility`. Everybody can find out that content is public, but not the pins of another owner. */
+/** Like `Cluster.visibility`. It may say that content is public, but never names the pin of another owner. */
 export async function ownVisibility(owned: Owned, cid: CID, options?: ReadOptions): Promise<ContentVisibility> {
   if ((await findOwn(owned, [cid], options)).records[0] === undefined) return { visibility: 'private' }
+
   const { publicPin, ...found } = await owned.cluster.visibility(cid, options)
   if (publicPin === undefined) return found
+
   const [record] = (await findOwn(owned, [publicPin], options)).records
   return record?.requests.some((each) => visibilityOf(each) === 'public') === true ? { ...found, publicPin } : found
 }
@@ -49,6 +51,7 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
     if (range?.select?.by === 'owner') checkOwner(owned, range.select.owner)
     return ownPins(view, owner, range)
   }
+
   return {
     revision: view.revision,
     get count(): never {
@@ -101,6 +104,7 @@ async function* ownPins(
     if (select?.by === 'name' && !own.requests.some(({ name }) => name === select.name)) continue
     if (select?.by === 'cid' && !cidText(own.pin.cid).startsWith(select.prefix)) continue
     if (select?.by === 'allocation' && !own.pin.allocations.includes(select.peerId)) continue
+
     if (count >= limit) return
     count += 1
     yield own
@@ -119,8 +123,9 @@ export async function countOwnPins(view: PinsetView, owner: string): Promise<num
 }
 
 /**
- * @returns the owner.
- * @throws {ForbiddenError} when the caller has asked for another one.
+ * Returns the owner of the caller.
+ *
+ * @throws {ForbiddenError} when the caller has asked for another owner.
  */
 export function checkOwner({ owner }: Pick<Owned, 'owner'>, asked: string | undefined): string {
   if ((asked ?? owner) === owner) return owner

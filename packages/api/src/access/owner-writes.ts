@@ -16,7 +16,11 @@ export async function pinOwn(
   return await writeIf(owned, request.cid, options, (condition) => owned.cluster.pin(own, condition))
 }
 
-/** Gives each request its owner. The list ends at a request of another owner. */
+/**
+ * Gives each request the owner of the caller.
+ *
+ * @throws {ForbiddenError} when a request has another owner, or an origin that only administrators may name.
+ */
 export async function* allAsOwn<Request extends PinRequest>(
   owned: Owned,
   requests: AsyncIterable<Request>,
@@ -28,7 +32,10 @@ function asOwn<Request extends PinRequest>(owned: Owned, request: Request): Requ
   return { ...request, owner: checkOwner(owned, request.owner) }
 }
 
-/** For an owner without a request, the modified index of a CID is 0. This translates the condition and the conflict. */
+/**
+ * Runs a write with the condition `ifModifiedIndex`. An owner without a request sees the modified index 0, even if
+ * other owners pin the CID. So this function translates the condition and the conflict.
+ */
 export async function writeIf<Options extends WriteOptions, Outcome extends { readonly kind: string }>(
   { cluster, owner }: Owned,
   cid: CID,
@@ -37,6 +44,7 @@ export async function writeIf<Options extends WriteOptions, Outcome extends { re
 ): Promise<Committed<Outcome | { readonly kind: 'conflict'; readonly modifiedIndex: number }>> {
   const { ifModifiedIndex, signal } = options
   if (ifModifiedIndex === undefined) return await write(options)
+
   const { records, revision } = await cluster.find([cid], { consistency: 'linearizable', signal })
   const [record] = records
   const isForeign = record !== undefined && ownedBy(record, owner) === undefined

@@ -22,7 +22,7 @@ export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
   /** `/ipfs/CID/path` or `/ipns/NAME/path`, with the path as it is written in the URL. */
   readonly url: string
   /**
-   * `website`: a host name of its own, whose CID changes. `signed`: a link to the CID, whose `url` is
+   * `website`: a host name of its own, whose CID changes. `signed`: a signed URL, for which `url` is
    * `/signed/TITLE/path`.
    */
   readonly origin: 'path' | 'subdomain' | 'website' | 'signed'
@@ -43,9 +43,9 @@ const MAX_URI_PATH = 1024
 const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
 
 /**
- * The target of a request to a website whose current version is `cid`.
+ * Returns the target of a request to a website whose current version is `cid`.
  *
- * @throws {InvalidRequestError} for a malformed path.
+ * @throws {InvalidRequestError} when the path is malformed.
  */
 export function siteTarget(cid: CID, requestUrl = '/'): Target {
   const [path = ''] = requestUrl.split('?', 1)
@@ -60,6 +60,7 @@ export function siteTarget(cid: CID, requestUrl = '/'): Target {
  *
  * @param subdomainHosts - the names that have a subdomain for each CID, in lower case and without a port.
  * @throws {NotFoundError} when the address names no content.
+ * @throws {InvalidRequestError} when the CID or the path is malformed.
  */
 export function locate(
   { url = '/', headers }: RequestHead,
@@ -72,27 +73,34 @@ export function locate(
       ? refusal(400, TOO_LONG)
       : { ...siteTarget(rootFrom(label), url), origin: 'subdomain' }
   }
+
   if (url.startsWith('/signed/')) return 'signed-url'
   if (!url.startsWith('/ipfs/')) throw new NotFoundError('nothing is published at this address')
 
   const query = new URLSearchParams(searchOf(url))
   const uri = url.startsWith('/ipfs/?') ? query.get('uri') : null
   if (uri !== null) return redirect(301, pathOfUri(uri))
-  let path: ContentPath
-  try {
-    path = contentPathFrom(url)
-  } catch (error) {
-    const message = `invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`
-    throw new InvalidRequestError(message, { cause: error })
-  }
+
+  const path = parsePath(url)
   const { scheme, host } = visitedOrigin(headers)
   // Blocks and archives never run in a browser, and their clients may be unable to resolve the subdomain.
   const isDownload = ['raw', 'car', 'tar'].includes(formatOf(query, headers.accept) ?? '')
   if (isDownload || !hasSubdomains(host)) return { ...path, origin: 'path' }
+
   const labels = [path.cid.toV1().toString(), encodeMultibase(path.cid.toV1().bytes, 'base36')]
   const short = labels.find(({ length }) => length <= MAX_LABEL_CHARACTERS)
   if (short === undefined) return refusal(400, TOO_LONG)
   return redirect(301, `${scheme}://${short}.ipfs.${host}/${belowRoot(path)}${searchOf(url)}`)
+}
+
+/** Like `contentPathFrom`, but the error names the path. */
+function parsePath(url: string): ContentPath {
+  try {
+    return contentPathFrom(url)
+  } catch (error) {
+    const message = `invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`
+    throw new InvalidRequestError(message, { cause: error })
+  }
 }
 
 /** The address that the visitor has used, also behind a proxy. No cache may keep a response that depends on it. */

@@ -32,13 +32,14 @@ export interface CarResponse extends Pick<CarSelection, 'target'> {
  * Resolves the path. Reads the other blocks only as fast as the caller takes the chunks. For a path that does not
  * exist, the archive has the blocks that prove this.
  *
- * @throws {InvalidRequestError} for a parameter with an unknown value.
+ * @throws {InvalidRequestError} when a parameter has an unknown value.
  */
 export async function carResponse(request: CarRequest, getBlock: GetBlock): Promise<CarResponse> {
   const { root, names, search } = request
   const range = rangeOf(search.get('entity-bytes'))
   const scope = choice('dag-scope', search.get('dag-scope') ?? (range === undefined ? 'all' : 'entity'), SCOPES)
   const { order, dups, accepted } = variantOf(request)
+
   const selection = { ...(await provePath(getBlock, request)), scope, range, hasDuplicates: dups === 'y' }
   const variant = hash('sha256', JSON.stringify([names, scope, range, order, dups])).slice(0, 16)
   return {
@@ -63,6 +64,7 @@ async function provePath(
     if (path.at(-1)?.equals(cid) !== true) path.push(cid)
     return getBlock(cid)
   }
+
   const { kind, cid } = await walkPath(record, root, names)
   return { path, target: kind === 'missing' ? undefined : cid }
 }
@@ -74,6 +76,7 @@ function variantOf({ search, accept }: CarRequest): Pick<CarResponse, 'accepted'
   const offers = mediaRangesOf(accept).flatMap(({ type, parameters }) => (type === CAR_TYPE ? [parameters] : []))
   const read = (offer: URLSearchParams | undefined, name: keyof typeof VARIANTS): string =>
     choice(name, search.get(`car-${name}`) || offer?.get(name) || VARIANTS[name][0], VARIANTS[name])
+
   for (let at = 0; ; at += 1) {
     try {
       read(offers[at], 'version')
@@ -97,10 +100,14 @@ function choice<Value extends string>(name: string, text: string, values: readon
 
 function rangeOf(text: string | null): CarSelection['range'] {
   if (text === null) return undefined
+
   const [, first, last] = /^(-?\d+):(-?\d+|\*)$/u.exec(text) ?? []
-  const [from, to] = [Number(first), last === '*' ? -1 : Number(last)]
+  const from = Number(first)
+  const to = last === '*' ? -1 : Number(last)
   // With different signs, the order depends on the size of the file.
-  if (first !== undefined && (from <= to || from < 0 !== to < 0)) return { from, to }
+  const hasDifferentSigns = from < 0 !== to < 0
+  if (first !== undefined && (from <= to || hasDifferentSigns)) return { from, to }
+
   throw new InvalidRequestError(
     `invalid entity-bytes: ${JSON.stringify(text)}; give the first and the last byte, such as 0:1023, 1024:* or -1024:*`,
   )

@@ -19,7 +19,7 @@ export interface ContentPath {
 /**
  * Reads `/ENDPOINT/CID/path` from the URL of a request.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the CID is malformed, or a segment is not the name of a file.
  */
 export function contentPathFrom(requestUrl: string): ContentPath {
   const [url = ''] = requestUrl.split('?', 1)
@@ -39,7 +39,7 @@ export function rootFrom(text: string): CID {
 /**
  * Decodes the segments of the path of a URL, and leaves out empty ones.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when a segment has a malformed percent-encoding.
  */
 export function namesFrom(segments: readonly string[]): string[] {
   return segments.filter((segment) => segment !== '').map(decodeSegment)

@@ -12,11 +12,12 @@ export function typeOfName(name: string): string | undefined {
   return type.startsWith('text/') ? `${type}; charset=utf-8` : type
 }
 
-/** @param bytes - the first `SAMPLE_BYTES` of the file. */
+/** Guesses the media type from the first `SAMPLE_BYTES` of a file. */
 export async function typeOfContent(bytes: Uint8Array): Promise<string> {
   const { fileTypeFromBuffer } = await import('file-type') // loading takes 70 ms, and few requests need this
   const binary = await fileTypeFromBuffer(bytes)
   if (binary !== undefined) return binary.mime
+
   const text = sampleToText(bytes)
   if (text === null) return 'application/octet-stream'
   if (/^\s*<(?:!doctype html|html)\b/iu.test(text)) return 'text/html; charset=utf-8'

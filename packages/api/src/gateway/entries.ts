@@ -5,7 +5,7 @@ import { createDescriber, readEntries, readNode, resolvePath } from '@pinset/uni
 import type { ContentPath } from './content-path.ts'
 
 /**
- * A file is its own only entry.
+ * Yields the entries of the directory at a path. For a file, it yields only this file.
  *
  * @throws {NotFoundError} when the path does not exist.
  */
@@ -18,10 +18,12 @@ export async function* entriesAt(
   const { getBlock } = reader
   const cid = await resolvePath(getBlock, root, names, noSuchName)
   const node = await readNode(getBlock, cid)
+
   if (node.kind !== 'directory') {
     const name = names.at(-1) ?? cid.toString()
     return yield { name, cid, kind: node.kind, contentBytes: node.kind === 'file' ? node.bytes : 0 }
   }
+
   const describe = createDescriber(getBlock)
   for await (const links of readEntries(getBlock, { cid, node })) yield* await Promise.all(links.map(describe))
 }

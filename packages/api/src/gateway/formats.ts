@@ -29,13 +29,14 @@ export const CODEC_FORMATS: ReadonlyMap<number, readonly [Format, ...Format[]]> 
 const FORMAT_OF_TYPE = new Map(Object.entries(FORMAT_TYPES).map(([name, type]) => [type as string, name as Format]))
 
 /**
- * The option `format` wins over the header `Accept`, because people copy addresses. An unknown value may belong to a
- * web page, so it is ignored.
+ * Returns the format that the client asks for, if any. The option `format` wins over the header `Accept`, because
+ * people copy addresses. An unknown value may belong to a web page, so it is ignored.
  */
 export function formatOf(query: URLSearchParams, accept = ''): Format | undefined {
   const named = query.get('format') ?? ''
   if (Object.hasOwn(FORMAT_TYPES, named)) return named as Format
   if (!accept.includes('application/')) return undefined
+
   return mediaRangesOf(accept)
     .map(({ type }) => FORMAT_OF_TYPE.get(type))
     .find((format) => format !== undefined)

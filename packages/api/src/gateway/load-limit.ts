@@ -28,11 +28,13 @@ const MAX_BLOCKS_PER_STEP = 16
 export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES): GetBlock {
   let blocks = 0
   let linkBytes = 0
+
   return async (cid) => {
     const block = await getBlock(cid)
     blocks += 1
     if (block.byteLength > SMALL_BLOCK_BYTES || blocks % MAX_BLOCKS_PER_STEP === 0) await pause()
     if (isLeaf(cid, block)) return block
+
     linkBytes += block.byteLength
     if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes) {
       throw new OverloadedError('this peer is short of memory; repeat the request later')

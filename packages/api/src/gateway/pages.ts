@@ -1,5 +1,5 @@
 /**
- * The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and
+ * The web pages that the gateway writes itself. All their links are relative, so they also work in signed URLs and
  * behind a proxy with a sub-path.
  */
 import { CODECS, type GetBlock } from '@pinset/dag'
@@ -42,14 +42,18 @@ export async function* directoryPage(
 ): AsyncGenerator<Uint8Array> {
   const name = target.names.at(-1) ?? target.title ?? query.get('filename') ?? ''
   const page = Math.max(1, Number.parseInt(query.get('page') ?? '', 10) || 1)
-  const [first, end] = [(page - 1) * MAX_ROWS, page * MAX_ROWS]
+  const first = (page - 1) * MAX_ROWS
+  const end = first + MAX_ROWS
+
   const named = name === '' ? {} : { filename: name }
   const archive = name === '' ? {} : { filename: `${name}.tar` }
   const download = target.origin === 'website' ? '' : queryAnchor('Download everything', { format: 'tar', ...archive })
+
   // The beginning is sent with the first rows, so that an early error has its status.
   let html =
     `${heading(target.title === undefined ? `Index of ${name || '/'}` : name, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
     (target.names.length > 0 ? '<tr><td><a href="../">../</a><td>\n' : '')
+
   const describe = createDescriber(getBlock)
   const toRow = async (link: Link): Promise<string> => {
     try {
@@ -61,6 +65,7 @@ export async function* directoryPage(
       return entryRow(link, { name: link.name.toString(), cid: link.cid, kind: 'unknown', contentBytes: 0 })
     }
   }
+
   let seen = 0
   for await (const links of readEntries(getBlock, directory)) {
     const shown = links.slice(Math.max(0, first - seen), Math.max(0, end - seen))
@@ -72,6 +77,7 @@ export async function* directoryPage(
     }
     if (seen > end) break
   }
+
   const count = page === 1 && seen <= end ? countText(seen, 'entry', 'entries') : `Page ${numberText(page)}`
   const previous = page > 1 ? queryAnchor('Previous page', { ...named, page: String(page - 1) }) : ''
   const next = seen > end ? queryAnchor('Next page', { ...named, page: String(page + 1) }) : ''
@@ -84,11 +90,13 @@ export function blockPage(cid: CID, block: Uint8Array, target: Target): Uint8Arr
   const rows: string[] = []
   try {
     for (const row of fieldRows(codec?.decode(block), [])) {
-      if (rows.push(row) > MAX_ROWS) break
+      rows.push(row)
+      if (rows.length > MAX_ROWS) break
     }
   } catch {
     rows.push('<tr><td colspan="2">The block does not match its codec.\n')
   }
+
   const rest = rows.length > MAX_ROWS ? '<p>Download the block to see its other fields.</p>' : ''
   return Buffer.from(
     heading(`${codec?.name.toUpperCase()} block, ${bytesText(block.length)}`, target) +
@@ -111,7 +119,7 @@ export function errorPage(
   const type = isBrowser ? PAGE_HEADERS : { 'content-type': 'text/plain; charset=utf-8' }
   const sentence = message.charAt(0).toUpperCase() + message.slice(1)
   const text = isBrowser
-    ? `${beginning(`${status} ${STATUS_CODES[status] ?? 'Error'}`)}<p>${escaped(sentence)}</p></html>\n`
+    ? `${beginning(`${status} ${STATUS_CODES[status] ?? 'Error'}`)}<p>${escapeHtml(sentence)}</p></html>\n`
     : `${status}: ${message}\n`
   return { headers: { ...type, 'cache-control': 'no-store' }, text }
 }
@@ -119,11 +127,12 @@ export function errorPage(
 function heading(title: string, target: Target): string {
   const { cid, names } = target
   if (title === target.title && names.length === 0) return beginning(title)
+
   // The root of a site changes, and the ETag of this page does not.
   const steps = [isMutable(target) ? 'Home' : (target.title ?? cid.toString()), ...names].map((name, depth) =>
     depth === names.length || names.length - depth > MAX_FIELD_DEPTH
-      ? escaped(name)
-      : `<a href="${'../'.repeat(names.length - depth)}">${escaped(name)}</a>`,
+      ? escapeHtml(name)
+      : `<a href="${'../'.repeat(names.length - depth)}">${escapeHtml(name)}</a>`,
   )
   return `${beginning(title)}<nav>${steps.join(' / ')}</nav>`
 }
@@ -131,41 +140,41 @@ function heading(title: string, target: Target): string {
 function beginning(title: string): string {
   return (
     `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="color-scheme" content="light dark">` +
-    `<meta name="viewport" content="width=device-width"><title>${escaped(title)}</title><style>${STYLE}</style>` +
-    `<h1>${escaped(title)}</h1>`
+    `<meta name="viewport" content="width=device-width"><title>${escapeHtml(title)}</title><style>${STYLE}</style>` +
+    `<h1>${escapeHtml(title)}</h1>`
   )
 }
 
 function entryRow(link: Link, { name, kind, contentBytes }: IpfsLink): string {
   const slash = kind === 'directory' ? '/' : ''
   const sizes = { file: bytesText(contentBytes), directory: bytesText(link.dagBytes), symlink: 'link', unknown: '' }
-  return `<tr><td><a href="./${encodeURIComponent(name)}${slash}">${escaped(name)}${slash}</a><td>${sizes[kind]}\n`
+  return `<tr><td><a href="./${encodeURIComponent(name)}${slash}">${escapeHtml(name)}${slash}</a><td>${sizes[kind]}\n`
 }
 
 function* fieldRows(value: unknown, names: readonly string[]): Generator<string> {
-  const row = (html: string): string => `<tr><td>${escaped(names.join('/'))}<td>${html}\n`
+  const row = (html: string): string => `<tr><td>${escapeHtml(names.join('/'))}<td>${html}\n`
   if (value instanceof CID) {
     const path = names.map((name) => `${encodeURIComponent(name.toWellFormed())}/`).join('')
-    yield row(`<a href="./${path}">${shortened(value.toString())}</a>`)
+    yield row(`<a href="./${path}">${shorten(value.toString())}</a>`)
   } else if (value instanceof Uint8Array) {
     yield row(bytesText(value.length))
   } else if (typeof value !== 'object' || value === null) {
-    yield row(escaped(shortened(String(value))))
+    yield row(escapeHtml(shorten(String(value))))
   } else if (names.length >= MAX_FIELD_DEPTH) {
     yield row('…')
   } else {
-    for (const [name, field] of Object.entries(value)) yield* fieldRows(field, [...names, shortened(name)])
+    for (const [name, field] of Object.entries(value)) yield* fieldRows(field, [...names, shorten(name)])
   }
 }
 
 function queryAnchor(text: string, options: Readonly<Record<string, string>>): string {
-  return `<a href="?${escaped(new URLSearchParams(options).toString())}">${text}</a>`
+  return `<a href="?${escapeHtml(new URLSearchParams(options).toString())}">${text}</a>`
 }
 
-function shortened(text: string): string {
+function shorten(text: string): string {
   return text.length > MAX_FIELD_CHARACTERS ? `${text.slice(0, MAX_FIELD_CHARACTERS)}…` : text
 }
 
-function escaped(text: string): string {
+function escapeHtml(text: string): string {
   return text.replaceAll(/[&<>"']/gu, (character) => `&#${character.charCodeAt(0)};`)
 }

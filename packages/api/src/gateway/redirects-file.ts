@@ -43,22 +43,21 @@ export async function applyRedirects(
 ): Promise<Outcome | undefined> {
   const { kind, cid } = await walkPath(getBlock, root, ['_redirects'])
   if (kind !== 'block') return undefined
+
   const file = await readNode(getBlock, cid)
   if (file.kind !== 'file') return { kind: 'invalid', reason: 'it is not a file' }
   const tooLarge = `the redirects file size cannot exceed ${MAX_FILE_BYTES} bytes; remove some rules`
   if (file.bytes > MAX_FILE_BYTES) return { kind: 'invalid', reason: tooLarge }
+
   const text = String(await buffer(readFile(getBlock, file)))
   await pause()
-  const rules: Rule[] = []
-  for (const [at, line] of text.split('\n').entries()) {
-    if (/^\s*(?:#|$)/u.test(line)) continue
-    const rule = parseRule(line)
-    if (typeof rule === 'string') return { kind: 'invalid', reason: `line ${at + 1}: ${rule}` }
-    rules.push(rule)
-  }
+  const rules = parseRules(text)
+  if (typeof rules === 'string') return { kind: 'invalid', reason: rules }
+
   for (const { from, to, status } of rules) {
     const values = match(from, request.names)
     if (values === undefined) continue
+
     const address = expand(to, values)
     return PAGE_STATUSES.includes(status)
       ? { kind: 'page', status, names: namesFrom(address.replace(/[#?].*/u, '').split('/')) }
@@ -67,13 +66,27 @@ export async function applyRedirects(
   return undefined
 }
 
-/** @returns the rule, or what is wrong with it. */
+/** Returns the rules, or what is wrong with the first malformed line. */
+function parseRules(text: string): readonly Rule[] | string {
+  const rules: Rule[] = []
+  for (const [at, line] of text.split('\n').entries()) {
+    if (/^\s*(?:#|$)/u.test(line)) continue
+
+    const rule = parseRule(line)
+    if (typeof rule === 'string') return `line ${at + 1}: ${rule}`
+    rules.push(rule)
+  }
+  return rules
+}
+
+/** Returns the rule, or what is wrong with it. */
 function parseRule(line: string): Rule | string {
   const [from = '', to = '', code = '301', ...rest] = line.trim().split(/\s+/u)
   const status = Number(code)
   const statuses = [...REDIRECT_STATUSES, ...PAGE_STATUSES]
   if (to === '' || rest.length > 0) return 'write FROM TO, or FROM TO STATUS'
   if (!statuses.includes(status)) return `the status must be one of ${statuses.join(', ')}, without "!"`
+
   if (!from.startsWith('/') || from.slice(0, -1).includes('*')) {
     return 'FROM must begin with /, and may have * only at its end'
   }
@@ -83,15 +96,17 @@ function parseRule(line: string): Rule | string {
   if (!/^(?:\/|(?:https?|ipfs|ipns):\/\/)/u.test(to)) {
     return 'TO must begin with /, http://, https://, ipfs:// or ipns://'
   }
+
   return attempt(() => ({ from: namesFrom(from.split('/')), to, status })) ?? 'write % as %25'
 }
 
-/** @returns the percent-encoded value of each placeholder. */
+/** Returns the percent-encoded value of each placeholder, or undefined if the path does not match. */
 function match(from: readonly string[], names: readonly string[]): Map<string, string> | undefined {
   const hasSplat = from.at(-1) === '*'
   const fixed = hasSplat ? from.slice(0, -1) : from
   if (hasSplat ? names.length < fixed.length : names.length !== fixed.length) return undefined
   if (!fixed.every((pattern, at) => pattern.startsWith(':') || pattern === names[at])) return undefined
+
   const encoded = names.map((name) => encodeURIComponent(name))
   const values = new Map(fixed.map((pattern, at) => [pattern, encoded[at] ?? '']))
   return hasSplat ? values.set(':splat', encoded.slice(fixed.length).join('/')) : values
@@ -105,6 +120,7 @@ function expand(to: string, values: ReadonlyMap<string, string>): string {
     if (inserted > MAX_INSERTED_CHARACTERS) throw new InvalidRequestError('this path is too long for its redirect')
     return value
   })
+
   // A path that begins with two slashes would name another host. Headers take only ASCII.
   return address.replace(/^\/+/u, '/').replaceAll(/[^!-~]|\\/gu, (character) => encodeURIComponent(character))
 }
@@ -112,6 +128,7 @@ function expand(to: string, values: ReadonlyMap<string, string>): string {
 /** Adds the query of the request. Its options replace those of the rule. */
 function withQuery(address: string, search: string): string {
   if (search.length <= 1) return address
+
   const [, path = '', own = '', fragment = ''] = /^([^#?]*)\??([^#]*)(.*)$/u.exec(address) ?? []
   const replaced = new Set(new URLSearchParams(search).keys())
   const kept = new URLSearchParams([...new URLSearchParams(own)].filter(([name]) => !replaced.has(name)))

@@ -41,6 +41,7 @@ export function bytesResponse(
 ): ApiResponse<never> {
   const known = status === 200 ? notModified(request, given) : undefined
   if (known !== undefined) return known
+
   const isWhole = method !== 'GET' || status !== 200 || (request['if-range'] ?? given.etag) !== given.etag
   const size = file instanceof Uint8Array ? file.length : file.bytes
   const range = isWhole ? undefined : byteRangeOf(request.range, size)
@@ -49,9 +50,11 @@ export function bytesResponse(
       'content-range': `bytes */${size}`,
     })
   }
+
   const [start, end] = range === undefined ? [0, size] : [range.start, range.end + 1]
   const headers: Record<string, string> = { ...given, 'accept-ranges': 'bytes', 'content-length': String(end - start) }
   if (range !== undefined) headers['content-range'] = `bytes ${start}-${end - 1}/${size}`
+
   const head = { status: range === undefined ? status : 206, headers }
   if (method === 'HEAD') return { kind: 'empty', ...head }
   if (file instanceof Uint8Array) return { kind: 'buffer', ...head, bytes: file.subarray(start, end) }

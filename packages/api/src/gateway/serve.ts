@@ -44,8 +44,8 @@ const CACHING = {
   },
   // A shared cache would give the content to clients without a token (RFC 9111, section 3.5).
   private: { content: 'private, max-age=29030400, immutable', page: 'private, no-cache' },
-  // A link may end at any time.
-  link: { content: 'private, no-cache', page: 'private, no-cache' },
+  // A signed URL may end at any time.
+  signed: { content: 'private, no-cache', page: 'private, no-cache' },
   // Clients ask again each time, so they see a new version or a rollback at once.
   website: { content: 'no-cache', page: 'no-cache' },
 }
@@ -93,6 +93,8 @@ interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
  * closes the reader.
  *
  * @throws {NotFoundError} when `content` refuses the CID, or the path does not exist.
+ * @throws {DeniedError} when a deny rule blocks the content.
+ * @throws {InvalidRequestError} when the request or the content is malformed.
  * @throws an error with the code `ERR_IPFS` when the content is damaged, or does not arrive.
  */
 export async function serve(
@@ -105,11 +107,13 @@ export async function serve(
   const offline = !isWebsite && /\bonly-if-cached\b/iu.test(raw.headers['cache-control'] ?? '')
   const query = new URLSearchParams(isWebsite ? '' : searchOf(raw.url))
   const format = isWebsite ? undefined : formatOf(query, raw.headers.accept)
+
   // The scope of such a service worker would be the content of all CIDs.
   if (raw.headers['service-worker'] === 'script' && !hasOwnOrigin(target) && target.names.length === 0) {
     throw new InvalidRequestError('a service worker must be in a folder; add the folder that contains it')
   }
   checkPath(denylist?.(), target)
+
   let reader: DagReader | undefined
   try {
     const isOneBlock = format === 'raw' && target.names.length === 0
@@ -117,7 +121,9 @@ export async function serve(
     const getBlock = withLoadLimit(withoutDenied(reader.getBlock, denylist), maxHeapBytes)
     const response = await respond({ raw, target, getBlock, query, format, isPublic, denylist })
     if (response.kind !== 'bytes') return response
-    const chunks = closing(reader, response.chunks)
+
+    // From here on, the stream closes the reader.
+    const chunks = closeAfter(reader, response.chunks)
     reader = undefined
     return { ...response, chunks }
   } catch (error) {
@@ -131,8 +137,8 @@ export async function serve(
 }
 
 /**
- * The blocks have matched their hashes. So the same request for malformed content fails again, and its status must say
- * so.
+ * Turns an error about malformed content into an error with the status 400. The blocks have matched their hashes, so it
+ * would not help to repeat the request.
  */
 function finalError(error: unknown): unknown {
   const isFinal = error instanceof UnixfsError || error instanceof DagLimitError
@@ -143,37 +149,34 @@ async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
   const { target, getBlock, format } = exchange
   // For a missing path, the public gateway sends the blocks that prove it is missing. The API sends an error, or
   // clients would save the proof as their archive.
-  if (format === 'car' && exchange.isPublic) return await car(exchange)
+  if (format === 'car' && exchange.isPublic) return await serveCar(exchange)
+
   const { kind, cid, cids } = await walkPath(getBlock, target.cid, target.names)
   const found = { cid, cids, name: target.names.at(-1) ?? target.title ?? '', status: 200 }
-  if (kind === 'missing') return await missing(exchange, target.names[cids.length - 1] ?? '')
-  if (format === 'car') return await car(exchange)
+  if (kind === 'missing') return await serveMissing(exchange, target.names[cids.length - 1] ?? '')
+  if (format === 'car') return await serveCar(exchange)
   if (kind === 'field') return refusal(501, 'this path ends inside of a block; ask for the whole block')
-  if (format === 'tar') return await tar(exchange, found)
-  return format === 'raw' ? await block(exchange, found, format) : await entry(exchange, found)
+  if (format === 'tar') return await serveTar(exchange, found)
+  return format === 'raw' ? await serveBlock(exchange, found, format) : await serveEntry(exchange, found)
 }
 
 /** The response for a path that does not exist. Only a website with a host name of its own can change it. */
-async function missing(exchange: Exchange, name: string): Promise<ApiResponse<never>> {
+async function serveMissing(exchange: Exchange, name: string): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, format } = exchange
   const isForPage = hasOwnOrigin(target) && (format === undefined || format === 'json')
   const request = { names: target.names, search: searchOf(raw.url) }
   const outcome = isForPage ? await applyRedirects(getBlock, target.cid, request) : undefined
+
   if (outcome?.kind === 'invalid') {
     const page = errorPage(500, `could not parse _redirects: ${outcome.reason}`, raw.headers.accept)
     return { kind: 'text', status: 500, ...page }
   }
   if (outcome?.kind === 'redirect') return redirect(outcome.status, outcome.location)
   if (outcome?.kind === 'page') {
-    const { names, status } = outcome
-    checkPath(exchange.denylist?.(), target, names)
-    const { kind, cid, cids } = await walkPath(getBlock, target.cid, names)
-    const found = { cid, cids: status === 200 ? cids : [], name: names.at(-1) ?? '', status }
-    const node = kind === 'block' ? await readNode(getBlock, cid) : undefined
-    if (node?.kind === 'file') return await file(exchange, found, node)
-    const index = node?.kind === 'directory' ? await indexOf(exchange, cid, names) : undefined
-    if (index !== undefined) return await file(exchange, { ...found, name: 'index.html' }, index)
+    const page = await serveInstead(exchange, outcome.names, outcome.status)
+    if (page !== undefined) return page
   }
+
   const error = noSuchName(name)
   if (target.origin === 'website' && outcome === undefined && target.names.at(-1)?.includes('.') === false) {
     error.message += '; for such addresses, a single-page app needs the line "/* /index.html 200" in a file _redirects'
@@ -181,8 +184,27 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
   throw error
 }
 
+/** Serves the page that a rule in `_redirects` names. Returns undefined if this page does not exist either. */
+async function serveInstead(
+  exchange: Exchange,
+  names: readonly string[],
+  status: number,
+): Promise<ApiResponse<never> | undefined> {
+  const { target, getBlock } = exchange
+  checkPath(exchange.denylist?.(), target, names)
+  const { kind, cid, cids } = await walkPath(getBlock, target.cid, names)
+  if (kind !== 'block') return undefined
+
+  const found = { cid, cids: status === 200 ? cids : [], name: names.at(-1) ?? '', status }
+  const node = await readNode(getBlock, cid)
+  if (node.kind === 'file') return await serveFile(exchange, found, node)
+
+  const index = node.kind === 'directory' ? await findIndexPage(exchange, cid, names) : undefined
+  return index && (await serveFile(exchange, { ...found, name: 'index.html' }, index))
+}
+
 /** A file, a directory, or a block of JSON or CBOR. */
-async function entry(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
+async function serveEntry(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query, format } = exchange
   const { code } = found.cid
   const formats = CODEC_FORMATS.get(code)
@@ -190,66 +212,88 @@ async function entry(exchange: Exchange, found: Found): Promise<ApiResponse<neve
   const isFile = (code === RAW || code === DAG_PB) && format !== 'dag-json' && format !== 'dag-cbor'
   if (isFile) {
     const node = await readNode(getBlock, found.cid)
-    return node.kind === 'directory' ? await directory(exchange, found, node) : await file(exchange, found, node)
+    return node.kind === 'directory'
+      ? await serveDirectory(exchange, found, node)
+      : await serveFile(exchange, found, node)
   }
+
   if (formats === undefined || !formats.includes(format ?? formats[0])) {
     return refusal(
       format === undefined ? 501 : 406,
       `the gateway does not convert blocks of the codec 0x${code.toString(16)}; get the block with ?format=raw`,
     )
   }
+
   const isBrowser = format === undefined && raw.headers.accept?.includes('text/html') === true
-  if (!isBrowser || formats.length === 1 || target.origin === 'website' || isDownload(query)) {
-    return await block(exchange, found, format ?? formats[0])
+  const getsPage = isBrowser && formats.length > 1 && target.origin !== 'website' && !isDownload(query)
+  if (!getsPage) {
+    return await serveBlock(exchange, found, format ?? formats[0])
   }
+
   if (!target.url.endsWith('/')) return addSlash(exchange)
   const headers = pageHeaders(exchange, found, 'DagIndex')
   const bytes = blockPage(found.cid, await getBlock(found.cid), target)
   return notModified(raw.headers, headers) ?? { kind: 'buffer', status: 200, headers, bytes }
 }
 
-async function directory(exchange: Exchange, found: Found, node: DirectoryNode): Promise<ApiResponse<never>> {
+async function serveDirectory(exchange: Exchange, found: Found, node: DirectoryNode): Promise<ApiResponse<never>> {
   const { raw, target, getBlock } = exchange
   if (!target.url.endsWith('/')) return addSlash(exchange)
-  const index = await indexOf(exchange, found.cid, target.names)
+
+  const index = await findIndexPage(exchange, found.cid, target.names)
   // The option `filename` names the folder, and not its page.
   if (index !== undefined) {
-    return await file({ ...exchange, query: new URLSearchParams() }, { ...found, name: 'index.html' }, index)
+    return await serveFile({ ...exchange, query: new URLSearchParams() }, { ...found, name: 'index.html' }, index)
   }
+
   const headers = pageHeaders(exchange, found, 'DirIndex')
   const chunks = directoryPage(getBlock, { cid: found.cid, node }, target, new URLSearchParams(searchOf(raw.url)))
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
 }
 
-async function indexOf(exchange: Exchange, directoryCid: CID, names: readonly string[]): Promise<FileNode | undefined> {
+async function findIndexPage(
+  exchange: Exchange,
+  directoryCid: CID,
+  names: readonly string[],
+): Promise<FileNode | undefined> {
   const { getBlock, target, denylist } = exchange
   const { kind, cid } = await walkPath(getBlock, directoryCid, ['index.html'])
-  if (kind === 'block') checkPath(denylist?.(), target, [...names, 'index.html'])
-  const node = kind === 'block' ? await readNode(getBlock, cid) : undefined
-  return node?.kind === 'file' ? node : undefined
+  if (kind !== 'block') return undefined
+
+  checkPath(denylist?.(), target, [...names, 'index.html'])
+  const node = await readNode(getBlock, cid)
+  return node.kind === 'file' ? node : undefined
 }
 
 /** The content of a symbolic link is its target. The gateway does not follow it. */
-async function file(exchange: Exchange, found: Found, node: FileOrSymlink): Promise<ApiResponse<never>> {
+async function serveFile(exchange: Exchange, found: Found, node: FileOrSymlink): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query } = exchange
   const name = query.get('filename') || found.name
   const headers = headersOf(exchange, found, `"${found.cid.toString()}"`)
   headers['content-type'] =
-    node.kind === 'symlink' ? 'inode/symlink' : (typeOfName(name) ?? (await recentType(getBlock, node, found)))
+    node.kind === 'symlink' ? 'inode/symlink' : (typeOfName(name) ?? (await guessTypeOnce(getBlock, node, found)))
+
   // For all types, because PDF files can send forms too.
   if (!hasOwnOrigin(target)) headers['content-security-policy'] = SANDBOX
   if (isDownload(query) || query.has('filename')) {
     Object.assign(headers, disposition(isDownload(query) ? 'attachment' : 'inline', name))
   }
+
   // A rollback of a website makes the date older, so caches must not compare dates.
   const date = node.mtimeSeconds === undefined || isMutable(target) ? undefined : new Date(node.mtimeSeconds * 1000)
   if (date !== undefined && date.getTime() > 0) headers['last-modified'] = date.toUTCString()
-  const body = node.kind === 'symlink' ? node.target : node.parts.length === 0 ? node.data : node
-  return bytesResponse(raw, { getBlock, file: body }, headers, found.status)
+
+  return bytesResponse(raw, { getBlock, file: bodyOf(node) }, headers, found.status)
+}
+
+/** Returns the bytes if they are all in this node, and otherwise the node. */
+function bodyOf(node: FileOrSymlink): FileNode | Uint8Array {
+  if (node.kind === 'symlink') return node.target
+  return node.parts.length === 0 ? node.data : node
 }
 
 /** One block, unchanged. */
-async function block(exchange: Exchange, found: Found, format: Format): Promise<ApiResponse<never>> {
+async function serveBlock(exchange: Exchange, found: Found, format: Format): Promise<ApiResponse<never>> {
   const { raw, getBlock, query } = exchange
   const cid = found.cid.toString()
   const extension = format === 'raw' ? 'bin' : format.replace('dag-', '')
@@ -263,7 +307,7 @@ async function block(exchange: Exchange, found: Found, format: Format): Promise<
   return bytesResponse(raw, { getBlock, file: await getBlock(found.cid) }, headers)
 }
 
-async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
+async function serveTar(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
   const { raw, getBlock, query } = exchange
   const name = found.name || query.get('filename')?.replace(/\.tar$/u, '') || found.cid.toString()
   const headers = {
@@ -273,17 +317,19 @@ async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>
     'content-type': FORMAT_TYPES.tar,
     'x-pinset-dag-size': String((await readNode(getBlock, found.cid)).dagBytes),
   }
+
   // The name comes from the client, and begins each path in the archive.
   const top = /^\.\.?$|[/\0]/u.test(name) ? found.cid.toString() : name
   const chunks = withStart(writeTar(getBlock, found.cid, top))
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
 }
 
-async function car(exchange: Exchange): Promise<ApiResponse<never>> {
+async function serveCar(exchange: Exchange): Promise<ApiResponse<never>> {
   const { raw, target, getBlock, query } = exchange
   const { cid, names } = target
   const archive = await carResponse({ root: cid, names, search: query, accept: raw.headers.accept ?? '' }, getBlock)
   if (archive.target !== undefined) checkPath(exchange.denylist?.(), { cid: archive.target, names: [] })
+
   const headers = {
     ...headersOf(exchange, { cids: [cid] }, ''),
     ...archive.headers,
@@ -294,25 +340,31 @@ async function car(exchange: Exchange): Promise<ApiResponse<never>> {
 }
 
 function headersOf(
-  { target, isPublic }: Exchange,
+  exchange: Exchange,
   { cids }: Pick<Found, 'cids'>,
   etag: string,
   kind: 'content' | 'page' = 'content',
 ): Record<string, string> & { etag: string } {
+  const { target } = exchange
   const { origin, url } = target
-  const caching =
-    origin === 'signed' ? CACHING.link : CACHING[isMutable(target) ? 'website' : isPublic ? 'public' : 'private']
   const headers: Record<string, string> & { etag: string } = {
     etag,
-    'cache-control': caching[kind],
+    'cache-control': CACHING[chooseCaching(exchange)][kind],
     'x-content-type-options': 'nosniff',
     'x-ipfs-path': origin === 'signed' ? `/ipfs/${target.cid.toString()}/${belowRoot(target)}` : url,
     ...uriHeader(target),
   }
+
   if (origin !== 'website') headers['vary'] = 'accept'
   // Proxies refuse long headers.
   if (cids.length > 0 && cids.length <= MAX_ROOTS) headers['x-ipfs-roots'] = cids.join(',')
   return headers
+}
+
+function chooseCaching({ target, isPublic }: Exchange): keyof typeof CACHING {
+  if (target.origin === 'signed') return 'signed'
+  if (isMutable(target)) return 'website'
+  return isPublic ? 'public' : 'private'
 }
 
 function pageHeaders(exchange: Exchange, found: Found, kind: 'DirIndex' | 'DagIndex'): TaggedHeaders {
@@ -324,6 +376,7 @@ function pageHeaders(exchange: Exchange, found: Found, kind: 'DirIndex' | 'DagIn
 function locationOf(exchange: Exchange, accepted: [string, string][] = []): ResponseHeaders {
   const { query, format } = exchange
   if (format === undefined || query.get('format') === format) return {}
+
   const explicit = new URLSearchParams(query)
   explicit.set('format', format)
   for (const [name, value] of accepted) explicit.set(name, value)
@@ -360,16 +413,16 @@ function isDownload(query: URLSearchParams): boolean {
 }
 
 /** A cache of guessed media types. It works because `walkPath` returns the same CID object for a recent path. */
-const sniffedTypes = new WeakMap<CID, string>()
+const guessedTypes = new WeakMap<CID, string>()
 
-async function recentType(getBlock: GetBlock, node: FileNode, { cid }: Found): Promise<string> {
-  const type = sniffedTypes.get(cid) ?? (await sniffed(getBlock, node))
-  sniffedTypes.set(cid, type)
+async function guessTypeOnce(getBlock: GetBlock, node: FileNode, { cid }: Found): Promise<string> {
+  const type = guessedTypes.get(cid) ?? (await guessType(getBlock, node))
+  guessedTypes.set(cid, type)
   return type
 }
 
 /** Looks only at the first block, so that a range of the file needs no other blocks. */
-async function sniffed(getBlock: GetBlock, node: FileNode): Promise<string> {
+async function guessType(getBlock: GetBlock, node: FileNode): Promise<string> {
   const end = Math.min(SAMPLE_BYTES, node.data.length || (node.parts[0]?.bytes ?? 0))
   for await (const chunk of readFile(getBlock, node, { start: 0, end })) return await typeOfContent(chunk)
   return await typeOfContent(new Uint8Array())
@@ -391,7 +444,7 @@ async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   if (start.length > 0) yield Buffer.concat(start)
 }
 
-async function* closing(reader: DagReader, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* closeAfter(reader: DagReader, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   using _ = reader
   try {
     yield* chunks

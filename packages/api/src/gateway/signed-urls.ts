@@ -59,16 +59,18 @@ export const createSignedUrl: Handlers<typeof CONTENT>['link'] = async (call) =>
   const expireAtMs = query.expireAtMs ?? Date.now() + DEFAULT_LIFETIME_MS
   const found = await findShared(cluster, params.id, undefined, signal)
   if (found === undefined) throw new NotFoundError('a link needs a pin with all its blocks; `pinset ls` lists the pins')
+
   const { cid: root, name } = found.request
   const names = splitNames(path)
   using reader = await cluster.content.open(root, { signal })
   const { kind } = await readNode(reader.getBlock, await resolvePath(reader.getBlock, root, names, noSuchName))
+
   const key = call.actor === '' ? await cluster.users.localSigningKey({ signal }) : call.token
   const signed = signedPath(key, { requestId: params.id, path, expireAtMs }, names.at(-1) ?? name)
   return json({ gateway: call.settings.linkUrl(), path: kind === 'directory' ? `${signed}/` : signed })
 }
 
-/** Removes the signature from the URL of a request, so that it gets into no log. */
+/** Returns the signature, and removes it from the URL of the request, so that it gets into no log. */
 export function takeSignature(raw: IncomingMessage): string {
   const [, signature = '', rest = ''] = /^\/[^/]*\/([^/?]*)(.*)$/u.exec(raw.url ?? '') ?? []
   raw.url = `/signed${rest}`
@@ -76,9 +78,10 @@ export function takeSignature(raw: IncomingMessage): string {
 }
 
 /**
- * Checks everything but the pin. Call `takeSignature` first.
+ * Returns what a signature allows, and its signer. Does not check that the pin exists. Call `takeSignature` first.
  *
- * @throws {ForbiddenError}
+ * @throws {ForbiddenError} when the signature is wrong or has expired, its user may not share, or this peer was
+ *   removed.
  */
 export function checkSignature(
   { users }: SignedUrlCluster,
@@ -88,6 +91,7 @@ export function checkSignature(
   if (users.isLocalOnly) {
     throw new ForbiddenError('this peer was removed from its cluster; ask for a link to another peer')
   }
+
   const signedUrl = users.openSignedUrl(Buffer.from(signature, 'base64url'), readAddress(raw).title)
   if (signedUrl === null || signedUrl.signer.scope === 'add') {
     throw ended('is not complete, or its user may not share it any more')
@@ -117,14 +121,17 @@ export async function serveSignedUrl(
     if (found === undefined) throw ended('has ended, because its content was removed')
     return { root: found.request.cid, above: splitNames(path) }
   }
+
   const { root, above } = await check()
   const open: IpfsContent['open'] = async (_shared, options) => {
     const reader = await cluster.content.open(root, { ...options, isOneBlock: false, onlyMembers: true })
     return { getBlock: withRecheck(reader.getBlock, check), [Symbol.dispose]: () => reader[Symbol.dispose]() }
   }
+
   using reader = await open(root, { signal })
   const getBlock = withoutDenied(reader.getBlock, () => cluster.denylist())
   const cid = await resolvePath(getBlock, root, above, () => ended('leads to no file or folder'))
+
   // A rule may name a file by its path from the root of the pin.
   const rules: Rules = {
     deniesName: () => false,
@@ -132,6 +139,7 @@ export async function serveSignedUrl(
       cluster.denylist().denies(asked, names) ||
       (asked.equals(cid) && cluster.denylist().denies(root, [...above, ...names])),
   }
+
   const target = { ...readAddress(raw), cid, origin: 'signed' } as const
   const policy = { isPublic: false, maxHeapBytes, denylist: () => rules }
   const response = await serve({ raw, signal }, target, { open }, policy)
@@ -147,6 +155,7 @@ async function findShared(
 ): Promise<FoundRequest | undefined> {
   const cid = cidOfRequestId(requestId)
   if (cid === null) return undefined
+
   const find = async (): Promise<FoundRequest | undefined> => {
     const [record] = (await cluster.find([cid], { signal })).records
     const visible = onlyOwner === undefined ? record : ownedBy(record, onlyOwner)

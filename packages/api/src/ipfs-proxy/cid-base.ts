@@ -10,13 +10,14 @@ export type FormatCid = (cid: CID) => string
  *
  * @param base - the name or the prefix of a multibase, such as `base36` or `k`. Empty: base32.
  * @param upgrade - write CIDs of version 0 as version 1. Default: true for all bases except base58btc.
- * @throws {InvalidRequestError} for an unknown base.
+ * @throws {InvalidRequestError} when the base is unknown.
  */
 export function createCidFormat(base = '', upgrade?: boolean): FormatCid {
   const found = base === '' ? 'base32' : findMultibase(base)
   if (found === undefined) {
     throw new InvalidRequestError(`option cid-base is invalid: use a multibase such as base32, base36 or base58btc`)
   }
+
   const isUpgraded = upgrade ?? (base !== '' && found !== 'base58btc')
   return (cid) => {
     if (cid.version === 0 && !isUpgraded) return cid.toString()

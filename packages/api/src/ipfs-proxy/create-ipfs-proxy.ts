@@ -26,8 +26,11 @@ import { UPLOAD_HANDLERS } from './uploads.ts'
 const OTHER_COMMANDS = toRoute('*', { scope: 'list', hasNoBody: true })
 
 /**
+ * Creates the server of the setting `api.ipfsProxy`. It listens after `start()`.
+ *
  * @param components.ipfs - a Kubo, for the commands that Pinset does not implement. Without it, they are refused with a
  *   reason.
+ * @throws {InvalidRequestError} when the TLS certificate cannot be used.
  */
 export function createIpfsProxy(
   components: ApiComponents & { readonly ipfs?: IpfsRpc | undefined },
@@ -36,6 +39,7 @@ export function createIpfsProxy(
   const { cluster, ipfs: kubo } = components
   const reads = createReadHandlers({ ...FILE_HANDLERS, ...DAG_HANDLERS }, kubo)
   const handlers = { ...PIN_HANDLERS, ...UPLOAD_HANDLERS, ...createPutHandlers(cluster), ...NODE_HANDLERS, ...reads }
+
   const passedOn = (route: Endpoint['route']): Endpoint => ({ route, handle: (call) => passOn(kubo, call) })
   const isForKubo = (name: CommandName): boolean => kubo !== undefined && (name === 'id' || name === 'version')
   const endpoints: readonly Endpoint[] = [
@@ -45,6 +49,7 @@ export function createIpfsProxy(
     ...KUBO_ROUTES.map(passedOn),
     { route: OTHER_COMMANDS, handle: ({ params }) => Promise.reject(refusedCommand(String(params['*' as never]))) },
   ]
+
   const definition: ApiDefinition = {
     setting: 'api.ipfsProxy',
     endpoints,
@@ -64,6 +69,7 @@ function commandUrl(endpoints: readonly Endpoint[]): (request: IncomingMessage) 
     // `ipfs --api-auth` sends the token in a header, and also here. It must reach neither the IPFS node nor the log.
     const options = rest.join('?').split('&')
     const query = options.filter((option) => !option.startsWith('api-auth=')).join('&')
+
     const end = path.lastIndexOf('/')
     const command = path.slice(0, end)
     if (!commands.has(path) && commands.has(command) && end < path.length - 1) {

@@ -45,6 +45,7 @@ export const DAG_HANDLERS = {
     const { cid, remainder } = await reader.locate(path)
     const input = codecOf(cid.code)
     const block = await reader.getBlock(cid)
+
     try {
       const found = remainder.reduce((parent, name) => (parent as Record<string, unknown>)[name], input.decode(block))
       return bytesResponse('text/plain', output.encode(found))
@@ -63,6 +64,7 @@ export const DAG_HANDLERS = {
   async resolve({ paths: [path], query, reader, formatCid }) {
     const { cid, remainder } = await reader.locate(path)
     const { namespace, root, rootText } = parsePath(path)
+
     // Without `cid-base`, the result has the version and the base of the argument.
     const [prefix] = root.version === 1 ? rootText : ''
     const format = query.cidBase === undefined ? createCidFormat(prefix, root.version === 1) : formatCid
@@ -91,32 +93,47 @@ async function* archive({ paths: [path], query, reader }: Read<'dag/export'>): A
 async function* statistics({ paths, query, reader, formatCid }: Read<'dag/stat'>): AsyncGenerator {
   const DagStats: { readonly Cid: string; Size: number; NumBlocks: number }[] = []
   const all = new CidSet()
-  let [UniqueBlocks, TotalSize] = [0, 0]
+  let UniqueBlocks = 0
+  let TotalSize = 0
+
   for (const path of paths) {
     const root = await reader.resolve(path)
     const stats = { Cid: formatCid(root), Size: 0, NumBlocks: 0 }
     DagStats.push(stats)
+
     for await (const { cid, bytes } of distinctBlocks(reader.getBlock, root)) {
       stats.Size += bytes.length
       stats.NumBlocks += 1
-      if (paths.length === 1 || all.add(cid)) [UniqueBlocks, TotalSize] = [UniqueBlocks + 1, TotalSize + bytes.length]
+      if (paths.length === 1 || all.add(cid)) {
+        UniqueBlocks += 1
+        TotalSize += bytes.length
+      }
       checkRemembered(UniqueBlocks)
       if (query.progress !== false && stats.NumBlocks % PROGRESS_BLOCKS === 0) yield { TotalSize, DagStats }
     }
   }
+
   const sum = DagStats.reduce((bytes, { Size }) => bytes + Size, 0)
   const shared = sum > TotalSize ? { SharedSize: sum - TotalSize } : {}
   yield { UniqueBlocks, TotalSize, ...shared, Ratio: TotalSize === 0 ? 1 : sum / TotalSize, DagStats }
 }
 
-/** Each block once, depth first, in the order of Kubo. */
+/**
+ * Yields each block once, depth first, in the order of Kubo.
+ *
+ * @throws {DagLimitError} when the DAG has more than `MAX_REMEMBERED_BLOCKS` different blocks.
+ */
 export async function* distinctBlocks(getBlock: GetBlock, root: CID): AsyncGenerator<Block> {
   const visited = new CidSet()
   using walk = new DagWalk(getBlock, { skip: ({ cid }) => visited.has(cid) })
   walk.add([{ cid: root }])
-  for (let next = await walk.next(), count = 1; next !== undefined; next = await walk.next(), count += 1) {
-    const { cid } = next.step
+
+  let count = 0
+  for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
+    count += 1
     checkRemembered(count)
+
+    const { cid } = next.step
     visited.add(cid)
     if (next.block !== MISSING) walk.add(blockLinks(cid, next.block).map((link) => ({ cid: link })))
     // This is last, because the response may release the block.
@@ -149,9 +166,11 @@ async function* references({ paths, query, reader, formatCid }: Read<'refs'>): A
   if (edges && format !== '<dst>') {
     throw new InvalidRequestError('edges is a format of its own; leave out format or edges')
   }
+
   const template = edges ? '<src> -> <dst>' : format
-  const maxDepth = recursive ? (wantedDepth < 0 ? Infinity : wantedDepth) : 1
-  const listEdges = createEdgeLister(reader.getBlock, maxDepth, unique)
+  const maxDepth = wantedDepth < 0 ? Infinity : wantedDepth
+  const listEdges = createEdgeLister(reader.getBlock, recursive ? maxDepth : 1, unique)
+
   for (const path of paths) {
     const root = await reader.resolve(path)
     try {
@@ -175,13 +194,14 @@ function createEdgeLister(
   maxDepth: number,
   isUnique: boolean,
 ): (root: CID) => AsyncGenerator<Required<Edge>> {
-  // With `isUnique`: the least depth of each listed block. With a limit, a block nearer to the root has more levels
-  // below it.
+  // With `isUnique`: the least depth of each listed block. If a block appears again nearer to the root, `maxDepth`
+  // allows more levels below it, so it is walked again.
   // The keys are the bytes of the whole CIDs, because the result of `cid.toString()` needs about 1.5 KiB of heap.
   const depths = new Map<string, number>()
   const skip = ({ cid, depth }: Edge): boolean =>
     depth > 0 && (depths.get(multihashKey(cid)) ?? Infinity) <= (maxDepth === Infinity ? Number.MAX_VALUE : depth)
   const limit = new ExpansionLimit()
+
   return async function* (root) {
     using walk = new DagWalk<Edge>(getBlock, { skip })
     walk.add([{ cid: root, name: '', depth: 0 }])
@@ -189,9 +209,13 @@ function createEdgeLister(
       const { parent, cid, name, depth } = next.step
       if (parent !== undefined) {
         if (!depths.has(multihashKey(cid))) yield { parent, cid, name, depth }
-        if (isUnique) checkRemembered(depths.set(multihashKey(cid), depth).size)
+        if (isUnique) {
+          depths.set(multihashKey(cid), depth)
+          checkRemembered(depths.size)
+        }
       }
       if (depth >= maxDepth) continue
+
       const links = namedLinks(cid, next.block)
       if (!limit.allows(cid, links.length)) {
         throw new DagLimitError('a few blocks repeat their links too often; add the option unique')

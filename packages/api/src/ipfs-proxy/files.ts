@@ -36,6 +36,7 @@ async function cat({ paths, query, reader }: Read<'cat'>): Promise<ApiResponse> 
   const { offset = 0, length = Number.MAX_SAFE_INTEGER } = query
   const open = async (path: string): Promise<FileNode> =>
     asFile(await readNode(reader.getBlock, await reader.resolve(path)))
+
   // The first blocks of many files would need too much memory, so they are read again.
   const ranges: { readonly path: string; readonly start: number; readonly end: number }[] = []
   let skip = offset
@@ -48,6 +49,7 @@ async function cat({ paths, query, reader }: Read<'cat'>): Promise<ApiResponse> 
     skip -= start
     left -= end - start
   }
+
   async function* bytes(): AsyncGenerator<Uint8Array> {
     for (const { path, ...range } of ranges) yield* readFile(reader.getBlock, await open(path), range)
   }
@@ -62,6 +64,7 @@ async function get({ paths: [path], query, reader }: Read<'get'>): Promise<ApiRe
   const length = root.kind === 'file' ? root.bytes : root.dagBytes
   const tar = (): AsyncIterable<Uint8Array> => writeTar(reader.getBlock, cid, names.at(-1) ?? rootText)
   if (!compress) return bytesResponse('application/x-tar', tar(), length)
+
   if (!archive && root.kind !== 'file') {
     throw new InvalidRequestError('only a file can be compressed without an archive; add the option archive')
   }
@@ -80,6 +83,7 @@ async function ls(read: Read<'ls'>): Promise<ApiResponse> {
     }
   }
   if (read.query.stream === true) return valuesResponse(lines())
+
   const Objects: unknown[] = []
   let count = 0
   for (const Hash of read.paths) {
@@ -104,10 +108,12 @@ async function* listLinks(read: Read<'ls'>, path: string): AsyncGenerator<Listed
   const node = cid.code === DAG_PB ? decodeNode(cid, bytes) : undefined
   const describe = (links: readonly Link[]): Promise<ListedLink[]> =>
     Promise.all(links.map((link) => describeLink(read, link)))
+
   if (node?.kind === 'directory') {
     for await (const links of readEntries(reader.getBlock, { cid, node })) yield* await describe(links)
   }
   if (node?.kind !== 'file') return
+
   const parts = node.parts.map((part) => ({ name: Buffer.of(), cid: part.cid, dagBytes: part.bytes }))
   for (let at = 0; at < parts.length; at += GROUP_PARTS) yield* await describe(parts.slice(at, at + GROUP_PARTS))
 }
@@ -137,6 +143,7 @@ function sizeOf(block: UnixfsNode | undefined): number {
 function goModeOf(block: UnixfsNode | undefined): number {
   const mode = (block?.mode ?? 0) & 0o7777
   if (block === undefined || mode === 0) return 0
+
   const bits = SPECIAL_MODE_BITS.reduce((all, { posix, go }) => (mode & posix ? all | go : all), mode & 0o777)
   return GO_MODE_TYPES[block.kind] + bits
 }
@@ -150,16 +157,20 @@ function goTimeOf(block: UnixfsNode | undefined): string {
   const [seconds, nanoseconds] = block?.mtimeSeconds === undefined ? [Number.NaN, 0] : mtimeOf(block)
   const text: string | null = new Date(seconds * 1000).toJSON()
   if (!/^\d{4}-/u.test(text)) return '0001-01-01T00:00:00Z'
-  return `${text.slice(0, 19)}${`.${String(nanoseconds).padStart(9, '0')}`.replace(/\.?0*$/u, '')}Z`
+
+  const fraction = `.${String(nanoseconds).padStart(9, '0')}`.replace(/\.?0*$/u, '')
+  return `${text.slice(0, 19)}${fraction}Z`
 }
 
 async function filesStat({ paths: [path], query, reader, formatCid }: Read<'files/stat'>): Promise<ApiResponse> {
   const cid = await reader.resolve(path)
   if (cid.code !== RAW && cid.code !== DAG_PB) throw new InvalidRequestError('not unixfs node (proto or raw)')
+
   const bytes = await reader.getBlock(cid)
   const block = decodeNode(cid, bytes)
   const mode = goModeOf(block) || (block.kind === 'symlink' ? GO_MODE_TYPES.symlink + 0o777 : 0)
   const [Mtime, MtimeNsecs] = mtimeOf(block)
+
   return json({
     Hash: formatCid(cid),
     Size: sizeOf(block),
@@ -178,8 +189,10 @@ async function measureLocal(reader: PathReader, path: string): Promise<object> {
   const root = await reader.resolve(path, true)
   using walk = new DagWalk(reader.getStoredBlock)
   const limit = new ExpansionLimit()
-  let [isLocal, SizeLocal] = [true, 0]
+  let isLocal = true
+  let SizeLocal = 0
   walk.add([{ cid: root }])
+
   for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
     const links = next.block === MISSING ? [] : blockLinks(next.step.cid, next.block)
     limit.check(next.step.cid, links.length)

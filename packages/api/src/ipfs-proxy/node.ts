@@ -16,8 +16,10 @@ export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 're
     if (readSearch(call).has('arg')) {
       throw new InvalidRequestError('the proxy tells only the id of its own IPFS node; leave out the argument')
     }
+
     const { ipfs, ipfsError, version } = await call.cluster.id({ signal: call.signal })
     if (ipfs === null) throw new IpfsError(ipfsError)
+
     // The id of a node with an Ed25519 key contains this key.
     const PublicKey = Buffer.from(parseMultihash(ipfs.id).digest).toString('base64')
     const AgentVersion = `pinset-ipfs-node/${version}`
@@ -34,17 +36,18 @@ export const NODE_HANDLERS: CommandHandlers<'id' | 'version' | 'repo/stat' | 're
     const storages = peers.flatMap(({ storage }) => storage ?? [])
     const usedBytes = storages.reduce((sum, storage) => sum + storage.usedBytes, 0)
     const freeBytes = storages.reduce((sum, storage) => sum + storage.freeBytes, 0)
+
     // Kubo has fields for one repository. So the path tells whose sizes these are.
     const RepoPath = query.sizeOnly === true ? '' : `${storages.length} of ${peers.length} peers`
     return json({ RepoSize: usedBytes, StorageMax: usedBytes + freeBytes, NumObjects: 0, RepoPath, Version: '' })
   },
 
   'repo/gc': ({ cluster, query, signal }) =>
-    valuesResponse(deleted(cluster, query.silent === true, signal), { heartbeat: true }),
+    valuesResponse(collectGarbage(cluster, query.silent === true, signal), { heartbeat: true }),
 }
 
 /** At most 1000 CIDs for each peer, see `PeerGarbage`. */
-async function* deleted(cluster: Cluster, isSilent: boolean, signal: AbortSignal): AsyncGenerator {
+async function* collectGarbage(cluster: Cluster, isSilent: boolean, signal: AbortSignal): AsyncGenerator {
   for (const { cids, peerName, error } of await cluster.collectGarbage({ signal })) {
     if (error !== '') yield { Error: `${peerName}: ${error}` }
     if (!isSilent) {

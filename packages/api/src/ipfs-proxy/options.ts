@@ -42,12 +42,14 @@ export function withKuboOptions(name: CommandName, handlers: CommandHandlers<Com
   const route = toRoute(name, command)
   const options = { ...GLOBAL.query, ...command.query }
   const withOptions = { ...route, query: options, properties: listProperties(options) }
+
   return {
     route,
     handle(call) {
       const search = effectiveOptions(command, options, readSearch(call))
       const query: CommandCall['query'] = parseQuery(search.toString(), withOptions, false)
       const formatCid = createCidFormat(query.cidBase, query.upgradeCidv0InOutput)
+
       const { timeout } = query
       const limit = timeout === undefined ? [] : [AbortSignal.timeout(Math.min(Math.max(timeout, 0), MAX_TIMER_MS))]
       return handlers[name]({ ...call, query, formatCid, signal: AbortSignal.any([call.signal, ...limit]) })
@@ -58,11 +60,12 @@ export function withKuboOptions(name: CommandName, handlers: CommandHandlers<Com
 /**
  * The options of a call that its command has to implement, by their long names.
  *
- * @throws {InvalidRequestError} for an option that Pinset does not support. The message has the reason.
+ * @throws {InvalidRequestError} when Pinset does not support an option. The message has the reason.
  */
 function effectiveOptions(command: Command, options: Options, query: URLSearchParams): URLSearchParams {
   const { aliases = {}, inert = [], ofJsClient = [], refused = {} } = command
   const unused = new Set(['arg', ...GLOBAL.inert, ...GLOBAL.ofJsClient, ...inert, ...ofJsClient])
+
   const effective = new URLSearchParams()
   for (const [given, value] of query) {
     const name = findOwn(aliases, given) ?? findOwn(GLOBAL.aliases, given) ?? given
@@ -93,16 +96,18 @@ export function readSearch({ raw }: Pick<Call, 'raw'>): URLSearchParams {
  * The arguments in the URL, and then those that `ipfs` has read from its standard input. It sends them as lines in a
  * multipart body.
  *
- * @throws {InvalidRequestError} for a malformed body, and for more than 1 MiB.
+ * @throws {InvalidRequestError} when the body is malformed, or larger than 1 MiB.
  */
 export async function readArguments(call: BodyCall): Promise<readonly string[]> {
   const { 'content-type': type = '' } = call.headers
   const inUrl = readSearch(call).getAll('arg')
   if (!type.startsWith('multipart/')) return inUrl
+
   let text = ''
   for await (const { body } of multipartParts(bodyChunks(call), boundaryOf(type), { maxParts: 1 })) {
     text = String(await readWhole(body, MAX_ARGUMENT_BYTES, 'the arguments have more than 1 MiB; use several commands'))
   }
+
   const lines = text.split('\n').map((line) => line.trim())
   return [...inUrl, ...lines.filter((line) => line !== '')]
 }

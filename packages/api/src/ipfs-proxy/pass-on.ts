@@ -8,12 +8,12 @@ import { absentCommand } from './absent-commands.ts'
 import { API_PATH } from './commands.ts'
 import { readSearch } from './options.ts'
 
-/** The node needs them to read the request, and to refuse web pages. It must not see the credentials of the cluster. */
+/** The node needs these headers to read the request, and to refuse web pages. It must not see any credentials. */
 const BODY_HEADERS = ['content-type', 'content-length', 'content-disposition']
 const CLIENT_HEADERS = ['origin', 'referer', 'user-agent']
 /**
- * They belong to the connection between the peer and the node. The node also does not know that its response needed a
- * token.
+ * These headers of a response belong to the connection between the peer and the node. `cache-control` is dropped
+ * because the node does not know that the request needed a token.
  */
 const DROPPED_HEADERS = new Set([
   'cache-control',
@@ -28,7 +28,7 @@ const DROPPED_HEADERS = new Set([
  * Sends the request as it is. Only plain paths pass, which the router and Kubo read alike. So a request cannot reach
  * another command than the one that was checked.
  *
- * @throws {InvalidRequestError} for any other path.
+ * @throws {InvalidRequestError} when the path is not plain.
  * @throws {NotImplementedError} when there is no Kubo.
  */
 export async function passOn(kubo: IpfsRpc | undefined, call: BodyCall): Promise<ApiResponse> {
@@ -36,8 +36,10 @@ export async function passOn(kubo: IpfsRpc | undefined, call: BodyCall): Promise
   if (!/^(?:\/[a-z\d-]+)+(?:\?|$)/u.test(url)) {
     throw new InvalidRequestError('this is not the path of a command; write arguments as ?arg=…')
   }
+
   const command = url.slice(API_PATH.length)
   if (kubo === undefined) throw absentCommand(command.split('?')[0] ?? '')
+
   const headers = pick(call.headers, [...BODY_HEADERS, ...CLIENT_HEADERS])
   return toResponse(await kubo.call({ command, headers, body: bodyChunks(call), signal: call.signal }))
 }
@@ -52,7 +54,9 @@ export async function passOnPaths(
   const query = readSearch(call)
   query.delete('arg')
   for (const path of paths) query.append('arg', path)
-  const [command, headers] = [`${name}?${query.toString()}`, pick(call.headers, CLIENT_HEADERS)]
+
+  const command = `${name}?${query.toString()}`
+  const headers = pick(call.headers, CLIENT_HEADERS)
   return toResponse(await kubo.call({ command, headers, body: Readable.from([]), signal: call.signal }))
 }
 

@@ -42,11 +42,7 @@ export class PathReader implements Disposable {
     }
   })
 
-  /**
-   * Like `getBlock`.
-   *
-   * @returns `MISSING` for a block that an offline read does not find.
-   */
+  /** Like `getBlock`, but returns `MISSING` for a block that an offline read does not find. */
   readonly getStoredBlock: GetBlock = (cid) =>
     this.getBlock(cid).catch((error: unknown) =>
       error instanceof NotStoredError ? MISSING : Promise.reject(error as Error),
@@ -63,6 +59,7 @@ export class PathReader implements Disposable {
       this[Symbol.dispose]()
       this.#open = { root, offline, reader: await this.#content.open(root, { offline, signal: this.#signal }) }
     }
+
     const { kind, cid, cids } = await walkPath(this.getBlock, root, names)
     if (kind === 'missing') {
       throw new NotFoundError(`no link named ${JSON.stringify(names[cids.length - 1])} under ${cid.toString()}`)
@@ -70,7 +67,11 @@ export class PathReader implements Disposable {
     return { cid, remainder: names.slice(cids.indexOf(cid)) }
   }
 
-  /** The CID at the end of a path. */
+  /**
+   * Returns the CID at the end of a path.
+   *
+   * @throws {NotFoundError} when `locate` throws it, or the path ends inside of a block.
+   */
   async resolve(path: string, offline = this.#isOffline): Promise<CID> {
     const { cid, remainder } = await this.locate(path, offline)
     if (remainder.length === 0) return cid
@@ -83,7 +84,7 @@ export class PathReader implements Disposable {
   }
 }
 
-/** Compare by identity: a block that is stored may be empty too. */
+/** Stands for a block that is not stored. Compare by identity, because a stored block may be empty too. */
 export const MISSING: Uint8Array = new Uint8Array()
 
 interface ParsedPath {
@@ -99,13 +100,14 @@ export const toAbsolutePath = (path: string): string => path.replace(/^(?:ipfs:\
 /**
  * Reads `CID/path`, which may begin with `/ipfs/`, `/ipld/` or `ipfs://`.
  *
- * @throws {InvalidRequestError} for all other paths.
+ * @throws {InvalidRequestError} when the path has another form, or contains `..`.
  */
 export function parsePath(path: string): ParsedPath {
   const [, namespace = '', root = '', ...names] = toAbsolutePath(path).split('/')
   if ((namespace !== 'ipfs' && namespace !== 'ipld') || names.includes('..')) {
     throw new InvalidRequestError('you may read only paths below a CID; give a path such as /ipfs/CID/photos')
   }
+
   try {
     return { namespace, root: parseCid(root), rootText: root, names: names.filter((name) => name !== '') }
   } catch (cause) {

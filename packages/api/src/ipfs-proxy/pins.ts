@@ -16,23 +16,24 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
   async 'pin/add'(call) {
     const { recursive = true, name = '' } = call.query
     const mode = recursive ? 'recursive' : 'direct'
-    const cids = required(await cidsOf(call))
+    const cids = checkNotEmpty(await cidsOf(call))
     for (const cid of cids) await keepPin(cid, { mode, name }, call)
-    return changed(call, cids)
+    return pinsResponse(call, cids)
   },
 
   async 'pin/rm'(call) {
     const { cluster, actor, onlyOwner: owner, signal } = call
-    const cids = required(await cidsOf(call))
+    const cids = checkNotEmpty(await cidsOf(call))
     for (const cid of cids) {
       const record = await recordOf(call, cid, owner)
       if (call.query.recursive === false && record?.pin.mode === 'recursive') {
         throw new RefusedError(`${cid.toString()} is pinned recursively`)
       }
       if (record === undefined) throw await notPinned(cluster, cid, call, 'not pinned or pinned indirectly')
+
       unpinnedOrThrow((await cluster.unpin(cid, { actor, owner, signal })).outcome, cid)
     }
-    return changed(call, cids)
+    return pinsResponse(call, cids)
   },
 
   /** Pins a new version with the options of the old one, and unpins the old one. */
@@ -42,6 +43,7 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
     if (from === undefined || to === undefined || more.length > 0) {
       throw new InvalidRequestError('pin/update takes two arguments: the path that is pinned, and the path to pin')
     }
+
     const { cluster, actor, owner, signal } = call
     const old = await recordOf(call, from, owner)
     const name = newestRequest(old, (request) => request.name !== '')?.name ?? ''
@@ -51,7 +53,7 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
     const replaces = call.query.unpin === false || from.equals(to) ? [] : requests
     const { outcome } = await cluster.addVersion({ cid: to, owner, name, pinUpdate: from }, { actor, replaces, signal })
     pinnedOrThrow(outcome, to)
-    return changed(call, cids)
+    return pinsResponse(call, cids)
   },
 
   async 'pin/ls'(call) {
@@ -62,25 +64,31 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
         'the pinset has no list of indirect pins; leave out the type, or ask for recursive or direct',
       )
     }
+
     const listed: Listing = ({ pin, requests }) => {
       const request = requests.findLast((each) => each.successor === undefined && each.name.includes(name ?? ''))
       if (request === undefined || (type !== 'all' && pin.mode !== type)) return undefined
       return name === undefined ? pin : { ...pin, name: request.name }
     }
+
     const cids = await cidsOf(call)
     await call.cluster.catchUp(call)
-    const pins = cids.length > 0 ? await found(call, cids, listed) : pinsOf(call, listed)
+    const pins = cids.length > 0 ? await findPins(call, cids, listed) : pinsOf(call, listed)
     return stream
-      ? valuesResponse(lines(pins, names, call.formatCid))
-      : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, names, call.formatCid) }
+      ? valuesResponse(pinsToLines(pins, names, call.formatCid))
+      : {
+          kind: 'bytes',
+          headers: { 'content-type': 'application/json' },
+          chunks: pinsToObject(pins, names, call.formatCid),
+        }
   },
 }
 
-function changed(call: CommandCall, cids: readonly CID[]): ApiResponse {
+function pinsResponse(call: CommandCall, cids: readonly CID[]): ApiResponse {
   return json({ Pins: cids.map(call.formatCid) })
 }
 
-function required(cids: readonly CID[]): readonly CID[] {
+function checkNotEmpty(cids: readonly CID[]): readonly CID[] {
   if (cids.length === 0) throw new InvalidRequestError('argument "ipfs-path" is required')
   return cids
 }
@@ -94,7 +102,7 @@ async function cidsOf(call: CommandCall): Promise<readonly CID[]> {
   return await Promise.all(paths.map((path) => cidAtPath(path, call)))
 }
 
-/** @param owner - undefined: the requests of all owners. */
+/** Returns the committed record of a CID. With `owner`, it has only the requests of this owner. */
 async function recordOf({ cluster, signal }: CommandCall, cid: CID, owner?: string): Promise<PinRecord | undefined> {
   const [record] = (await cluster.find([cid], { consistency: 'linearizable', signal })).records
   return owner === undefined ? record : ownedBy(record, owner)
@@ -108,17 +116,25 @@ async function keepPin(cid: CID, { mode, name }: Pick<Pin, 'mode' | 'name'>, cal
     if (record?.pin.mode === 'recursive' && mode === 'direct') {
       throw new RefusedError(`${cid.toString()} already pinned recursively`)
     }
+
     const { metadata, origins } = newestRequest(record, (request) => request.name === name) ?? DEFAULT_PIN_OPTIONS
     const request = { ...DEFAULT_PIN_OPTIONS, cid, owner, name, mode, metadata, origins }
     const { outcome } = await cluster.pin(request, { actor, signal, ifModifiedIndex: record?.modifiedIndex })
-    if (outcome.kind !== 'conflict') return void pinnedOrThrow(outcome, cid)
+    if (outcome.kind === 'conflict') continue
+
+    pinnedOrThrow(outcome, cid)
+    return
   }
 }
 
 /** The pin that `pin/ls` shows for a record. Undefined: none. */
 type Listing = (record: PinRecord) => Pin | undefined
 
-async function found({ cluster, signal }: CommandCall, cids: readonly CID[], listed: Listing): Promise<readonly Pin[]> {
+async function findPins(
+  { cluster, signal }: CommandCall,
+  cids: readonly CID[],
+  listed: Listing,
+): Promise<readonly Pin[]> {
   const { records } = await cluster.find(cids, { signal })
   const pins = records.map((record) => record && listed(record))
   const cid = cids[pins.indexOf(undefined)]
@@ -136,20 +152,21 @@ async function* pinsOf({ cluster, signal }: CommandCall, listed: Listing): Async
 
 type Pins = AsyncIterable<Pin> | Iterable<Pin>
 
-async function* lines(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator {
+async function* pinsToLines(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator {
   for await (const pin of pins) {
     yield { Cid: format(pin.cid), ...(names && pin.name !== '' ? { Name: pin.name } : {}), Type: pin.mode }
   }
 }
 
 /** All pins in one JSON object. It is sent in pieces, because the pinset may be large. */
-async function* keys(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator<Uint8Array> {
+async function* pinsToObject(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator<Uint8Array> {
   let text = '{"Keys":{'
   let separator = ''
   for await (const pin of pins) {
     text += `${separator}"${format(pin.cid)}":${JSON.stringify({ Type: pin.mode, Name: names ? pin.name : '' })}`
     separator = ','
     if (text.length < PIECE_CHARACTERS) continue
+
     yield Buffer.from(text)
     text = ''
   }

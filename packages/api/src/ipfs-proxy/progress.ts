@@ -6,20 +6,23 @@ export async function* withProgress(
   add: (onProgress: (path: string, bytes: number) => void) => AsyncGenerator,
 ): AsyncGenerator {
   const unreported = new Map<string, number>()
-  let news = Promise.withResolvers<null>()
+  let news = Promise.withResolvers<'progress'>()
   const outputs = add((path, bytes) => {
     unreported.set(path, bytes)
-    news.resolve(null)
+    news.resolve('progress')
   })
+
   let output = outputs.next()
   try {
     for (;;) {
       const ready = await Promise.race([output, news.promise])
       news = Promise.withResolvers()
+
       const progress = [...unreported].map(([Name, Bytes]) => ({ Name, Bytes }))
       unreported.clear()
       yield* progress
-      if (ready === null) continue
+
+      if (ready === 'progress') continue
       if (ready.done === true) return
       yield ready.value
       output = outputs.next()

@@ -31,6 +31,7 @@ export function createPutHandlers(whole: Cluster): CommandHandlers<'block/put' |
         throw new InvalidRequestError('format is an old name of cid-codec; give only one')
       }
       const codec = format === undefined ? given : (OLD_FORMATS.get(format) ?? format)
+
       const toBlock = (bytes: Uint8Array): Block => {
         const cid = cidOf(bytes, codec, mhtype, format === 'v0' ? 0 : 1)
         return { cid: mhlen < 0 ? cid : withDigestLength({ cid, bytes }, mhlen), bytes }
@@ -61,6 +62,7 @@ async function* put(
   using meter = onlyOwner === undefined ? null : await createQuotaMeter(cluster, onlyOwner, { signal })
   const body = meter?.count(bodyChunks(call))
   const pinRoot = createRootPinner(call)
+
   // The root of a CAR file is protected from garbage collection until its pin is made.
   const store = async (block: Block): Promise<void> => {
     const isRoot = query.pin === true
@@ -73,6 +75,7 @@ async function* put(
       await pinRoot({ cid, owner })
     }
   }
+
   for await (const part of bodyParts(call, body)) {
     const block = toBlock(await readWhole(part.body, MAX_BLOCK_BYTES, TOO_LARGE))
     await store(block).catch(async (error: unknown) => {
@@ -105,7 +108,9 @@ async function fetchLinks({ content }: Cluster, root: Block, signal: AbortSignal
   using reader = new PathReader(content, AbortSignal.any([signal, AbortSignal.timeout(FETCH_LINKS_MS)]))
   await reader.resolve(root.cid.toString())
   const getBlock = async (cid: CID): Promise<Uint8Array> => (cid === root.cid ? root.bytes : await reader.getBlock(cid))
-  for await (const _ of distinctBlocks(getBlock, root.cid));
+  for await (const _ of distinctBlocks(getBlock, root.cid)) {
+    // Reading a block makes the node fetch it.
+  }
 }
 
 function withDigestLength({ cid, bytes }: Block, length: number): CID {
@@ -117,7 +122,8 @@ function withDigestLength({ cid, bytes }: Block, length: number): CID {
 }
 
 function convert(bytes: Uint8Array, input: string, store: string): Uint8Array {
-  const [from, to] = [codecOf(input), codecOf(store)]
+  const from = codecOf(input)
+  const to = codecOf(store)
   try {
     return to.encode(from.decode(bytes))
   } catch (cause) {

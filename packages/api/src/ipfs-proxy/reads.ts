@@ -23,7 +23,11 @@ export interface Read<Command extends Name> extends CommandCall<Command> {
 
 export type ReadHandlers = { readonly [Each in Name]: (read: Read<Each>) => Promise<ApiResponse> | ApiResponse }
 
-/** @param kubo - gets the calls with a path of IPNS or MFS. */
+/**
+ * Gives each handler its paths and a reader, and closes the reader after the response.
+ *
+ * @param kubo - gets the calls with a path of IPNS or MFS.
+ */
 export function createReadHandlers(handlers: ReadHandlers, kubo: IpfsRpc | undefined): CommandHandlers<Name> {
   const run = async (name: Name, call: CommandCall): Promise<ApiResponse> => {
     const paths = await readArguments(call)
@@ -31,11 +35,13 @@ export function createReadHandlers(handlers: ReadHandlers, kubo: IpfsRpc | undef
     if (paths.length > 1 && !('takesSeveralPaths' in READ_COMMANDS[name])) {
       throw new InvalidRequestError(`too many arguments: ${paths.length}, at most 1`)
     }
+
     const foreign = findForeignNamespace(name, paths, call)
     if (foreign !== undefined) {
       if (kubo === undefined) throw absentPaths(foreign)
       return await passOnPaths(kubo, name, paths, call)
     }
+
     const reader = new PathReader(call.cluster.content, call.signal, call.query.offline)
     try {
       return closeAfter(reader, await handlers[name]({ ...call, paths, reader } as never))
@@ -44,11 +50,16 @@ export function createReadHandlers(handlers: ReadHandlers, kubo: IpfsRpc | undef
       throw error
     }
   }
+
   const names = Object.keys(READ_COMMANDS) as Name[]
   return Object.fromEntries(names.map((name) => [name, (call: CommandCall) => run(name, call)])) as never
 }
 
-/** @param length - for the progress bar of the client. */
+/**
+ * Returns a response with bytes, as Kubo sends it.
+ *
+ * @param length - for the progress bar of the client.
+ */
 export function bytesResponse(
   type: string,
   content: Uint8Array | AsyncIterable<Uint8Array>,
@@ -65,9 +76,9 @@ export function bytesResponse(
 }
 
 /**
- * Whether only a Kubo can read one of the paths.
+ * Returns the namespace of a path that only a Kubo can read, or undefined if there is no such path.
  *
- * @throws {ForbiddenError} for MFS, which has the private files of the node's operator.
+ * @throws {ForbiddenError} when a caller without the scope `admin` asks for MFS, which has private files.
  */
 function findForeignNamespace(name: Name, paths: readonly string[], call: CommandCall): 'IPNS' | 'MFS' | undefined {
   const { scope, onlyOwner } = call
@@ -85,10 +96,12 @@ function findForeignNamespace(name: Name, paths: readonly string[], call: Comman
  */
 function closeAfter(reader: PathReader, response: ApiResponse): ApiResponse {
   const trailers: Record<string, string> = {}
+
   async function* lines(items: AsyncIterable<unknown>): AsyncGenerator {
     using _ = reader
     yield* items
   }
+
   async function* bytes(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     using _ = reader
     let hasBegun = false
@@ -102,11 +115,13 @@ function closeAfter(reader: PathReader, response: ApiResponse): ApiResponse {
       trailers['X-Stream-Error'] = singleLine(messageOf(error))
     }
   }
+
   if (response.kind === 'lines') return { ...response, items: lines(response.items) }
   if (response.kind === 'bytes') {
     const headers = { ...response.headers, trailer: 'X-Stream-Error' }
     return { ...response, headers, chunks: bytes(response.chunks), trailers: () => trailers }
   }
+
   reader[Symbol.dispose]()
   return response
 }

@@ -3,7 +3,7 @@ import { carHeader, splitCar } from '@pinset/dag'
 import { chosenUnixfsOptions } from '@pinset/endpoints'
 import { type AddEntry, type AddOptions, InvalidRequestError } from '@pinset/interface'
 
-import { addedFrom } from '../rest/content.ts'
+import { storeUpload } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
@@ -23,7 +23,8 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
       throw new InvalidRequestError('option pin-name needs a pin; leave out pin-name, or pin=false and only-hash')
     }
     if (call.query.onlyHash !== true) checkCanPinFiles(call.cluster)
-    const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, onProgress)
+
+    const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => addFiles(call, onProgress)
     return valuesResponse(call.query.progress === true ? withProgress(add) : add(), { heartbeat: true })
   },
 
@@ -31,23 +32,27 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
     const { localOnly: isLocal = false, pinRoots: isPinned = !isLocal, stats } = call.query
     if (isLocal && isPinned) throw new InvalidRequestError('local-only pins nothing; leave out local-only or pin-roots')
     checkCanPinFiles(call.cluster)
+
     const roots = async function* (): AsyncGenerator {
       const pinRoot = createRootPinner(call)
       let Stats: unknown
       const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) => {
         Stats = { BlockCount: blocks, BlockBytesCount: blockBytes }
       }
+
       const pin = isPinned ? { owner: call.owner } : undefined
       const options = { format: 'car', pin, noPin: !isPinned, onImported, signal: call.signal } as const
-      const imported = addedFrom(call, options, isPinned ? nameUnnamed : withoutRoots)
+      const imported = storeUpload(call, options, isPinned ? nameUnnamed : withoutRoots)
       for await (const { cid, droppedBlocks, uncheckedBlocks, placement } of imported) {
         if (!isPinned) continue
         await pinRoot({ cid, owner: call.owner }, { placement })
         const Root = { Cid: { '/': cid.toString() }, PinErrorMsg: '' }
         yield { Root, DroppedBlocks: droppedBlocks, UncheckedBlocks: uncheckedBlocks }
       }
+
       if (stats === true) yield { Stats }
     }
+
     return valuesResponse(readAhead(roots()), { heartbeat: true })
   },
 }
@@ -69,7 +74,7 @@ async function* withoutRoots(parts: Parts): AsyncGenerator<AddEntry> {
   yield { path: '', content: car() }
 }
 
-async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgress']): AsyncGenerator {
+async function* addFiles(call: CommandCall<'add'>, onProgress: AddOptions['onProgress']): AsyncGenerator {
   const { query, signal } = call
   const { pin = true, pinName: name, wrapWithDirectory = false, onlyHash = false } = query
   const layout = query.trickle === true ? 'trickle' : query.layout
@@ -85,9 +90,11 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
       onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
     }),
   }
+
   await using pinRoot = createRootPinner(call)
   const toEntries = wrapWithDirectory ? keepUnnamed : nameUnnamed
-  const entries = addedFrom(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
+  const entries = storeUpload(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
+
   for await (const { path, cid, dagBytes, isRoot, pinBytes, placement } of entries) {
     if (pin && isRoot && !onlyHash) {
       const root = { cid, bytes: pinBytes, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }
@@ -99,9 +106,10 @@ async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgre
   }
 }
 
-/** No name if the name has settings: this upload may come from another folder. */
+/** Returns the path as the name of the pin, unless this name has settings: it may belong to another folder. */
 async function nameFromPath(path: string, { cluster, owner, signal }: CommandCall<'add'>): Promise<string> {
   if (UNNAMED.test(path) || path === '') return ''
+
   const name = path.toWellFormed()
   await using view = await cluster.state({ consistency: 'linearizable', signal })
   const [settings] = await view.settings([{ owner, name }])

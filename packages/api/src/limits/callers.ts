@@ -47,6 +47,7 @@ export function clientAddress({ headers, socket }: RequestHead): string {
   const address = networkOf(socket.remoteAddress)
   const forwarded = headers['x-forwarded-for']
   if (typeof forwarded !== 'string' || !isLoopback(address)) return address
+
   const reported = forwarded.slice(forwarded.lastIndexOf(',') + 1).trim()
   return isIP(reported) === 0 ? address : networkOf(reported)
 }

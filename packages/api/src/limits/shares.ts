@@ -6,7 +6,7 @@
  */
 
 /**
- * Who uses a limit: the names of the caller's groups, and then its own name. Each name appears in messages.
+ * The user of a limit: the names of its groups, and then its own name. Each name may appear in messages.
  *
  * A group has the share of one caller, and divides it between its members by the same rule.
  */
@@ -41,6 +41,7 @@ export class Shares {
     this.#add(caller, 1)
   }
 
+  /** Gives back a slot that this caller has taken. */
   release(caller: Caller): void {
     this.#add(caller, -1)
   }

@@ -12,6 +12,11 @@ import { RequestLister } from './list-requests.ts'
 /** The specification has its own names for these errors. */
 const REASONS: Readonly<Record<string, string>> = { ERR_QUOTA_EXCEEDED: 'INSUFFICIENT_FUNDS' }
 
+/**
+ * Creates the server of the setting `api.pinningService`. It listens after `start()`.
+ *
+ * @throws {InvalidRequestError} when the TLS certificate cannot be used.
+ */
 export function createPinningService(components: ApiComponents, init?: ApiInit): Api {
   const definition: ApiDefinition = {
     endpoints: [

@@ -27,6 +27,7 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
     await cluster.catchUp({ signal })
     await using view = await cluster.state({ signal })
     const { count, page } = await lister.list(cluster, view, { owner, query, signal })
+
     const requests = (await findRequests(view, page)).map(({ request }) => request)
     const pins = await pinsOf(cluster, requests, signal)
     const results = requests.flatMap((request) => {
@@ -67,6 +68,7 @@ async function find(id: string, { cluster, owner, signal }: Asking): Promise<[St
   const cid = ofId ?? attempt(() => cidFromText(id))
   const isMeant = (request: StoredRequest): boolean =>
     request.owner === owner && request.successor === undefined && (ofId === null || requestIdOf(request) === id)
+
   // Behind a load balancer, another peer may have added the request just now.
   for (const consistency of ['local', 'linearizable'] satisfies ReadOptions['consistency'][]) {
     const [record] = cid === undefined ? [] : (await cluster.find([cid], { consistency, signal })).records
@@ -97,6 +99,7 @@ async function add(
     origins: origins.length > 0 ? origins.slice(0, PIN_LIMITS.maxOrigins) : oldOrigins,
     metadata: Object.keys(meta).length > 0 ? meta : old.metadata,
   }
+
   const { outcome } = await cluster.pin(wanted, { actor, signal, isNew: true, replaces: replaced ? [replaced] : [] })
   return resultOf(pinnedOrThrow(outcome, cid).request, await cluster.status(cid, { signal }))
 }

@@ -78,6 +78,7 @@ export class RequestLister {
     this.#whole = whole
   }
 
+  /** Returns one page of the requests that fit the query, the newest first, and the number of all that fit. */
   async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
     const { owner, query, signal } = asked
     const { status = DEFAULT_STATUS } = query
@@ -128,29 +129,11 @@ export class RequestLister {
     const hasCounter = isEnough && !isSearch && status.includes('pinned')
     const countdown = hasCounter ? countDown(view, asked, exceptions, total) : undefined
 
-    const page: IndexedRequest[] = []
-    let next: IndexedRequest | undefined
-    let count = 0
-    try {
-      for await (const request of requests) {
-        count += 1
-        if (page.length < (request.createdMs === page[0]?.createdMs ? MAX_PAGE_SIZE : limit)) page.push(request)
-        else next ??= request
-        if (next === undefined) continue
-
-        // Count up and down in turns, because either way may be the short one.
-        const result = known ?? (await countdown?.next())?.value
-        if (result !== undefined) {
-          count = Math.max(count, result)
-          break
-        }
-      }
-    } finally {
-      await countdown?.return(0)
-    }
-
+    const { count, page, next } = await readPage(requests, { limit, known, countdown })
+    // The requests with the same time as `next` move to the next page, unless they are the whole page.
     const split = page.findIndex(({ createdMs }) => createdMs === next?.createdMs)
     if (split > 0) page.length = split
+
     if (next !== undefined && split !== 0) this.#counts.set(keyOf(page.at(-1)?.createdMs), count - page.length)
     return { count, page }
   }
@@ -163,6 +146,40 @@ export class RequestLister {
 
     const groups = await view.allocations(owner)
     return groups.some((group) => isOutOfReach(unfinished, group))
+  }
+}
+
+interface PageOptions {
+  readonly limit: number
+  /** The number of all requests, if an earlier page has counted them. */
+  readonly known: number | undefined
+  readonly countdown: AsyncGenerator<undefined, number> | undefined
+}
+
+/** Returns the first page, the request after it, and the number of all requests. Reads no more than that needs. */
+async function readPage(
+  requests: AsyncIterable<IndexedRequest>,
+  { limit, known, countdown }: PageOptions,
+): Promise<{ count: number; page: IndexedRequest[]; next: IndexedRequest | undefined }> {
+  const page: IndexedRequest[] = []
+  let next: IndexedRequest | undefined
+  let count = 0
+
+  try {
+    for await (const request of requests) {
+      count += 1
+      const maxLength = request.createdMs === page[0]?.createdMs ? MAX_PAGE_SIZE : limit
+      if (page.length < maxLength) page.push(request)
+      else next ??= request
+      if (next === undefined) continue
+
+      // Count up and down in turns, because either way may be shorter.
+      const total = known ?? (await countdown?.next())?.value
+      if (total !== undefined) return { count: Math.max(count, total), page, next }
+    }
+    return { count, page, next }
+  } finally {
+    await countdown?.return(0)
   }
 }
 
@@ -206,7 +223,10 @@ async function findReplaced(view: PinsetView, { owner, signal }: Asked): Promise
   const replaced = new Map<number, Set<string>>()
   for await (const request of view.requests({ by: 'successor' }, { signal })) {
     if (request.owner !== owner) continue
-    replaced.set(request.createdMs, (replaced.get(request.createdMs) ?? new Set<string>()).add(requestIdOf(request)))
+
+    const ids = replaced.get(request.createdMs) ?? new Set<string>()
+    ids.add(requestIdOf(request))
+    replaced.set(request.createdMs, ids)
   }
   return replaced
 }
@@ -236,6 +256,7 @@ function isListed(
   { replaced, statuses }: Exceptions,
 ): boolean {
   if (replaced.get(request.createdMs)?.has(requestIdOf(request))) return false
+
   const present = statuses?.size ? statuses.get(cidText(request.cid)) : undefined
   return statuses === null || status.includes(present ?? 'pinned')
 }
@@ -305,6 +326,7 @@ async function* byPin(
         status.includes(knownStatus(unfinished, record.pin)) ? request : [],
       )
     }
+
     const requested = found.map(({ request }) => request)
     const pins = await pinsOf(cluster, requested, signal)
     return requested.filter(({ cid }) => {
@@ -312,5 +334,6 @@ async function* byPin(
       return info !== undefined && status.includes(statusOf(info))
     })
   }
+
   for await (const some of inBatches(requests, READ_TOGETHER)) yield* await fitting(some)
 }

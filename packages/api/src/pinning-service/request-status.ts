@@ -19,10 +19,11 @@ import { cidText, countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddre
 
 import { hasLostPeer } from '../situation.ts'
 
+/** A pin that finds no space stays `queued` for this many attempts. */
 const PATIENT_ATTEMPTS = 5
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
-/** So many unfinished copies are always worth a list. */
+/** Up to this number of unfinished copies, it is always quickest to list them. */
 export const FEW_COPIES = 1000
 /** Each needs about 150 bytes of memory. */
 const MAX_UNFINISHED_PINS = 200_000
@@ -33,10 +34,12 @@ function allocatedPeersOf(info: GlobalPinInfo): readonly PinInfo[] {
   return peers.filter(({ status }) => status !== 'remote' && status !== 'unpinned')
 }
 
+/** Returns one status of the Pinning Service API for the statuses of a pin on all peers. */
 export function statusOf({ allocations, peers }: GlobalPinInfo): RequestStatus {
   const has = (status: PinStatus): boolean => peers.some((peer) => peer.status === status)
   if (has('pinned')) return 'pinned'
   if (has('pinning')) return 'pinning'
+
   if (allocations.length > 0 && peers.some(isFullSinceRecently)) return 'queued'
   return has('pin_error') && !has('pin_queued') ? 'failed' : 'queued'
 }
@@ -46,7 +49,7 @@ function isFullSinceRecently({ errorCode, attemptCount }: PinInfo): boolean {
   return errorCode === 'ERR_NO_SPACE' && attemptCount <= PATIENT_ATTEMPTS
 }
 
-/** A sentence for people. */
+/** Returns a text for people, with the number of copies and the errors of the peers. */
 export function detailsOf(info: GlobalPinInfo): string {
   const { complete, wanted } = countCopies(info)
   const problems = allocatedPeersOf(info)
@@ -91,6 +94,8 @@ export interface Unfinished {
 }
 
 /**
+ * Lists the pins that some peer has not finished.
+ *
  * @param peers - what the peers have just said about themselves.
  * @param options.otherwisePins - how many pins the caller would ask about without this list.
  * @returns null if that is less work, or if the peers cannot list their unfinished pins.
@@ -107,6 +112,7 @@ export async function unfinishedPins(
 
   const { members } = cluster.clusterStatus()
   const silent = members.filter(({ peerId, allocatedPins }) => !responding.has(peerId) && allocatedPins !== 0)
+
   const statuses = new Map<string, RequestStatus>()
   const failed = new Set<PeerId>()
   let listed = 0
@@ -158,6 +164,7 @@ export function knownStatus(unfinished: Unfinished, pin: Pin): RequestStatus {
   return present ?? (isOutOfReach(unfinished, pin) ? 'queued' : 'pinned')
 }
 
+/** Whether the pin is allocated only to peers that do not respond. */
 export function isOutOfReach({ silent }: Unfinished, { allocations }: Pick<Pin, 'allocations'>): boolean {
   return allocations.length > 0 && allocations.every((peerId) => silent.has(peerId))
 }

@@ -52,7 +52,7 @@ export const SCOPE_WITHOUT_TOKEN: Scope = 'pin'
 
 type Options = ApiSettings & { readonly cluster: Cluster }
 
-/** For a request that still runs: throws if it would be refused now. It does not count as a new request. */
+/** Throws if a running request would be refused now. The check does not count as a new request. */
 type Recheck = () => unknown
 
 /**
@@ -66,9 +66,11 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
     requireLogin: given.requireLogin || !isLoopback(given.host),
     hostNames: given.hostNames.map((name) => name.toLowerCase()),
   }
+
   app.decorateRequest('user', null)
   app.decorateRequest('token', '')
   app.decorateRequest('isAnonymous', false)
+
   app.addHook('onRequest', (request, reply, done) => {
     const { scope = 'read', deadline = 'default' } = request.route ?? {}
     const admitted = (recheck?: Recheck): void => {
@@ -78,6 +80,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
       }
       done()
     }
+
     if (scope === 'open') {
       const user = findOptionalUser(request, options)
       request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
@@ -86,14 +89,14 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
     } else if (scope === 'signed-url') {
       admitSignedUrl(request, options).then(admitted, done)
     } else {
-      const given = credentialsOf(request.headers)
-      if (given === null) admitted(admitWithoutToken(request, scope, options))
-      else admitToken(request, given, scope, options).then(admitted, done)
+      const credentials = credentialsOf(request.headers)
+      if (credentials === null) admitted(admitWithoutToken(request, scope, options))
+      else admitToken(request, credentials, scope, options).then(admitted, done)
     }
   })
 })
 
-/** A probe must succeed also while this peer cannot check its token. */
+/** Finds the user for an open endpoint. A probe must succeed even while this peer cannot check tokens. */
 function findOptionalUser({ headers }: FastifyRequest, options: Options): User | null {
   try {
     return findUser(credentialsOf(headers), options)
@@ -107,6 +110,7 @@ function mustLogIn({ raw }: FastifyRequest, { requireLogin, hostNames }: Options
   return requireLogin || !isFromThisMachine(raw, hostNames)
 }
 
+/** Whether this peer was removed from its cluster, and the caller does not have its local token. */
 function isShutOut(user: User | null, { cluster }: Options): boolean {
   return cluster.users.isLocalOnly && user?.name !== LOCAL_USER
 }
@@ -133,6 +137,7 @@ async function admitToken(
   const namesUser = sent.name !== null && options.cluster.users.find(sent.name) !== undefined
   const needsToken = namesUser || mustLogIn(request, options)
   const given = await withToken(request, sent, needsToken, options)
+
   // Some clients must send a made-up secret. But the token of a removed user must not reach the pins of all owners.
   const needsUser = needsToken || given.token.startsWith('pinset_')
   const check = (user: User | null): void => {
@@ -140,9 +145,11 @@ async function admitToken(
     if (user === null && needsUser) throw new UnauthorizedError(WRONG_TOKEN)
     checkScope(user, scope)
   }
+
   request.user = findUser(given, options)
   request.token = given.token
   request.caller = userCaller(request.user)
+
   if (request.user !== null) await request.server.limitCaller(request)
   else if (needsToken) await request.server.limitWrongTokens(request)
   check(request.user)
@@ -157,6 +164,7 @@ async function withToken(
   options: Options,
 ): Promise<Credentials> {
   if (given.name === null || findUser(given, options) !== null) return given
+
   // People choose passwords that can be guessed. So an address that has guessed too often gets no more checks.
   if (needsToken) await request.server.limitWrongTokens(request, { increment: false })
   const token = await options.cluster.users.tokenOfPassword(given.name, given.token, clientAddress(request.raw))
@@ -197,6 +205,7 @@ function checkScope(user: User | null, needed: Permission): void {
 
 function findUser(given: Credentials | null, { cluster }: Options): User | null {
   if (given === null) return null
+
   const user = cluster.users.authenticate(given.token)
   return given.name === null || given.name === user?.name ? user : null
 }
@@ -224,11 +233,14 @@ interface Credentials {
   readonly token: string
 }
 
-/** Null: the request has none. */
+/** Reads the header `Authorization`. Returns null without the header; a malformed header gives a wrong token. */
 function credentialsOf({ authorization }: IncomingHttpHeaders): Credentials | null {
   if (authorization === undefined) return null
+
   const [, scheme = '', value = ''] = /^(\w+) +(\S+) *$/u.exec(authorization) ?? []
-  if (scheme.toLowerCase() !== 'basic') return { name: null, token: scheme.toLowerCase() === 'bearer' ? value : '' }
+  if (scheme.toLowerCase() === 'bearer') return { name: null, token: value }
+  if (scheme.toLowerCase() !== 'basic') return { name: null, token: '' }
+
   const text = Buffer.from(value, 'base64').toString()
   const colon = text.indexOf(':')
   return { name: text.slice(0, Math.max(0, colon)), token: text.slice(colon + 1) }

@@ -6,7 +6,11 @@ import { createSecureContext, type SecureContextOptions, type Server } from 'nod
 
 import type { ApiSettings, TlsFiles } from '../api-init.ts'
 
-/** @throws {InvalidRequestError} when a file is missing or wrong, or the key does not belong to the certificate. */
+/**
+ * Returns the contents of the two files.
+ *
+ * @throws {InvalidRequestError} when a file is missing or wrong, or the key does not belong to the certificate.
+ */
 export function readCertificate({ cert, key }: TlsFiles): SecureContextOptions {
   try {
     const found = { cert: readFileSync(cert), key: readFileSync(key) }
@@ -24,6 +28,7 @@ export function readCertificate({ cert, key }: TlsFiles): SecureContextOptions {
 export const certificateReload = fastifyPlugin<ApiSettings & { readonly logger: Logger }>(async (app, options) => {
   const { tls, certificateCheckMs: interval, logger } = options
   if (tls === null) return
+
   const server = app.server as unknown as Server
   const renew = (): void => {
     try {
@@ -34,6 +39,7 @@ export const certificateReload = fastifyPlugin<ApiSettings & { readonly logger: 
       logger.warn('The HTTP API still uses the old TLS certificate', { reason: messageOf(error) })
     }
   }
+
   for (const path of [tls.cert, tls.key]) {
     watchFile(path, { interval, persistent: false }, renew)
     app.addHook('onClose', async () => unwatchFile(path, renew))

@@ -5,7 +5,7 @@ import { fastifyPlugin } from 'fastify-plugin'
 import type { ApiSettings } from '../api-init.ts'
 import { Shares } from '../limits/shares.ts'
 
-/** Their responses are small and come soon, and a load balancer must get them while the peer is busy. */
+/** These paths have no limit, because a load balancer must get their responses even while the peer is busy. */
 const PROBES = new Set(['/health', '/ready'])
 
 /**
@@ -20,6 +20,7 @@ export const concurrencyLimits = fastifyPlugin<ApiSettings>(async (app, settings
     upload: createLimit(settings.maxConcurrentUploads, 'already receiving', 'uploads'),
     'event-stream': createLimit(settings.maxConcurrentEventStreams, 'already sending', 'event-streams'),
   }
+
   app.addHook('preHandler', ({ route }, reply, done) => {
     const isProbe = route?.scope === 'open' && PROBES.has(route.path)
     if (!isProbe && route?.stream !== 'event-stream') takeRequest(reply)
@@ -28,7 +29,7 @@ export const concurrencyLimits = fastifyPlugin<ApiSettings>(async (app, settings
   })
 })
 
-/** The result takes a slot until the response has ended. It throws `OverloadedError`. */
+/** Returns a function that takes a slot until the response has ended. Without a slot, it throws `OverloadedError`. */
 function createLimit(max: number, state: string, things: string): (reply: FastifyReply) => void {
   const shares = new Shares(max)
   return (reply) => {
@@ -36,6 +37,7 @@ function createLimit(max: number, state: string, things: string): (reply: Fastif
     if (!shares.allows(caller)) {
       throw new OverloadedError(`this peer is ${state} ${shares.describe(caller, things)}; repeat the request later`)
     }
+
     shares.take(caller)
     reply.onClose(() => shares.release(caller))
   }

@@ -39,23 +39,38 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
   const { server } = app
   const open = new Map<string, Connection>()
   const bySocket = new WeakMap<Duplex, Connection>()
+
   server.on('connection', (socket: Socket) => {
     const id = connectionId(socket)
-    const [address, idleSinceMs] = [networkOf(socket.remoteAddress), performance.now()]
+    const address = networkOf(socket.remoteAddress)
+    const idleSinceMs = performance.now()
     const connection = { socket, address, idleSinceMs, unfinishedRequests: 0, response: null, handled: null }
     open.set(id, connection)
-    socket.once('close', () => open.get(id) === connection && open.delete(id))
-    if (open.size > maxConnections) (chooseSilent(open.values()) ?? socket).destroy()
+    socket.once('close', () => {
+      if (open.get(id) === connection) open.delete(id)
+    })
+
+    if (open.size > maxConnections) {
+      const surplus = chooseSilent(open.values()) ?? socket
+      surplus.destroy()
+    }
   })
+
   server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
     const connection = open.get(connectionId(socket))
-    if (connection === undefined) return void socket.destroy()
+    if (connection === undefined) {
+      socket.destroy()
+      return
+    }
+
     bySocket.set(socket, connection)
     limitPipelining(socket, connection)
   })
+
   server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
     const connection = bySocket.get(socket)
     if (connection === undefined) return
+
     if (response.socket === null) closeWhileQueued(response, socket)
     else connection.response = response
     response.on('close', () => {
@@ -67,11 +82,13 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
       }
     })
   })
+
   app.addHook('preHandler', (request, reply, done) => {
     const connection = bySocket.get(request.socket)
     if (connection?.response === reply.raw) connection.handled = reply.raw
     done()
   })
+
   // A complete request may have changed something. So it gets its own response, whatever follows it.
   server.on('clientError', (error, socket) => {
     const response = bySocket.get(socket)?.response ?? null
@@ -82,15 +99,17 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
 })
 
 /**
- * The connection to close at the limit: the longest wait of the address that has the most connections which wait for
- * their client.
+ * Chooses the connection to close at the limit. It finds the address with the most silent connections, and takes the
+ * connection of this address that has been silent longest.
  */
 function chooseSilent(all: Iterable<Connection>): Socket | undefined {
   const waiting = [...all].filter((connection) => !connection.socket.destroyed && !waitsForServer(connection))
+
   let most: readonly Connection[] = []
   for (const own of Map.groupBy(waiting, ({ address }) => address).values()) {
     if (own.length > most.length) most = own
   }
+
   let [longest] = most
   for (const each of most) {
     if (each.idleSinceMs < (longest?.idleSinceMs ?? 0)) longest = each
@@ -110,28 +129,34 @@ export function discardRest(reply: FastifyReply, lingerMs: number): void {
   const request = reply.request.raw
   // Fastify closes the connection when a body is too large.
   if (reply.hasHeader('connection') && reply.raw.shouldKeepAlive) reply.header('connection', 'keep-alive')
+
   reply.raw.once('finish', () => {
     if (request.closed) return
+
     request.on('error', () => {})
     request.resume()
-    const linger = setTimeout(() => request.complete || request.socket.destroy(), lingerMs)
+    const linger = setTimeout(() => {
+      if (!request.complete) request.socket.destroy()
+    }, lingerMs)
     request.once('close', () => clearTimeout(linger))
   })
 }
 
 /**
- * Node.js has no option for this limit, and its event `request` cannot stop the parser. So this function wraps the
- * undocumented callback `parser.onIncoming`, whose result -1 does. If a release of Node.js changes the callback,
- * `public-gateway.test.ts` fails.
+ * Limits the unfinished requests of a connection. Node.js has no option for this, and its event `request` cannot stop
+ * the parser. So this function wraps the undocumented callback `parser.onIncoming`, where the result -1 stops it. If a
+ * release of Node.js changes the callback, `public-gateway.test.ts` fails.
  */
 function limitPipelining(socket: Socket, connection: Connection): void {
   type OnIncoming = (request: IncomingMessage, keepAlive: boolean) => number
   const { parser } = socket as Socket & { readonly parser?: { onIncoming?: OnIncoming } }
   const onIncoming = parser?.onIncoming
   if (parser === undefined || onIncoming === undefined) return
+
   parser.onIncoming = (request, keepAlive) => {
     connection.unfinishedRequests += 1
     if (connection.unfinishedRequests <= MAX_PIPELINED_REQUESTS) return onIncoming(request, keepAlive)
+
     socket.destroy()
     return -1
   }
@@ -162,17 +187,21 @@ function refuseConnection(error: Error & { readonly code?: string }, socket: Dup
     socket.destroy()
     return
   }
-  const [status, reason, message] =
-    error.code === 'HPE_HEADER_OVERFLOW'
-      ? [431, 'Request Header Fields Too Large', `the headers are larger than ${MAX_HEADER_BYTES} bytes`]
-      : error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
-        ? [408, 'Request Timeout', 'the request did not arrive in time']
-        : [400, 'Bad Request', 'this is not an HTTP request']
+
+  const [status, reason, message] = describeClientError(error.code)
   const body = JSON.stringify({ code: status, message })
   socket.write(
     `HTTP/1.1 ${status} ${reason}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\nConnection: close\r\n\r\n${body}`,
   )
   closeSoon(socket, lingerMs)
+}
+
+function describeClientError(code: string | undefined): readonly [status: number, reason: string, message: string] {
+  if (code === 'HPE_HEADER_OVERFLOW') {
+    return [431, 'Request Header Fields Too Large', `the headers are larger than ${MAX_HEADER_BYTES} bytes`]
+  }
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return [408, 'Request Timeout', 'the request did not arrive in time']
+  return [400, 'Bad Request', 'this is not an HTTP request']
 }
 
 function closeSoon(socket: Duplex, lingerMs: number): void {

@@ -11,6 +11,7 @@ import { isWebsite } from '../gateway/addresses.ts'
 /** Responds to preflight requests of `corsOrigins`, and allows their pages to read responses. */
 export const cors = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {
   if (corsOrigins.length === 0) return
+
   await app.register(fastifyCors, {
     origin: (origin, done) => done(null, isAllowedOrigin(origin, corsOrigins)),
     methods: ['GET', 'HEAD', 'POST', 'DELETE'],

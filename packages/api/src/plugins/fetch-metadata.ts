@@ -22,6 +22,7 @@ const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.+|x-real-ip)$/u
 export const fetchMetadata = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {
   app.addHook('onRequest', ({ method, headers, route }, _reply, done) => {
     if (isAllowedOrigin(headers.origin, corsOrigins)) return done()
+
     checkOrigin(method, headers)
     if (route?.forPages !== true) checkFetchMetadata(headers)
     done()
@@ -31,8 +32,8 @@ export const fetchMetadata = fastifyPlugin<ApiSettings>(async (app, { corsOrigin
 type RequestHead = Pick<IncomingMessage, 'headers' | 'httpVersion'>
 
 /**
- * Whether a reverse proxy has sent the request, as far as the request shows it: by a header that only proxies add, or
- * by another version than HTTP/1.1: nginx uses HTTP/1.0 before version 1.29.7.
+ * Whether the request shows that a reverse proxy has sent it. The signs are a header that only proxies add, or another
+ * version than HTTP/1.1 (nginx uses HTTP/1.0 before version 1.29.7).
  *
  * Some proxies change nothing. Their requests look like those of any program, so they need the setting
  * `api.requireLogin`.

@@ -49,12 +49,14 @@ export const lifetime = fastifyPlugin<ApiSettings>(async (app, settings) => {
     limitBodyTime(request, deadlineMs)
     done()
   })
+
   app.addHook('preHandler', (request, reply, done) => {
     const { route } = request
     if (isStopping && (route?.scope !== 'open' || route.path === '/ready')) throw new StoppedError(STOPPING)
     startDeadline(reply, settings)
     done()
   })
+
   app.addHook('preClose', async () => {
     isStopping = true
     stop([...running].filter(({ route }) => route?.stream === 'event-stream'))
@@ -63,6 +65,7 @@ export const lifetime = fastifyPlugin<ApiSettings>(async (app, settings) => {
       setTimeout(() => app.server.closeAllConnections(), stopGraceMs + LAST_RESPONSE_MS),
     )
   })
+
   app.addHook('onClose', async () => {
     for (const timer of timers) clearTimeout(timer)
   })
@@ -88,6 +91,9 @@ function startDeadline(reply: FastifyReply, { deadlineMs, findContentMs }: ApiSe
 function limitBodyTime({ route, headers, raw }: FastifyRequest, limitMs: number): void {
   const hasBody = headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0
   if (!hasBody || route?.body === 'upload') return
-  const timer = setTimeout(() => raw.complete || raw.destroy(), limitMs)
+
+  const timer = setTimeout(() => {
+    if (!raw.complete) raw.destroy()
+  }, limitMs)
   raw.once('close', () => clearTimeout(timer))
 }

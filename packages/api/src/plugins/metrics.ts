@@ -6,6 +6,7 @@ import type { FinishedRequest } from '../endpoint.ts'
 export const metrics = fastifyPlugin<{ readonly onResponse?: (request: FinishedRequest) => void }>(
   async (app, { onResponse }) => {
     if (onResponse === undefined) return
+
     app.addHook('onRequest', ({ route }, reply, done) => {
       const startMs = performance.now()
       reply.onClose(() =>

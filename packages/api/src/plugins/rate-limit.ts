@@ -13,7 +13,7 @@ import { clientAddress } from '../limits/callers.ts'
 /**
  * Counts a request, or takes it back with `refund`. With `increment: false`, only checks the limit.
  *
- * @throws {TooManyRequestsError}
+ * @throws {TooManyRequestsError} when the limit is exceeded.
  */
 type Limit = (
   request: FastifyRequest,
@@ -44,6 +44,7 @@ export const rateLimit = fastifyPlugin<ApiSettings>(async (app, { maxRequestsPer
       if (!result.isAllowed && result.isExceeded) throw new TooManyRequestsError(result.ttlInSeconds)
     }
   }
+
   const max = maxRequestsPerSecond * WINDOW_SECONDS
   app.decorate('limitCaller', createLimit({ max, keyGenerator: ({ caller }) => caller.at(-1) ?? '' }))
   app.decorate(

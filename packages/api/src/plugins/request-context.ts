@@ -32,12 +32,14 @@ export const requestContext = fastifyPlugin(async (app) => {
   app.decorateRequest('route')
   app.decorateRequest('caller')
   app.decorateReply('closeListeners')
+
   // One method for all replies. V8 puts a function that is assigned to a property into the old generation, and the
   // whole request would follow it.
   app.decorateReply('onClose', function (listener) {
     if (this.raw.closed) listener()
     else this.closeListeners.push(listener)
   })
+
   app.addHook('onRequest', (request, reply, done) => {
     request.route = request.routeOptions.config.route
     reply.headers(DEFAULT_HEADERS)

@@ -36,10 +36,12 @@ export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs
     const start = (): void => {
       stop()
       if (!raw.writableNeedDrain) return
+
       const { bytesRead } = socket
       const isUploading = (): boolean => route?.stream === 'upload' && socket.bytesRead > bytesRead
       timer = setTimeout(() => (isUploading() ? start() : raw.destroy()), slowReaderMs)
     }
+
     reply.watchReader = start
     // Backpressure pauses the stream.
     payload.on('pause', start)

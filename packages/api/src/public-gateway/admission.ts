@@ -10,7 +10,7 @@ import type { RequestListener } from 'node:http'
 
 import { clientAddress } from '../limits/callers.ts'
 
-/** So many requests take a few milliseconds. */
+/** This number of requests takes a few milliseconds. */
 const REQUESTS_PER_STEP = 32
 
 export function withAdmission(handler: RequestListener): RequestListener {
@@ -19,16 +19,20 @@ export function withAdmission(handler: RequestListener): RequestListener {
     let begun = 0
     // A queue that is set again moves to the end of the map, and the loop reaches it again.
     for (const [address, queue] of queues) {
-      if (begun++ % REQUESTS_PER_STEP === 0) await pause()
+      if (begun % REQUESTS_PER_STEP === 0) await pause()
+      begun += 1
+
       const next = queue.shift()
       queues.delete(address)
       if (queue.length > 0) queues.set(address, queue)
       if (next !== undefined && !next[0].socket.destroyed) handler(...next)
     }
   }
+
   return (request, response) => {
     const isDraining = queues.size > 0
     if (!isDraining && !isSliceOver()) return handler(request, response)
+
     const address = clientAddress(request)
     const queue = queues.get(address) ?? []
     queue.push([request, response])

@@ -79,10 +79,12 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   const subdomainHosts = ['localhost', ...hosts.map((host) => host.toLowerCase())]
   const policy = { isPublic: true, maxHeapBytes: init.maxHeapBytes, denylist: components.denylist }
   const downloads = new DownloadLimit(settings.maxConcurrentFiles)
+
   // Visitors must not fill the log.
   const debug: Logger['debug'] = (...line) => logger.debug(...line)
   const quiet: Logger = { debug, info: debug, warn: debug, error: debug }
   const sending = { logger: quiet, heartbeatMs: settings.heartbeatMs, queue: uploadLimit && new FairQueue(uploadLimit) }
+
   const handleError = (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
     const [status, message] = visitorError(error)
     const level = status === 500 ? 'error' : 'debug'
@@ -92,17 +94,20 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     const page = errorPage(status, message, request.headers.accept)
     reply.code(status).headers(HEADERS).headers(page.headers).send(page.text)
   }
+
   const app = fastify({
     serverFactory: (handler) => createNodeServer(withAdmission(handler), settings),
     routerOptions: { maxParamLength: MAX_HEADER_BYTES, querystringParser: () => ({}) },
     ...FASTIFY_OPTIONS,
     frameworkErrors: handleError,
   })
+
   app.setErrorHandler(handleError)
   app.setNotFoundHandler((request, reply) => {
     reply.header('allow', METHODS.join(', '))
     handleError({ statusCode: METHODS.includes(request.method) ? 400 : 405 }, request, reply)
   })
+
   app.removeAllContentTypeParsers()
   app.register(requestContext)
   app.register(metrics, options)
@@ -111,6 +116,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     done()
   })
   for (const plugin of [connections, lifetime, concurrencyLimits, slowReaders]) app.register(plugin, options)
+
   app.route({
     method: METHODS,
     url: ROUTE.path,
@@ -118,6 +124,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     async handler({ method, raw, caller, abortController: { signal } }, reply) {
       reply.headers(CORS_HEADERS)
       if (method === 'OPTIONS') return reply.code(204).send()
+
       const responding = respond({ raw, signal }, components, subdomainHosts, policy)
       const response = (await responding.catch((error: unknown) => refuse(error, components, signal))) as ApiResponse
       if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(caller, signal))
@@ -158,9 +165,11 @@ async function respond(
     if (target === 'signed-url') return await serveSignedUrl(request, takeSignature(raw), signedUrls, policy)
     return 'origin' in target ? await serve(request, target, content, policy) : target
   }
+
   if (address.kind === 'routing') return await routingResponse(request, content, routing)
   if (address.kind === 'record') return await recordResponse(raw, address.name, routing)
   if (address.kind === 'redirect') return redirect(address.status ?? 301, address.location)
+
   return await serveNewest(
     () => routing.resolve(address.name, { signal }),
     async ({ cid, openJoined }) => {
@@ -204,6 +213,7 @@ function visitorError(error: unknown): readonly [status: number, message: string
   const { statusCode = 500 } = (error ?? {}) as { readonly statusCode?: number }
   if (statusCode === 405) return [405, 'this server only sends content; use GET or HEAD']
   if (statusCode < 500) return [400, 'the request is malformed; check its address']
+
   const { status, message } = hideDetails(toFailure(error, 'read'))
   return [status, message]
 }

@@ -28,11 +28,12 @@ export class DownloadLimit {
   /**
    * Resolves when the response may begin. Call the result once, when the response has ended.
    *
-   * @throws the reason of `signal`.
+   * @throws the reason of `signal`, when it is aborted during the wait.
    */
   async acquire(caller: Caller, signal: AbortSignal): Promise<() => void> {
     if (this.#shares.allows(caller)) this.#shares.take(caller)
     else await this.#wait(caller, signal)
+
     // Many visitors may disconnect together. Without the delay, all queued responses would begin and end in one turn of
     // the event loop.
     return () => void setImmediate(() => this.#release(caller))
@@ -42,7 +43,11 @@ export class DownloadLimit {
     signal.throwIfAborted()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     this.#queue.set(resolve, caller)
-    using _ = addAbortListener(signal, () => this.#queue.delete(resolve) && reject(signal.reason))
+
+    using _ = addAbortListener(signal, () => {
+      const wasWaiting = this.#queue.delete(resolve)
+      if (wasWaiting) reject(signal.reason)
+    })
     await promise
   }
 
@@ -50,6 +55,7 @@ export class DownloadLimit {
     this.#shares.release(ended)
     for (const [begin, caller] of this.#queue) {
       if (!this.#shares.allows(caller)) continue
+
       this.#shares.take(caller)
       this.#queue.delete(begin)
       begin()

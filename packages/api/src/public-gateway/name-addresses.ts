@@ -16,9 +16,9 @@ export type NameAddress =
   | { readonly kind: 'routing' }
 
 /**
- * Undefined for any other address. The rules for hosts are those of `locate`.
+ * Returns what a request asks for, or undefined for any other kind of address. The rules for hosts are as in `locate`.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the name or the path is malformed.
  */
 export function locateName(
   { url = '/', headers }: IncomingMessage,
@@ -37,6 +37,7 @@ export function locateName(
   const uri = root === '' ? URL.parse(query.get('uri') ?? '') : null
   if (uri?.protocol === 'ipns:') return { kind: 'redirect', location: `/ipns/${uri.host}${uri.pathname}${uri.search}` }
   if (!/^[\w.-]{1,253}$/u.test(root)) throw new InvalidRequestError('give an IPNS key such as k51…, or a domain')
+
   const name = parseKey(root) ?? labelToDomain(root.toLowerCase())
   const wantsRecord = query.has('format')
     ? query.get('format') === 'ipns-record'
@@ -50,8 +51,10 @@ export function locateName(
   if (fitsSubdomain && !isSubdomain && !isDownload) {
     return { kind: 'redirect', location: `${scheme}://${ownLabel}.ipns.${host}/${segments.join('/')}${searchOf(url)}` }
   }
+
   const isPeerId = /^[1Q]/u.test(root) && name.startsWith('k')
   if (isPeerId && !isSubdomain) return { kind: 'redirect', status: 302, location: url.replace(root, name) }
+
   const origin = isSubdomain ? 'subdomain' : 'path'
   return { kind: 'content', name, target: { url: path, names: namesFrom(segments), origin } }
 }

@@ -11,8 +11,8 @@ export interface Website {
   /** The host name, as deny rules have it. */
   readonly name: string
   /**
-   * Undefined: there is nothing to serve. The gateway serves the result even before the peer has caught up, so this
-   * function must ask `Consensus.unapplied`.
+   * Returns the root that is served now, or undefined if there is none. The gateway serves the result even before the
+   * peer has caught up, so this function must ask `Consensus.unapplied`.
    */
   resolve(options: AbortOptions): Promise<{ readonly cid: CID } | undefined>
 }
@@ -26,9 +26,13 @@ export interface NamedContent {
 
 /** The responses to `/ipns/` and `/routing/v1`. */
 export interface PublicRouting {
-  /** @param name - `k51…`, or a host name in lower case. */
+  /**
+   * Returns the content of a name, or undefined if the cluster does not serve it.
+   *
+   * @param name - `k51…`, or a host name in lower case.
+   */
   resolve(name: string, options: AbortOptions): Promise<NamedContent | undefined>
-  /** The signed record of a key, and more headers for its response. */
+  /** Returns the signed record of a key with more headers for its response, or undefined if there is no record. */
   findRecord(key: string): Promise<{ readonly bytes: Uint8Array; readonly headers?: ResponseHeaders } | undefined>
   /** The IPFS nodes of the members that respond. */
   nodes(): readonly { readonly id: string; readonly addresses: readonly string[] }[]

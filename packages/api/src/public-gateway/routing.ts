@@ -26,6 +26,7 @@ interface PeerRecord {
   readonly Protocols: readonly string[]
 }
 
+/** Responds to a request below `/routing/v1`. Private content has no providers, like unknown content. */
 export async function routingResponse(
   { raw, signal }: { readonly raw: IncomingMessage; readonly signal: AbortSignal },
   content: Pick<IpfsContent, 'open'>,
@@ -38,6 +39,7 @@ export async function routingResponse(
     const key = requireKey(id)
     return jsonResponse({ Peers: (await listPeers(raw, routing)).filter(({ ID }) => parseKey(ID) === key) })
   }
+
   try {
     using _ = await content.open(rootFrom(id), { offline: true, signal })
   } catch (error) {
@@ -47,7 +49,13 @@ export async function routingResponse(
   return jsonResponse({ Providers: await listPeers(raw, routing) })
 }
 
-/** Caches must ask again each time, because each cache in a chain of gateways would add its delay. */
+/**
+ * Responds with the IPNS record of a key. Caches must ask again each time, because their delays would add up in a chain
+ * of gateways.
+ *
+ * @throws {InvalidRequestError} when the name is not a key.
+ * @throws {NotFoundError} when this peer serves no record for the key.
+ */
 export async function recordResponse(
   raw: IncomingMessage,
   name: string,
@@ -76,6 +84,7 @@ async function listPeers({ headers, socket }: IncomingMessage, routing: PublicRo
   const { scheme, host } = visitedOrigin(headers)
   const url = URL.parse(`${scheme}://${host}`)
   if (url === null) throw new InvalidRequestError('the header Host must have the name of this server')
+
   const isForwarded = 'x-forwarded-for' in headers || 'forwarded' in headers
   const isNear = !isForwarded && [url.hostname, socket.remoteAddress ?? ''].every(isPrivateHost)
   const nodes = routing.nodes().flatMap(({ id, addresses }): PeerRecord[] => {
@@ -83,6 +92,7 @@ async function listPeers({ headers, socket }: IncomingMessage, routing: PublicRo
     const Addrs = shown.map((address) => address.replace(`/p2p/${id}`, ''))
     return Addrs.length === 0 ? [] : [{ Schema: 'peer', ID: id, Addrs, Protocols: ['transport-bitswap'] }]
   })
+
   // HTTP needs no key. With this id, all peers behind one proxy are the same provider.
   const ID = multihashText(await sha256.digest(Buffer.from(url.origin)))
   const Addrs = [originToMultiaddr(url.origin)]

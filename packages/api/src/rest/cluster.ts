@@ -13,7 +13,7 @@ function revisionFrom(id: string): number {
   return Number(id)
 }
 
-/** Written once, because it takes some milliseconds, and everybody may ask for it. */
+/** A cache of the OpenAPI documents. Each takes some milliseconds to write, and everybody may ask for it. */
 const descriptions = new WeakMap<object, string>()
 
 export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {

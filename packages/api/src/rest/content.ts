@@ -29,7 +29,9 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
   add(call) {
     const { cluster, query } = call
     const isCar = isBareCar(call)
+    // Refuses another content type before the response begins.
     if (!isCar) boundaryOf(call.headers['content-type'])
+
     const addOptions = addOptionsFromQuery(isCar ? { ...query, format: 'car' } : query)
     const pinOptions = chosenOptions(call)
     if (pinOptions.mode === 'direct') {
@@ -37,6 +39,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         'option mode=direct is not supported here: files are always added with all of their blocks',
       )
     }
+
     const noPin = query.noPin === true
     checkCanPinFiles(cluster)
     if (!noPin) cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
@@ -57,7 +60,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         onProtected: pinRoot.onProtected,
         signal: call.signal,
       }
-      for await (const { pinBytes, placement, ...entry } of addedFrom(call, options)) {
+
+      for await (const { pinBytes, placement, ...entry } of storeUpload(call, options)) {
         const isPinned = !noPin && entry.isRoot
         const root = { ...pinOptions, cid: entry.cid, bytes: pinBytes }
         const pinned = isPinned
@@ -87,6 +91,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     if (site !== undefined && formatOf(new URLSearchParams(searchOf(raw.url)), headers.accept) === undefined) {
       return redirect(301, `${site}${searchOf(raw.url)}`)
     }
+
     const target = { ...path, origin: isWebsite(headers.host) ? 'subdomain' : 'path' } as const
     return await serve(call, target, cluster.content, { isPublic: false, denylist: () => cluster.denylist() })
   },
@@ -115,11 +120,12 @@ interface UploadOptions extends ImportOptions {
 }
 
 /**
- * Adds the files of an upload.
+ * Stores the files of an upload, and yields each file and folder. It pins nothing.
  *
  * @param entriesOf - may give names to parts without a name.
+ * @throws {InvalidRequestError} when the upload is malformed or has no file, or one version would get several roots.
  */
-export async function* addedFrom(
+export async function* storeUpload(
   call: BodyCall & Pick<Call, 'cluster'>,
   { onlyHash = false, isOneVersion = false, versionOf = {}, ...options }: UploadOptions,
   entriesOf: (parts: AsyncIterable<Part>) => AsyncIterable<AddEntry> = entriesFromParts,
@@ -130,6 +136,7 @@ export async function* addedFrom(
 
   async function* entries(): AsyncGenerator<AddEntry> {
     if (options.format === 'car' && isBareCar(call)) return yield { path: '', content: body }
+
     let isEmpty = true
     for await (const entry of entriesOf(bodyParts(call, body))) {
       isEmpty = false

@@ -4,7 +4,7 @@ import { NotFoundError, type PeerId, type PeerInfo } from '@pinset/interface'
 
 import { type Handlers, json } from '../endpoint.ts'
 
-/** Null: the peer does not tell. */
+/** Null: the peer has not reported this metric. */
 type Value = number | string | null
 
 /** How each metric is read from a peer. */
@@ -55,6 +55,7 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   async monitorMetric({ cluster, params: { name }, signal }) {
     const read = name.startsWith(TAG) ? (info: PeerInfo) => tagOf(info, name.slice(TAG.length)) : METRICS.get(name)
     if (read === undefined) throw new NotFoundError(`the metrics are ${[...METRICS.keys(), `${TAG}NAME`].join(', ')}`)
+
     const toMetric = (info: PeerInfo): MonitorMetric =>
       metricOf(name, info.id, info.error === '' ? read(info) : null, Date.now())
     return json(await Array.fromAsync(cluster.peers({ signal }), toMetric))

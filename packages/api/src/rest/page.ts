@@ -39,6 +39,7 @@ export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
         text: overviewText(call),
       }
     }
+
     return await fileResponse(call, 'index.html', {
       ...vary,
       'cache-control': 'no-cache',
@@ -59,10 +60,12 @@ export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
 async function fileResponse(call: PageCall, path: string, given: ResponseHeaders): Promise<ApiResponse<never>> {
   const { page } = call.settings
   if (page === null) throw new NotFoundError('this peer has no web page')
+
   const isSafe = /^(?:assets\/)?[\w-][\w.-]*$/u.test(path)
   const bytes = isSafe ? await readFile(join(fileURLToPath(page), path)).catch(() => null) : null
   const advice = path === 'index.html' ? 'run `npm run build` in the clone of Pinset' : 'load the page again'
   if (bytes === null) throw new NotFoundError(`the web page has no file ${path.slice(0, 80)}; ${advice}`)
+
   const headers = { ...given, 'content-type': typeOfName(path) ?? 'text/plain', etag: `"${hash('sha256', bytes)}"` }
   return notModified(call.headers, headers) ?? { kind: 'buffer', status: 200, headers, bytes }
 }

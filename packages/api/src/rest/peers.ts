@@ -38,7 +38,10 @@ export const PEER_HANDLERS: Handlers<typeof PEERS> = {
   async rmPeer({ cluster, params, query, signal }) {
     const removal = cluster.rmPeer(params.peer, { force: query.force === true, signal })
     if (query.progress === true) return { kind: 'lines', items: removal, heartbeat: true }
-    for await (const _ of removal);
+
+    for await (const _ of removal) {
+      // This client waits for the end, without progress.
+    }
     return { kind: 'empty' }
   },
 

@@ -30,6 +30,7 @@ export async function* selectedPins(
     ...(name === undefined ? {} : { select: { by: 'name' as const, name } }),
     ...(after === undefined ? {} : { after }),
   }
+
   let left = limit
   for await (const records of view.pages(range)) {
     const pins = records.map(({ pin }) => pin).filter(isSelected)

@@ -32,6 +32,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     if (visibility === undefined) {
       throw new InvalidRequestError('give the option visibility=public or visibility=private')
     }
+
     // Content is private only if all its requests are, so look again after the changes.
     for (;;) {
       const record = await findPin(cluster, cid, { consistency: 'linearizable', signal })
@@ -50,6 +51,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     if (call.query.adopt === true && call.scope !== 'admin') {
       throw new ForbiddenError('only an administrator may take over the pins of the IPFS nodes; leave out --adopt')
     }
+
     const options = chosenPinOptions(call.query, Date.now())
     call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
     const items = pinList(call, options, ({ path, origins, visibility }) =>
@@ -110,10 +112,12 @@ async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
   const { cluster } = call
   const given = chosenOptions(call)
   const options = writeOptions(call)
+
   const isVersion = given.ifNewest !== undefined || given.pinUpdate !== undefined
   const committed = isVersion
     ? await cluster.addVersion({ ...given, cid }, options)
     : await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...given, cid }, options)
+
   const outcome = pinnedOrThrow(committed.outcome, cid)
   return json(outcome.pin, committed, {
     'x-pinset-modified-index': String(outcome.modifiedIndex),
@@ -137,8 +141,12 @@ function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, query?: Pi
 }
 
 /**
- * Finds the CID before anything is written to the log, because an IPNS name may change. The gateways among `origins`
- * are asked first.
+ * Returns the CID at a path. Only this CID is written to the log, because an IPNS name may change.
+ *
+ * @param origins - the gateways among them are asked first.
+ * @throws {InvalidRequestError} when the root of the path is malformed.
+ * @throws {NotFoundError} when the path does not exist.
+ * @throws {IpfsError} when the path was not resolved within `findContentMs`.
  */
 export async function cidAtPath(
   given: string,
@@ -150,10 +158,11 @@ export async function cidAtPath(
     const cid = cidFromText(root)
     if (names.length === 0) return cid
   }
+
   const path = ['', namespace, root, ...names].join('/')
   const limit = AbortSignal.timeout(settings.findContentMs)
   try {
-    // The cluster of a user who is no administrator takes back `allowsPrivate`.
+    // For a user who sees only one owner, `ownContent` turns `allowsPrivate` off.
     const gateways = {
       origins: origins.slice(0, PIN_LIMITS.maxOrigins).flatMap((each) => parseGateway(each)?.url ?? []),
       allowsPrivate: true,
@@ -164,6 +173,7 @@ export async function cidAtPath(
       const listed = namespace === 'ipns' ? '' : `; \`pinset ls ${root}\` shows what is there`
       throw new NotFoundError(`nothing was changed: ${error.message}${listed}`, { cause: error })
     }
+
     if (!limit.aborted || signal.aborted) throw error
     const message = `nothing was changed: no IPFS node that this peer can reach found ${path} within ${settings.findContentMs / 1000} s; check the path, and whether a node that has it is running`
     throw new IpfsError(message, { cause: error })

@@ -22,7 +22,7 @@ export function checkCanPinFiles(cluster: Pick<Cluster, 'clusterStatus'>): void 
   if (reason !== null) throw new NotReadyError(`nothing was added: ${reason}`)
 }
 
-/** @returns null when the peer has a leader and has applied what was committed. Otherwise the reason. */
+/** Returns why the peer is not ready, or null if it has a leader and has applied what was committed. */
 export function probeReadiness(cluster: Cluster): Promise<string | null> {
   const pending = pendingChecks.get(cluster) ?? checkReadiness(cluster).finally(() => pendingChecks.delete(cluster))
   pendingChecks.set(cluster, pending)
@@ -32,6 +32,7 @@ export function probeReadiness(cluster: Cluster): Promise<string | null> {
 async function checkReadiness(cluster: Cluster): Promise<string | null> {
   const reason = whyNotReady(cluster.clusterStatus())
   if (reason !== null) return reason
+
   try {
     await cluster.ready({ signal: AbortSignal.timeout(READY_WAIT_MS) })
     return null
@@ -72,6 +73,10 @@ function whyNoLeader({ members, quorum }: ClusterStatus): string {
   const reachable = voters.length - missing.length
   const found = `${reachable} of ${voters.length} voters reachable`
   if (reachable >= quorum.size) return `no leader yet: ${found}, an election is under way`
+
+  const problem = `no quorum: ${found}, ${quorum.size} needed`
+  if (missing.length === 0) return problem
+
   const names = missing.map((member) => `${member.name} (${member.addresses[0] ?? member.peerId})`)
-  return `no quorum: ${found}, ${quorum.size} needed${names.length === 0 ? '' : `; start ${names.join(' or ')}. If most peers are lost for good, see \`pinset cluster recover --help\``}`
+  return `${problem}; start ${names.join(' or ')}. If most peers are lost for good, see \`pinset cluster recover --help\``
 }

@@ -23,10 +23,15 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
     if (cids !== undefined && (search ?? afterName) !== undefined) {
       throw new InvalidRequestError('the option cids selects the names; leave out search and after-name')
     }
+
     const after = afterName === undefined ? undefined : positionOf(afterName)
     return listView(call, async function* (view) {
-      if (cids === undefined) yield* take(listNames(view, { search, after, signal: call.signal }), limit)
-      else yield* (await view.find(cids)).flatMap((record) => (record ? namesOf(record) : [])).slice(0, limit)
+      if (cids === undefined) {
+        yield* take(listNames(view, { search, after, signal: call.signal }), limit)
+      } else {
+        const records = await view.find(cids)
+        yield* records.flatMap((record) => (record ? namesOf(record) : [])).slice(0, limit)
+      }
     })
   },
 
@@ -75,7 +80,7 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
 /**
  * Reads `OWNER/NAME` or a CID. No owner has a slash in its name.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when a text without a slash is not a CID.
  */
 function positionOf(text: string): NameFilter['after'] {
   const at = text.indexOf('/')
@@ -86,16 +91,17 @@ function positionOf(text: string): NameFilter['after'] {
  * The owner whose requests a write makes.
  *
  * @param asked - the option `owner`.
- * @throws {ForbiddenError}
+ * @throws {ForbiddenError} when the caller may not use this owner.
  */
 function ownerOf(call: Caller, asked: string | undefined): string {
   return selectedOwner(call, asked) ?? call.owner
 }
 
 /**
- * The owner whose requests a list or a removal selects. Undefined: all owners.
+ * Returns the owner whose requests a list or a removal selects, or undefined for all owners.
  *
- * @throws {ForbiddenError}
+ * @param asked - the option `owner`.
+ * @throws {ForbiddenError} when the caller sees only one owner, and has asked for another owner.
  */
 export function selectedOwner({ onlyOwner }: Caller, asked: string | undefined): string | undefined {
   return onlyOwner === undefined ? asked : checkOwner({ owner: onlyOwner }, asked)

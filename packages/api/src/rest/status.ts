@@ -19,6 +19,7 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
     const items = selectsAll(call.query)
       ? cluster.statusAll({ ...options, ...(cids.length === 0 ? {} : { cids }) })
       : statusOfSelected(cluster, call.query, cids, options)
+
     const isNarrowed = statuses !== undefined && call.query.allPeers !== true
     // The list is read in pages. Each page must be at least as new as this revision.
     const revision = Math.max(cluster.clusterStatus().appliedIndex, call.query.minRevision ?? 0)

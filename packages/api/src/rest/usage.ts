@@ -21,6 +21,7 @@ export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
       const peers =
         by === 'peer' && call.onlyOwner === undefined ? await Array.fromAsync(cluster.peers({ signal })) : []
       await using view = await cluster.state(readOptions(call))
+
       if (by === 'name') {
         yield* byName(view, call)
       } else if (by === 'owner') {
@@ -58,6 +59,7 @@ async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usa
         line = { name, owner, ...emptySum() }
         counted.clear()
       }
+
       line.pins += 1
       if (!counted.has(cidText(cid))) addSize(line, records[at]?.pin ?? {})
       counted.add(cidText(cid))
@@ -110,6 +112,7 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
   const { signal } = caller
   for await (const { pin } of view.pins({ select: { by: 'sharded' }, signal })) {
     if (pin.bytes === undefined || pin.replicationFactorMax === -1) continue
+
     const { shards } = await cluster.status(pin.cid, { local: true, signal })
     for (const line of lines) {
       const held = shards?.holders.find(({ peerId }) => peerId === line.peerId)

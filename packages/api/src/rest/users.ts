@@ -14,6 +14,7 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
         if (user !== undefined) yield { ...(await readUsage(cluster, user.owner, signal)), ...user }
         return
       }
+
       // A slow client must not keep a view open.
       const usages = await readUsages(cluster)
       for (const user of cluster.users.list()) yield { ...(usages.get(user.owner) ?? UNUSED), ...user }

@@ -20,7 +20,7 @@ export interface Api extends Omit<Startable, 'start'> {
    * Resolves when the server listens, with a URL such as `http://127.0.0.1:9094`.
    *
    * @throws {ApiListenError} when the address cannot be used.
-   * @throws {StoppedError} after `stop()`.
+   * @throws {StoppedError} when `stop()` has been called.
    */
   start(): Promise<{ readonly url: string }>
 }

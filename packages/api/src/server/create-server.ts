@@ -49,17 +49,23 @@ export function createServer(definition: ApiDefinition, components: ApiComponent
   return appToApi(createApp(definition, components, settings), settings, definition.setting)
 }
 
-/** @param setting - the setting that has the address, for messages. */
+/**
+ * Wraps a Fastify instance in an `Api`.
+ *
+ * @param setting - the setting that has the address, for messages.
+ */
 export function appToApi(app: FastifyInstance, settings: ApiSettings, setting: string): Api {
   let stopped: Promise<void> | undefined
   return {
     async start() {
       if (stopped !== undefined) throw new StoppedError('the API was stopped; make a new one')
+
       const { host, port, tls } = settings
       await app.ready()
       await app.listen({ host, port }).catch((error: unknown) => {
         throw listenError(error, host, port, setting)
       })
+
       const address = reachableAddress(host, (app.server.address() as AddressInfo).port)
       return { url: `${tls === null ? 'http' : 'https'}://${address}` }
     },
@@ -133,6 +139,7 @@ function noCompiler(): never {
 
 /** `HOST:PORT`, as a client on this machine can use it. */
 function reachableAddress(host: string, port: number): string {
-  const reachable = host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host
-  return `${reachable.includes(':') ? `[${reachable}]` : reachable}:${port}`
+  if (host === '0.0.0.0') return `127.0.0.1:${port}`
+  if (host === '::') return `[::1]:${port}`
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

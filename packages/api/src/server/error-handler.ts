@@ -21,11 +21,12 @@ export function errorHandler(
     const { method, url, headers } = request
     const failure = toFailure(fromFastify(error, url, maxBodyBytes), effectOf(request.route))
     const { code, message, modifiedIndex, retryAfterSeconds } = failure
+
+    // Probes ask every few seconds, and would fill the log.
+    const isProbe = request.route?.path === '/ready'
     if (failure.status === 500) {
       logger.error('A request failed', { method, url, err: error })
-    }
-    // Probes ask every few seconds.
-    else if (failure.status > 500 && !reply.raw.destroyed && request.route?.path !== '/ready') {
+    } else if (failure.status > 500 && !reply.raw.destroyed && !isProbe) {
       logger.warn('A request could not be served', { method, url, status: failure.status, reason: message })
     }
     if (!request.raw.complete) discardRest(reply, lingerMs)
@@ -36,6 +37,7 @@ export function errorHandler(
     if (status === 401) reply.header('www-authenticate', challengesFor(request))
     if (status === 503 || retryAfterSeconds !== undefined) reply.header('retry-after', retryAfterSeconds ?? 1)
     if (modifiedIndex !== undefined) reply.header('x-pinset-modified-index', modifiedIndex)
+
     if (headers.accept?.includes('text/html') === true) {
       const page = errorPage(status, shown.message, headers.accept)
       reply.headers(page.headers).send(page.text)
@@ -55,6 +57,7 @@ export function notFoundHandler({ endpoints }: ApiDefinition): (request: Fastify
     const asked = `${method} ${url.slice(0, 200)}`
     const allowed = methods.filter((each) => server.findRoute({ method: each, url }) !== null).join(', ')
     if (allowed === '') throw new NotFoundError(`no such endpoint: ${asked}`)
+
     reply.header('allow', allowed)
     throw new MethodNotAllowedError(`no such method: ${asked}; the endpoint takes ${allowed}`)
   }
@@ -73,7 +76,7 @@ function fromFastify(error: unknown, url: string, maxBodyBytes: number): unknown
   return statusCode < 500 ? new InvalidRequestError(messageOf(error), { cause: error }) : error
 }
 
-/** For basic authentication, a browser opens its own login window. A page that sends requests shows a better one. */
+/** Offers no basic authentication to a page, because the browser's login window would hide the page's own form. */
 function challengesFor({ headers }: FastifyRequest): string[] {
   const isFromPage = (headers['sec-fetch-mode'] ?? 'navigate') !== 'navigate'
   return ['Bearer realm="pinset"', ...(isFromPage ? [] : ['Basic realm="pinset", charset="UTF-8"'])]

@@ -4,7 +4,11 @@ export class ApiListenError extends Error {
   readonly code = 'ERR_API_LISTEN'
 }
 
-/** @param setting - the setting that has the address, such as `api.listen`. */
+/**
+ * Turns an error of `listen` into an error that says what to do.
+ *
+ * @param setting - the setting that has the address, such as `api.listen`.
+ */
 export function listenError(error: unknown, host: string, port: number, setting: string): ApiListenError {
   const code = (error as { readonly code?: string }).code ?? ''
   const where = `${host}:${port}`
@@ -15,6 +19,7 @@ export function listenError(error: unknown, host: string, port: number, setting:
     EADDRNOTAVAIL: `this machine has no address ${host}; choose 127.0.0.1, or 0.0.0.0 for all addresses, ${change}`,
     ENOTFOUND: `the name ${host} is not known; choose 127.0.0.1, or 0.0.0.0 for all addresses, ${change}`,
   }
+
   const reason = reasons[code] ?? `listening on ${where} failed (${code === '' ? String(error) : code})`
   return new ApiListenError(`the HTTP API cannot start: ${reason}`, { cause: error })
 }

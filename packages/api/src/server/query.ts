@@ -10,17 +10,21 @@ import type { Call } from '../endpoint.ts'
 const MAX_OPTIONS = 256
 
 /**
- * @throws {InvalidRequestError} for an unknown option, unless they are ignored. If a filter or limit were ignored, the
- *   response would be wrong.
+ * Returns the options in a query, by the names of their properties.
+ *
+ * @throws {InvalidRequestError} when a value is malformed, or an option is unknown and `ignoresUnknown` is false. An
+ *   ignored filter or limit would make the response wrong.
  */
 export function parseQuery(text: string, route: RouteDefinition, ignoresUnknown: boolean): Call['query'] {
   if (text === '') return {}
   if (text.split('&', MAX_OPTIONS + 1).length > MAX_OPTIONS) {
     throw new InvalidRequestError(`more than ${MAX_OPTIONS} options in the query`)
   }
+
   const query: Record<string, unknown> = {}
   const metadata: [string, string][] = []
   const { query: known } = route
+
   for (const [name, value] of new URLSearchParams(text)) {
     if (name.startsWith('meta-') && name !== 'meta-' && Object.hasOwn(known, 'meta-*')) {
       metadata.unshift([name.slice('meta-'.length), value])
@@ -30,6 +34,7 @@ export function parseQuery(text: string, route: RouteDefinition, ignoresUnknown:
       else if (property === undefined && !ignoresUnknown) throw unknownOption(name, route)
     }
   }
+
   if (metadata.length > 0) query['metadata'] = Object.fromEntries(metadata)
   return query
 }
@@ -42,6 +47,7 @@ function read(name: string, known: Options, text: string): unknown {
   } catch (error) {
     throw new InvalidRequestError(`option ${name} is invalid: ${messageOf(error)}`, { cause: error })
   }
+
   if (value !== true || option.refusal === undefined) return value
   throw new InvalidRequestError(`option ${name} is not supported: ${option.refusal}`)
 }

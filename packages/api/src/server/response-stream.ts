@@ -28,9 +28,11 @@ export class ResponseStream extends PassThrough {
       this.write(item)
       return
     }
+
     this.#text += item
     if (this.#text.length >= JOINED_CHARACTERS) this.#flushUnlessHeld()
     if (this.#isScheduled) return
+
     this.#isScheduled = true
     setImmediate(() => {
       this.#isScheduled = false
@@ -44,6 +46,7 @@ export class ResponseStream extends PassThrough {
    */
   async drained(signal: AbortSignal): Promise<void> {
     if (!this.writableNeedDrain || signal.aborted) return
+
     const { promise, resolve } = Promise.withResolvers<void>()
     const wake = (): void => resolve()
     this.#wake = wake

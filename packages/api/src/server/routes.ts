@@ -84,6 +84,7 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
   const owner = user?.owner ?? ''
   const onlyOwner = user === null || seesAllOwners(scope) ? undefined : owner
   const { text = '' } = request.query as { readonly text?: string }
+
   return {
     params: parseParams(request.params as Readonly<Record<string, string>>),
     body: route.body === null || route.body === 'upload' ? null : parseBody(route.body, request.body),

@@ -82,6 +82,7 @@ function asJson(reply: FastifyReply, head: Head, text: string): string {
 /** Writes the item in the format that the route declares. */
 function serialize({ request: { route } }: FastifyReply, item: unknown): string {
   if (route === undefined || !('format' in route.response)) return JSON.stringify(item)
+
   const { stringify, write } = route.response.format
   return stringify?.(item) ?? JSON.stringify(write(item))
 }
@@ -91,6 +92,7 @@ async function collect(reply: FastifyReply, { items, hasTakenEffect }: ResponseO
   const texts: string[] = []
   let doneItems = 0
   let isOver = await takeTurn()
+
   try {
     for await (const item of items) {
       if (hasTakenEffect(item)) doneItems += 1
@@ -105,6 +107,7 @@ async function collect(reply: FastifyReply, { items, hasTakenEffect }: ResponseO
     const message = `only a part was done (${doneItems} items); repeat the whole request. The reason: ${messageOf(error)}`
     throw new CommitOutcomeUnknownError(message, { cause: error })
   }
+
   return `[${texts.join(',')}]`
 }
 
@@ -124,11 +127,11 @@ function linesFraming(reply: FastifyReply): Framing {
     headers: { 'content-type': 'application/json' },
     isEager: true,
     heartbeat: '\n',
-    item: (item) =>
-      (item instanceof Page ? item.items : [item]).reduce<string>(
-        (text, each) => `${text}${serialize(reply, each)}\n`,
-        '',
-      ),
+    item(item) {
+      let text = ''
+      for (const each of item instanceof Page ? item.items : [item]) text += `${serialize(reply, each)}\n`
+      return text
+    },
     failure: (json) => (reply.request.headers['x-pinset-stream-errors'] === 'inline' ? `${json}\n` : ''),
   }
 }
@@ -150,6 +153,7 @@ function eventsFraming(reply: FastifyReply, { idOf }: ResponseOf<'events'>): Fra
     item(event) {
       const known = serializedEvents.get(event as object)
       if (known !== undefined) return known
+
       const id = idOf(event)
       const text = Buffer.from(`${id === null ? '' : `id: ${id}\n`}data: ${serialize(reply, event)}\n\n`)
       serializedEvents.set(event as object, text)
@@ -169,21 +173,24 @@ async function sendLines(
   const isTooOld = raw.httpVersion !== '1.1'
   // A refused write must not begin. A read must begin, because only a generator that has begun can close its view.
   if (isTooOld && effectOf(route) === 'write') throw tooOld()
+
   const iterator = items[Symbol.asyncIterator]()
   const first = iterator.next()
   const isLate = heartbeat && framing.isEager && !(await waitBriefly(first, init.heartbeatMs))
-  const early = isLate ? null : await first
+  const isEmpty = !isLate && (await first).done === true
   if (method === 'HEAD' || isTooOld) await iterator.return?.()
   if (isTooOld) throw tooOld()
-  if (early?.done === true && emptyStatus === undefined) return reply.code(204).headers(headers).send()
+
+  if (isEmpty && emptyStatus === undefined) return reply.code(204).headers(headers).send()
   reply.headers(headers).headers(framing.headers)
-  if (method === 'HEAD' || early?.done === true) return reply.send()
+  if (method === 'HEAD' || isEmpty) return reply.send()
 
   const body = new ResponseStream()
   const hasProxy = isProxied(raw)
   body.isHeld = () => hasProxy && route?.stream === 'upload' && !raw.complete
   if (heartbeat) sendHeartbeats(reply, body, framing.heartbeat, init)
-  if (early === null) body.append(framing.heartbeat)
+  if (isLate) body.append(framing.heartbeat)
+
   // `reply.trailer()` would write the name in lower case, unlike IPFS Cluster.
   reply.header('trailer', 'X-Stream-Error')
   let streamError = ''
@@ -192,6 +199,7 @@ async function sendLines(
     const mayReadLater = route?.stream === 'upload' && !raw.complete && body.writableLength <= UNREAD_UPLOAD_BYTES
     return body.writableNeedDrain && !mayReadLater ? body.drained(reply.request.abortController.signal) : undefined
   }
+
   void pump(reply, body, { iterator, first, write })
     .catch((error: unknown) => {
       const { status, message, code } = toFailure(error, effectOf(route))
@@ -245,21 +253,25 @@ async function sendBytes(
     reply.raw.once('pipe', () => resolve())
     reply.onClose(resolve)
   })
+
   let bytes = 0
   const write = async (chunk: Uint8Array): Promise<void> => {
     bytes += chunk.length
     if (bytes > Number(size ?? Infinity)) throw new RangeError(`the content is longer than ${size} bytes`)
+
     await piped
     if (init.queue !== undefined) await writeInSlices(reply, chunk, init.queue)
     else if (chunk.length < LARGE_BYTES && !reply.raw.writableNeedDrain) reply.raw.write(Buffer.from(chunk))
     else await writeAndRelease(reply, chunk)
   }
+
   const send = async (): Promise<void> => {
     await pump(reply, body, { iterator, first, write })
     if (bytes < Number(size ?? 0)) throw new RangeError(`the content is shorter than ${size} bytes`)
     if (trailers !== undefined) reply.raw.addTrailers(trailers())
     body.end()
   }
+
   reply.code(status).headers(headers)
   // Only a response in chunks can have trailers.
   if (size !== undefined) reply.removeHeader('trailer')
@@ -293,6 +305,7 @@ async function writeAndRelease(reply: FastifyReply, chunk: Uint8Array): Promise<
     reply.raw.destroy()
     resolve()
   })
+
   reply.raw.write(chunk, () => {
     release(chunk)
     resolve()
@@ -317,6 +330,7 @@ async function pump<Item>(
 ): Promise<void> {
   const { signal } = reply.request.abortController
   reply.onClose(() => body.destroy())
+
   try {
     let isOver = await takeTurn()
     for (let next = await first; next.done !== true; next = await iterator.next()) {

@@ -19,7 +19,7 @@ export type BodyCall = Pick<Call, 'headers' | 'raw' | 'settings' | 'signal'>
 /**
  * The parts of a multipart body.
  *
- * @throws {InvalidRequestError} for another content type.
+ * @throws {InvalidRequestError} when the body has another content type.
  */
 export function bodyParts(call: BodyCall, chunks: AsyncIterable<Uint8Array> = bodyChunks(call)): AsyncGenerator<Part> {
   return multipartParts(chunks, boundaryOf(call.headers['content-type']), { maxParts: call.settings.maxUploadParts })
@@ -28,7 +28,7 @@ export function bodyParts(call: BodyCall, chunks: AsyncIterable<Uint8Array> = bo
 /**
  * Joins the chunks of a small body or part.
  *
- * @throws {InvalidRequestError} with `tooLarge` for more than `maxBytes`.
+ * @throws {InvalidRequestError} when the chunks have more than `maxBytes`. Its message is `tooLarge`.
  */
 export async function readWhole(
   chunks: AsyncIterable<Uint8Array>,
@@ -46,13 +46,22 @@ export async function readWhole(
   return Buffer.concat(all)
 }
 
+/**
+ * Yields the chunks of the body.
+ *
+ * @throws {InvalidRequestError} when the body ends early, or the sender is silent for `uploadIdleMs`.
+ * @throws {TooLargeError} when the body has more than `maxUploadBytes`.
+ */
 export async function* bodyChunks(call: BodyCall): AsyncGenerator<Uint8Array> {
   const { raw: stream, settings, signal } = call
-  for (let bytes = 0; !stream.readableEnded;) {
+
+  let bytes = 0
+  while (!stream.readableEnded) {
     signal.throwIfAborted()
     if (stream.errored !== null || stream.destroyed) {
       throw stream.errored ?? new InvalidRequestError('the upload ended early; repeat it')
     }
+
     for (const chunk of await readChunks(call)) {
       signal.throwIfAborted()
       bytes += chunk.length
@@ -72,18 +81,22 @@ function readChunks({ raw: stream, settings: { uploadIdleMs }, signal }: BodyCal
   const { promise, resolve, reject } = Promise.withResolvers<readonly Uint8Array[]>()
   const chunks: Uint8Array[] = []
   let bytes = 0
+
   const finish = (): void => resolve(chunks)
   const onData = (chunk: Uint8Array): void => {
-    if (chunks.push(chunk) === 1) setImmediate(finish)
+    if (chunks.length === 0) setImmediate(finish)
+    chunks.push(chunk)
     bytes += chunk.length
     if (bytes >= MAX_AHEAD_BYTES) stream.pause()
   }
   const onAbort = (): void => reject(signal.reason)
   const onIdle = (): void =>
     reject(new InvalidRequestError(`no data arrived for ${uploadIdleMs} ms; repeat the upload`))
+
   const timer = setTimeout(onIdle, uploadIdleMs)
   signal.addEventListener('abort', onAbort)
   stream.on('data', onData).on('end', finish).on('close', finish).on('error', finish).resume()
+
   return promise.finally(() => {
     clearTimeout(timer)
     signal.removeEventListener('abort', onAbort)

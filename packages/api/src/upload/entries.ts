@@ -12,7 +12,13 @@ import { entryOfPart, parsePartHead } from './part-head.ts'
 const MAX_PATH_BYTES = 4096
 const MAX_DIRECTORIES = 1_000_000
 
-/** @param unnamed - the path for the first, second, … part without a name. Undefined: such a part is refused. */
+/**
+ * Yields an entry for each part, and for each directory above it.
+ *
+ * @param unnamed - gives the path for the first, second, … part without a name. Without it, such a part is refused.
+ * @throws {InvalidRequestError} when a path is unsafe or conflicts with another path, or there are too many
+ *   directories.
+ */
 export async function* entriesFromParts(
   parts: AsyncIterable<Part>,
   unnamed?: (number: number) => string,
@@ -20,14 +26,17 @@ export async function* entriesFromParts(
   const directories = new Set<string>()
   const files = new Set<string>()
   let unnamedCount = 0
+
   for await (const { headers, body: content } of parts) {
     const head = parsePartHead(headers)
     const { fileName, type, attributes } = head
     const needsName = !fileName && unnamed !== undefined
     if (needsName) unnamedCount += 1
     const path = needsName ? unnamed(unnamedCount) : pathOf(fileName)
+
     const isDirectory = type === 'application/x-directory'
-    for (const directory of directoriesOf(path, isDirectory)) {
+    const parents = parentsOf(path)
+    for (const directory of isDirectory ? [...parents, path] : parents) {
       if (directories.has(directory)) continue
       if (directories.size >= MAX_DIRECTORIES) throw new InvalidRequestError(`more than ${MAX_DIRECTORIES} directories`)
       if (files.has(directory)) throw new InvalidRequestError(`${directory} is a file and a directory in this upload`)
@@ -35,6 +44,7 @@ export async function* entriesFromParts(
       yield directory === path ? { path, attributes } : { path: directory }
     }
     if (isDirectory) continue
+
     if (directories.has(path)) throw new InvalidRequestError(`${path} is a file and a directory in this upload`)
     if (path !== '' && !path.includes('/')) {
       if (files.has(path)) throw new InvalidRequestError(`two files of this upload are named ${path}; rename one`)
@@ -44,15 +54,15 @@ export async function* entriesFromParts(
   }
 }
 
-function directoriesOf(path: string, itself: boolean): string[] {
-  const parents = Array.from(path.matchAll(/\//gu), ({ index }) => path.slice(0, index))
-  return itself ? [...parents, path] : parents
+function parentsOf(path: string): string[] {
+  return Array.from(path.matchAll(/\//gu), ({ index }) => path.slice(0, index))
 }
 
 function pathOf(written: string | undefined): string {
   if (written === undefined) {
     throw new InvalidRequestError('a part of the upload has no filename; send each file with its name')
   }
+
   const path = written.replace(/^\/+/u, '').replace(/(?<!\/)\/+$/u, '')
   const hasWrongName = path.split('/').some((name) => name === '' || name === '.' || name === '..')
   if (!hasWrongName && !path.includes('\0') && Buffer.byteLength(path) <= MAX_PATH_BYTES) return path

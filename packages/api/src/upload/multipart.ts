@@ -30,7 +30,11 @@ const MAX_PREAMBLE_BYTES = 65_536
 /** The values of each header, with one character for each byte. */
 type RawHeaders = Readonly<Record<string, readonly string[]>>
 
-/** @throws {InvalidRequestError} when the content type is not multipart/form-data with a boundary. */
+/**
+ * Returns the boundary from the header `Content-Type`.
+ *
+ * @throws {InvalidRequestError} when the content type is not multipart/form-data with a boundary.
+ */
 export function boundaryOf(contentType: string | undefined): string {
   const match = /^multipart\/form-data\s*;(?:.*;)?\s*boundary=(?:"([^"]+)"|([^\s;]+))/iu.exec(contentType ?? '')
   const boundary = match?.[1] ?? match?.[2]
@@ -53,6 +57,7 @@ export async function* multipartParts(
   const chunks = source[Symbol.asyncIterator]()
   const queue: { readonly stream: Readable; headers?: RawHeaders }[] = []
   let isComplete = false
+
   // With this buffer size, the parser never pauses: `write()` parses the whole chunk at once.
   const config = { boundary, partHwm: 2 ** 30 }
   const parser = new Dicer(config)
@@ -68,14 +73,11 @@ export async function* multipartParts(
     queue.push(part)
   })
 
-  /**
-   * Parses the next chunk.
-   *
-   * @returns its size in bytes.
-   */
+  /** Parses the next chunk, and returns its size in bytes. */
   const feed = async (): Promise<number> => {
     const next = await chunks.next()
     if (next.done === true) throw new InvalidRequestError('the upload ended before its closing boundary; send it again')
+
     try {
       parser.write(next.value)
     } catch (error) {
@@ -93,12 +95,15 @@ export async function* multipartParts(
         if (bytes > MAX_PREAMBLE_BYTES) throw malformed('no boundary found')
       }
       if (count >= maxParts) throw new InvalidRequestError(`the upload has more than ${maxParts} parts`)
+
       const { stream, headers } = queue[0]
       queue.shift()
       const body = readPart(stream, feed)
       // Without `return`, a reader that stops early does not end the body, so the rest can be skipped.
       yield { headers: decodeHeaders(headers), body: { [Symbol.asyncIterator]: () => ({ next: () => body.next() }) } }
-      while ((await body.next()).done !== true);
+      while ((await body.next()).done !== true) {
+        // Skips the unread rest of the part.
+      }
     }
   } finally {
     await chunks.return?.()
@@ -132,6 +137,7 @@ async function* readPart(stream: Readable, feed: () => Promise<unknown>): AsyncG
       yield chunk
       continue
     }
+
     // A stream reports its end in the tick after the last read.
     await new Promise((resolve) => process.nextTick(resolve))
     if (stream.readableEnded) return

@@ -28,6 +28,7 @@ export async function entryOfPart(
 ): Promise<AddEntry> {
   if (type === 'application/x-directory') return { path, attributes }
   if (type !== 'application/symlink') return { path, content, attributes }
+
   const tooLong = `the target of the symbolic link ${path} has more than ${MAX_SYMLINK_BYTES} bytes`
   return { path, linkTarget: pathFromBytes(await readWhole(content, MAX_SYMLINK_BYTES, tooLong)), attributes }
 }
@@ -39,22 +40,24 @@ export function parsePartHead(headers: ReadonlyMap<string, string>): PartHead {
   const [, name = ''] = /;\s*name="([^"]*)"/iu.exec(disposition) ?? []
   const fileName = quoted?.replaceAll(/\\(["\\])/gu, '$1') ?? bare
   const [type = ''] = (headers.get('content-type') ?? '').split(';')
+
   return {
-    fileName: fileName === undefined ? undefined : unescaped(fileName),
+    fileName: fileName === undefined ? undefined : decodeFileName(fileName),
     type: type.trim().toLowerCase(),
     attributes: attributesOf(name),
   }
 }
 
 /** IPFS clients encode file names like a query. Other clients do not encode them. */
-function unescaped(name: string): string {
+function decodeFileName(name: string): string {
   if (/%(?![\da-f]{2})/iu.test(name)) return name
+
   const latin1 = Buffer.from(pathToBytes(name.replaceAll('+', ' '))).toString('latin1')
   const bytes = latin1.replaceAll(/%(..)/gu, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
   return pathFromBytes(Buffer.from(bytes, 'latin1'))
 }
 
-/** @param name - the name of a part. Undefined if the name has no attributes. */
+/** Returns the date and the mode in the name of a part, or undefined if it has neither. */
 function attributesOf(name: string): FileAttributes | undefined {
   const query = new URLSearchParams(name.split('?')[1] ?? '')
   const field = (key: string, form: RegExp): string | undefined => form.exec(query.get(key) ?? '')?.[0]
@@ -63,6 +66,7 @@ function attributesOf(name: string): FileAttributes | undefined {
   // Clients in Go also send the type of the file in the mode.
   const goMode = Number.parseInt(field('mode', /^[0-7]{1,12}$/u) ?? '0', 8)
   if (mtime === undefined && goMode === 0) return undefined
+
   const mode = SPECIAL_MODE_BITS.reduce((bits, { posix, go }) => (goMode & go ? bits | posix : bits), goMode & 0o777)
   return {
     mtimeMs: Number(mtime ?? 0) * 1000,

@@ -29,7 +29,13 @@ type ListCall = Call<string, typeof PINS.pinMany.query>
 
 const MAX_REFUSED = 1000
 
-/** @param pinOptions - apply to all pins. */
+/**
+ * Pins the list in the body, and yields the progress with the refused lines.
+ *
+ * @param pinOptions - apply to all pins.
+ * @param resolve - finds the CID for a line with a path.
+ * @throws {InvalidRequestError} when the list ends early for one of the reasons above. Recorded pins stay.
+ */
 export async function* pinList(
   call: ListCall,
   pinOptions: Partial<PinOptions>,
@@ -42,38 +48,31 @@ export async function* pinList(
   const read = listedPinReader(pinOptions, { fallback: call.owner, forced }, (origin) => isOrigin(call, origin))
   /** Why the rest of the list is unreadable. It is thrown after the pins before it are recorded. */
   let failure = undefined as Error | undefined
-  let refused: PinListProgress['refused'][number][] = []
-  let refusedCount = 0
-  let last: Omit<PinListProgress, 'refused' | 'skipped'> = { recorded: 0, changed: 0, revision: 0 }
-  let skipped = 0
-  let hasNews = false
-  const refuse = (line: number, reason: string, cid?: CID): void => {
-    refused.push({ line, reason, ...(cid === undefined ? {} : { cid }) })
-    refusedCount += 1
-    hasNews = true
-  }
+  const reports = new ProgressReports()
+
   const refuseLine = (line: number, error: unknown): null => {
     signal.throwIfAborted()
     if (replace === true && dryRun !== true) {
       throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
     }
-    refuse(line, messageOf(error))
+    reports.refuse(line, messageOf(error))
     return null
   }
-  /**
-   * @returns null if the line is skipped or refused. Only a path needs a promise, which would slow down other lines.
-   */
+
+  /** Returns null for a skipped or refused line. Only a path gets a promise, which would slow down other lines. */
   const readLine = ({ text, line, isComplete }: Line): ListedPin | null | Promise<ListedPin | null> => {
     if (replace === true && !isComplete) {
       throw new InvalidRequestError(
         `nothing was unpinned, because the list may be cut off: line ${line} has no line break at its end; if the list is complete, add one`,
       )
     }
+    const { refusedCount } = reports
     if (refusedCount >= MAX_REFUSED) {
       throw new InvalidRequestError(
         `line ${line} and all after it were not read, because ${refusedCount} lines before it are wrong; correct the list and repeat the request`,
       )
     }
+
     try {
       const request = read(text)
       if (request !== null && 'path' in request) {
@@ -82,13 +81,13 @@ export async function* pinList(
           .catch((error: unknown) => refuseLine(line, error))
       }
       if (request !== null) return checkOwner(request, onlyOwner)
-      skipped += 1
-      hasNews = true
+      reports.skip()
     } catch (error) {
       refuseLine(line, error)
     }
     return null
   }
+
   const requests = async function* (): AsyncGenerator<ListedPin & { readonly line: number }> {
     const chunks = bodyChunks({ ...call, signal: AbortSignal.any([signal, reading.signal]) })
     try {
@@ -105,28 +104,53 @@ export async function* pinList(
       failure = error
     }
   }
-  /** Its refused lines are in the order of the list. */
-  const report = (): PinListProgress => {
-    const taken = refused.toSorted((a, b) => a.line - b.line)
-    refused = []
-    hasNews = false
-    return { ...last, skipped, refused: taken }
-  }
+
   try {
     for await (const progress of cluster.pinMany(requests(), options)) {
-      for (const { request, reason } of progress.refused) refuse(request.line, reason, request.cid)
+      for (const { request, reason } of progress.refused) reports.refuse(request.line, reason, request.cid)
+
       const { recorded, changed, revision, changes, pins, adoption } = progress
-      last = { recorded, changed, revision, ...(adoption && { adoption }) }
-      yield { ...report(), ...(changes && { changes }), ...(pins && { pins }) }
+      reports.totals = { recorded, changed, revision, ...(adoption && { adoption }) }
+      yield { ...reports.take(), ...(changes && { changes }), ...(pins && { pins }) }
     }
   } catch (error) {
-    if (hasNews) yield report()
+    if (reports.hasNews) yield reports.take()
     throw error
   } finally {
     reading.abort()
   }
-  if (hasNews) yield report()
+
+  if (reports.hasNews) yield reports.take()
   if (failure !== undefined) throw failure
+}
+
+/** Collects the refused and the skipped lines for the next report. */
+class ProgressReports {
+  totals: Omit<PinListProgress, 'refused' | 'skipped'> = { recorded: 0, changed: 0, revision: 0 }
+  /** The number of refused lines in the whole list. */
+  refusedCount = 0
+  /** Whether a line was refused or skipped since the last report. */
+  hasNews = false
+  readonly #refused: PinListProgress['refused'][number][] = []
+  #skipped = 0
+
+  refuse(line: number, reason: string, cid?: CID): void {
+    this.#refused.push({ line, reason, ...(cid && { cid }) })
+    this.refusedCount += 1
+    this.hasNews = true
+  }
+
+  skip(): void {
+    this.#skipped += 1
+    this.hasNews = true
+  }
+
+  /** Returns the totals, and the newly refused lines in the order of the list. */
+  take(): PinListProgress {
+    this.hasNews = false
+    const refused = this.#refused.splice(0).sort((a, b) => a.line - b.line)
+    return { ...this.totals, skipped: this.#skipped, refused }
+  }
 }
 
 function isOrigin({ cluster }: ListCall, origin: string): boolean {

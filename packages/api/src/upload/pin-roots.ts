@@ -42,10 +42,12 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
     const { path, placement, ...checks } = options ?? {}
     const { shards, ...placed } = placement ?? {}
     const paths = [root.source, path].filter((known) => known !== undefined)
+
     const { outcome } = await cluster.addVersion(
       { ...root, ...placed, mode: 'recursive' },
       { ...checks, paths, shards, holder: placement?.holders[0], actor, signal, defaultVisibility, isUpload: true },
     )
+
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)
     const pinned = { requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
     if (pin.shards === undefined) return { ...pinned, allocations: peersOf(pin) }

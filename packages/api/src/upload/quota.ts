@@ -16,7 +16,7 @@ export interface QuotaMeter extends Disposable {
   /**
    * Passes on chunks.
    *
-   * @throws {QuotaExceededError} when they are too many.
+   * @throws {QuotaExceededError} when the running uploads of the owner no longer fit into the quota.
    */
   count(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>
 }
@@ -25,10 +25,12 @@ export async function createQuotaMeter(cluster: Cluster, owner: string, options:
   await using view = await cluster.state({ signal: options.signal })
   const { bytes, maxBytes } = await view.usage(owner)
   if (maxBytes === null) return { count: (chunks) => chunks, [Symbol.dispose]: () => {} }
+
   const key = `${cluster.clusterStatus().peerId} ${owner}`
   const leftBytes = Math.max(0, maxBytes - bytes)
   let ownBytes = 0
   let hasEnded = false
+
   const add = (change: number): number => {
     const sum = (runningBytes.get(key) ?? 0) + change
     ownBytes += change
@@ -36,17 +38,21 @@ export async function createQuotaMeter(cluster: Cluster, owner: string, options:
     else runningBytes.set(key, sum)
     return sum
   }
+
   const refusal = (): QuotaExceededError => {
     const fitsAlone = ownBytes <= leftBytes + OVERHEAD_BYTES
-    const advice = fitsAlone ? 'wait for your other uploads, or ' : bytes === 0 ? '' : 'remove some pins, or '
+    const removal = bytes === 0 ? '' : 'remove some pins, or '
+    const advice = fitsAlone ? 'wait for your other uploads, or ' : removal
     return new QuotaExceededError(
       `the upload is too large for the quota of ${ownerToName(owner)}, which has ${bytesText(leftBytes)} of ${bytesText(maxBytes)} left; ${advice}ask an administrator for a larger quota`,
     )
   }
+
   const end = (): void => {
     hasEnded = true
     add(-ownBytes)
   }
+
   return {
     async *count(chunks) {
       for await (const chunk of chunks) {
