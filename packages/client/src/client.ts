@@ -74,6 +74,7 @@ export interface ClusterCalls {
    * Adds a running peer as a learner. It may become a voter when it has caught up. A write; needs the scope `admin`.
    *
    * @param address - such as `/ip4/10.0.0.2/tcp/9096/p2p/12D3KooW…`.
+   * @returns the description of the new member.
    * @throws {PeerUnreachableError} when no peer responds at the address.
    * @throws {RefusedError} when the peer belongs to another cluster.
    */
@@ -115,16 +116,19 @@ export interface ClusterCalls {
    * @throws {RefusedError} when the cluster has fewer peers than `min`.
    */
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<Written>
-  /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
+  /**
+   * Sets whether added content is private or public, unless its upload says so. Existing pins do not change. A write;
+   * needs the scope `admin`.
+   */
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
   /**
-   * Whether the content of a pin is public, also through another pin.
+   * Returns whether the content of a pin is public, and why. It may be public through another pin.
    *
    * @throws {NotFoundError} when the CID is not pinned.
    */
   visibility(what: PinInput, options?: ReadOptions & OwnerOption): Promise<ContentVisibility>
   /**
-   * Makes a pin public or private, and changes nothing else.
+   * Makes a pin public or private, and changes nothing else. Returns the changed pin. A write; needs the scope `pin`.
    *
    * @throws {NotFoundError} when the CID is not pinned.
    */
@@ -139,7 +143,8 @@ export interface ClusterCalls {
   /**
    * Asks the peer at this multiaddr who it is. It need not be a member. Needs the scope `admin`.
    *
-   * @throws {PeerUnreachableError} with the reason.
+   * @returns its id, its name and the id of its cluster.
+   * @throws {PeerUnreachableError} when no peer responds at the address. The message has the reason.
    */
   identify(address: string, options?: AbortOptions): Promise<PeerIdentity>
   /** Lists the invitations that still work, the oldest first. Needs the scope `admin`. */
@@ -164,7 +169,10 @@ export interface ClusterCalls {
   newSecret(options?: AbortOptions): Promise<Written>
   /** Ends the hold after a restore or a recovery, if there is one. A write; needs the scope `admin`. */
   resume(options?: AbortOptions): Promise<Written>
-  /** A backup file with all agreed state that this peer knows, at one revision. It contains keys. Needs no quorum. */
+  /**
+   * Yields the bytes of a backup file, with all agreed state that this peer knows at one revision. The file contains
+   * keys. Needs the scope `admin`, but no quorum.
+   */
   backup(options?: AbortOptions): AsyncIterable<Uint8Array>
   /**
    * Watches everything that happens in the cluster, on one connection. `watchCluster()` also reconnects.
@@ -183,8 +191,9 @@ export interface ClusterCalls {
   /** A liveness check: resolves if the process responds. Needs no token. */
   health(options?: AbortOptions): Promise<void>
   /**
-   * A readiness check: resolves if the peer is a member, has a leader and has applied all committed entries. Otherwise
-   * it throws the reason.
+   * A readiness check: resolves if the peer is a member, has a leader and has applied all committed entries.
+   *
+   * @throws {ApiError} with the code `ERR_NOT_READY` when it is not ready. Only a caller with access gets the reason.
    */
   ready(options?: AbortOptions): Promise<void>
 }
@@ -193,7 +202,7 @@ export interface ClusterCalls {
 export interface PinCalls {
   /**
    * Adds a request for a CID, or replaces the options of the caller's request with this CID and name. Resolves when a
-   * majority has it on disk. The peers fetch the content afterwards; see `status`. A write; needs the scope `pin`.
+   * majority has it on disk. The peers fetch the content afterwards; see `status`. A write; needs the scope `add`.
    *
    * @example
    *   const { pin } = await client.pin('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4', {
@@ -202,6 +211,7 @@ export interface PinCalls {
    *
    * @param what - a CID, a name, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path once, and pins
    *   its CID.
+   * @returns the recorded pin, the id of the request, and the revision of the change.
    * @throws {CommitOutcomeUnknownError} when the pin may have been recorded. Repeat the call.
    * @throws {RefusedError} when the cluster cannot keep the pin, for example with too few peers.
    * @throws {NotFoundError} when the path does not exist.
@@ -233,6 +243,7 @@ export interface PinCalls {
    *   await client.unpin(cid)
    *
    * @param what - a CID or a path, as for `pin`. Or one version: `NAME@VERSION`, or a name that has only one.
+   * @returns the removed pin, and the revision of the change.
    * @throws {NotFoundError} when the CID is not pinned.
    * @throws {CommitOutcomeUnknownError} when the pin may have been removed. Repeat the call.
    * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` does not match.
@@ -258,7 +269,7 @@ export interface PinCalls {
   /** Counts the pins that match the filters. Without a filter, this reads no pins. */
   countPins(options?: ReadOptions & PinFilters): Promise<number>
   /**
-   * Reads one pin.
+   * Returns one pin, the log index of its last change, and the revision of the read.
    *
    * @throws {NotFoundError} when the CID is not pinned.
    */
@@ -282,12 +293,10 @@ export interface PinCalls {
    *   for await (const { cid } of client.statusAll({ filter: ['error'] })) console.log(`${cid} has failed`)
    */
   statusAll(options?: StatusOptions): AsyncIterable<GlobalPinInfo>
-  /**
-   * Lets the peers retry a failed pin now. Returns the status without waiting for the content. Needs the scope `pin`.
-   */
+  /** Lets the peers retry a failed pin now, and returns its status without waiting. Needs the scope `add`. */
   recover(what: PinInput, options?: AbortOptions & OwnerOption & { readonly local?: boolean }): Promise<GlobalPinInfo>
   /**
-   * Lets the peers look for the content of up to 512 pins now. With `dryRun`, it only asks.
+   * Lets the peers look for the content of up to 512 pins now. With `dryRun`, it only asks. Needs the scope `add`.
    *
    * @param options.shards - in the result, each sharded pin is followed by its shards without a copy.
    * @returns the CIDs that have no verified copy yet.
@@ -296,7 +305,7 @@ export interface PinCalls {
     pins: readonly PinInput[],
     options?: AbortOptions & OwnerOption & { readonly dryRun?: boolean; readonly shards?: boolean },
   ): Promise<readonly CID[]>
-  /** Like `recover`, for all failed pins. Needs the scope `pin`. */
+  /** Like `recover`, for all failed pins. Needs the scope `add`. */
   recoverAll(options?: AbortOptions & { readonly local?: boolean }): Operation<GlobalPinInfo>
 }
 
@@ -304,7 +313,7 @@ export interface PinCalls {
 export interface ContentCalls {
   /**
    * Uploads files and directories while it reads them, and pins each top-level entry. Reports the CID of every entry. A
-   * top-level entry is reported once it is pinned. A write; needs the scope `pin`.
+   * top-level entry is reported once it is pinned. A write; needs the scope `add`.
    *
    * @example
    *   const [file] = await client.add([{ path: 'hello.txt', content: 'hello' }])
@@ -321,7 +330,7 @@ export interface ContentCalls {
   add(entries: AddSource, options?: ClientAddOptions): Operation<AddedRoot>
   /**
    * Stores the blocks of one CAR file, and pins its roots. This costs the peer less than `add` with `format: 'car'`.
-   * Needs the scope `pin`.
+   * Needs the scope `add`.
    *
    * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may
    * delete them. Give all these files one `uploadId`. Otherwise new pins by CID wait while this peer is off, for up to
@@ -339,7 +348,7 @@ export interface ContentCalls {
   ): Operation<AddedRoot>
   /**
    * For each CID, in order: whether the IPFS node of this peer stores its whole DAG, without known damage. Use it to
-   * upload only what is missing. Kubo reads each DAG for this. Needs the scope `pin`.
+   * upload only what is missing. Kubo reads each DAG for this. Needs the scope `add`.
    */
   has(cids: readonly CidInput[], options?: HasOptions): Promise<readonly boolean[]>
   /**
@@ -384,7 +393,8 @@ export interface ContentCalls {
 }
 
 /**
- * A typed client of the HTTP API. A method needs the scope `read`, unless its comment names another scope.
+ * A typed client of the HTTP API. A method needs the scope `read`, unless its comment names another scope. The scope
+ * `pin` includes `read` and `add`, and `admin` includes all scopes.
  *
  * Errors of the API have the classes of `@pinset/interface`, or else `ApiError`. Each has a `code` and the HTTP
  * `status`. Besides the errors in its comment, every method that sends a request can throw:

@@ -30,7 +30,7 @@ import type {
   ResponseHeaders,
 } from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
-import { carUpload, encodedList, multipartUpload, streamUpload } from './uploads.ts'
+import { carUpload, encodeList, multipartUpload, streamUpload } from './uploads.ts'
 import type { UserCalls } from './user-calls.ts'
 
 type PinRoute<Query extends Options> = RouteDefinition<string, Query, null, Pin>
@@ -53,6 +53,7 @@ export function createClient(init: ClientInit): PinsetClient {
       `${JSON.stringify(init.url)} is not the URL of an API; write it like http://127.0.0.1:9094`,
     )
   }
+
   const fetch = init.fetch ?? globalThis.fetch.bind(globalThis)
   const http = new Http({ url, authorization, fetch, timeoutMs: init.timeoutMs ?? DEFAULT_TIMEOUT_MS })
   return {
@@ -96,6 +97,7 @@ function clusterCalls(http: Http): ClusterCalls {
     async setVisibility(what, visibility, options) {
       const { cid, request } = await findWhole(http, what, { ...options, isChange: true })
       if (request === undefined) return await http.value(REST.setVisibility, { ...options, cid, visibility })
+
       await http.call(REST.changeRequest, { ...options, id: request.id, visibility })
       return await http.value(REST.getPin, { ...options, cid })
     },
@@ -110,15 +112,18 @@ function clusterCalls(http: Http): ClusterCalls {
     resume: (options) => http.write(REST.resume, options),
     newSecret: (options) => http.write(REST.newSecret, options),
     async *events(options) {
+      // The changes of one revision are passed on together, so a broken connection cannot split a revision.
       const held: ClusterEvent[] = []
       for await (const event of http.lines(REST.events, options)) {
         held.push(event)
         if (!('more' in event && event.more)) yield* held.splice(0)
       }
-      throw new ApiUnreachableError(`the API at ${http.url} has ended the stream of events; follow again`, false)
+      throw new ApiUnreachableError(`the API at ${http.url} has ended the stream of events; connect again`, false)
     },
     health: (options) => http.value(REST.health, options),
-    ready: async (options) => void (await http.value(REST.ready, options)),
+    async ready(options) {
+      await http.value(REST.ready, options)
+    },
   }
 }
 
@@ -140,7 +145,12 @@ function pinCalls(http: Http): PinCalls {
       const found = isAddress(what) ? undefined : await find(http, what, { ...options, owner: pinOptions?.owner })
       const content = found?.path ? `/ipfs/${found.cid.toString()}/${found.path}` : (found?.cid ?? what)
       const [endpoint, address] = chooseEndpoint(content, REST.pin, REST.pinIpfsPath, REST.pinIpnsPath)
-      const { value, revision, headers } = await http.call(endpoint, { ...chosen(pinOptions), ...options, ...address })
+
+      const { value, revision, headers } = await http.call(endpoint, {
+        ...pinInput(pinOptions),
+        ...options,
+        ...address,
+      })
       return {
         pin: value,
         modifiedIndex: readInteger(headers, 'x-pinset-modified-index'),
@@ -150,9 +160,9 @@ function pinCalls(http: Http): PinCalls {
       }
     },
     pinMany(list, pinOptions, options) {
-      const input = { ...chosen(pinOptions), ...options, owner: options?.owner }
+      const input = { ...pinInput(pinOptions), ...options, owner: options?.owner }
       return createOperation(
-        http.lines(REST.pinMany, input, () => streamUpload('application/octet-stream', encodedList(list))),
+        http.lines(REST.pinMany, input, () => streamUpload('application/octet-stream', encodeList(list))),
       )
     },
     exportRequests: (options) => http.lines(REST.exportRequests, options),
@@ -161,6 +171,7 @@ function pinCalls(http: Http): PinCalls {
       if (found !== undefined && found.versions.length > 1 && !found.hasNumber) {
         throw new InvalidRequestError(`${what.toString()} has several versions; write NAME@VERSION, or use prune()`)
       }
+
       const requestId = found?.request?.id ?? options?.requestId
       const [endpoint, address] = chooseEndpoint(found?.cid ?? what, REST.unpin, REST.unpinIpfsPath, REST.unpinIpnsPath)
       const { value: pin, revision } = await http.call(endpoint, { ...options, ...address, requestId })
@@ -197,6 +208,7 @@ function requestCalls(http: Http): RequestCalls {
   return {
     requests({ limit, ...filters } = {}) {
       if (filters.name !== '') return http.lines(REST.requests, { ...filters, limit })
+
       // For the API, an empty option is a missing one. So it sends the requests with a name too.
       const unnamed = async function* (): AsyncGenerator<ListedRequest> {
         for await (const request of http.lines(REST.requests, filters)) {
@@ -207,6 +219,7 @@ function requestCalls(http: Http): RequestCalls {
     },
     async *names({ after, ...filters } = {}) {
       if (filters.cids?.length === 0) return
+
       const afterName = after && (after.name === '' ? after.cid.toString() : `${after.owner}/${after.name}`)
       yield* http.lines(REST.names, { ...filters, afterName })
     },
@@ -250,7 +263,7 @@ function contentCalls(http: Http): ContentCalls {
       for (let at = 0; at < cids.length; at += MAX_CIDS_ASKED) {
         // Version 1 is faster to write and to parse.
         const body = { cids: cids.slice(at, at + MAX_CIDS_ASKED).map((cid) => toCid(cid).toV1()) }
-        const { has } = await only(http.lines(REST.has, options, body))
+        const { has } = await readSingle(http.lines(REST.has, options, body))
         if (has.length !== body.cids.length) throw new CorruptError('the response of the API lacks some CIDs')
         results.push(...has)
       }
@@ -270,31 +283,35 @@ function contentCalls(http: Http): ContentCalls {
       }
       yield* http.bytes(REST.file, { ...(await contentInput(http, what, options)), format, onHeaders })
     },
-    async link(what, { path: below = '', ...options } = {}) {
-      const isRequest = typeof what === 'object' && 'id' in what
-      const { cid, path, request } = isRequest ? { ...what, path: '', request: what } : await find(http, what, options)
-      const [shared] = request
-        ? [request]
-        : await Array.fromAsync(http.lines(REST.requests, { ...options, cid, limit: 1 }))
-      if (shared === undefined) throw new NotFoundError(`${cid.toString()} is not pinned; give a pin and a path in it`)
-      const link = await http.value(REST.link, {
-        ...options,
-        id: shared.id,
-        path: [path, below].filter(Boolean).join('/'),
-      })
-      // The API serves links too.
-      const isClosed = link.gateway === '' || (isLocal(link.gateway) && !isLocal(http.url))
-      return `${isClosed ? http.url : link.gateway}${link.path}`
-    },
+    link: (what, options) => createSignedUrl(http, what, options),
     // Read as a stream, because streams have no time limit.
-    collectGarbage: (options) => only(http.lines(REST.collectGarbage, options)),
+    collectGarbage: (options) => readSingle(http.lines(REST.collectGarbage, options)),
     verifyContent: async (pins, options) =>
-      only(http.lines(REST.verifyContent, { ...options, cids: await findCids(http, pins, options) })),
+      readSingle(http.lines(REST.verifyContent, { ...options, cids: await findCids(http, pins, options) })),
   }
 }
 
+async function createSignedUrl(
+  http: Http,
+  what: PinInput | ListedRequest,
+  { path: below = '', ...options }: Parameters<ContentCalls['link']>[1] = {},
+): Promise<string> {
+  const isRequest = typeof what === 'object' && 'id' in what
+  const found = isRequest ? { cid: what.cid, path: '', request: what } : await find(http, what, options)
+  const { cid } = found
+  const request = found.request ?? (await Array.fromAsync(http.lines(REST.requests, { ...options, cid, limit: 1 })))[0]
+  if (request === undefined) throw new NotFoundError(`${cid.toString()} is not pinned; give a pin and a path in it`)
+
+  const path = [found.path, below].filter(Boolean).join('/')
+  const signed = await http.value(REST.link, { ...options, id: request.id, path })
+
+  // The API serves signed URLs too, so it can replace a gateway that this client cannot reach.
+  const isClosed = signed.gateway === '' || (isLocal(signed.gateway) && !isLocal(http.url))
+  return `${isClosed ? http.url : signed.gateway}${signed.path}`
+}
+
 /** For a new request, null means that the option is not chosen. So these options are not sent. */
-function chosen(options: ClientPinOptions = {}): Input<string, typeof REST.pin.query> {
+function pinInput(options: ClientPinOptions = {}): Input<string, typeof REST.pin.query> {
   return {
     ...options,
     expireAtMs: options.expireAtMs ?? undefined,
@@ -305,7 +322,16 @@ function chosen(options: ClientPinOptions = {}): Input<string, typeof REST.pin.q
 
 function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add.query> {
   const { pin, format, allowEmpty, expectedBytes, noPin, uploadId, signal } = options
-  return { ...chosen(pin), ...chosenUnixfsOptions(options), format, allowEmpty, expectedBytes, noPin, uploadId, signal }
+  return {
+    ...pinInput(pin),
+    ...chosenUnixfsOptions(options),
+    format,
+    allowEmpty,
+    expectedBytes,
+    noPin,
+    uploadId,
+    signal,
+  }
 }
 
 function find(http: Http, what: PinInput, options?: FindOptions): Promise<FoundPin> {
@@ -316,7 +342,7 @@ function find(http: Http, what: PinInput, options?: FindOptions): Promise<FoundP
   )
 }
 
-/** Refuses a path. */
+/** Like `find`, but refuses a path below the pin. */
 async function findWhole(http: Http, what: PinInput, options?: FindOptions): Promise<FoundPin> {
   const found = await find(http, what, options)
   if (found.path !== '') throw new UnknownNameError({ kind: 'name', name: what.toString() })
@@ -349,7 +375,7 @@ async function contentInput(http: Http, what: PinInput, options: ContentOptions 
 const isAddress = (what: PinInput): boolean => typeof what !== 'string' || /^\/ip[fn]s\//u.test(what)
 const isLocal = (url: string): boolean => isLoopback(new URL(url).hostname)
 
-async function only<Value>(values: AsyncIterable<Value>): Promise<Value> {
+async function readSingle<Value>(values: AsyncIterable<Value>): Promise<Value> {
   // Read to the end, so that the connection can be used again.
   const [first] = await Array.fromAsync(values)
   if (first !== undefined) return first

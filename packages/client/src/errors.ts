@@ -17,6 +17,7 @@ export class ApiError extends Error implements FailureFields {
   readonly code: string
   /** With `ERR_CONFLICT`: the current index of the pin. */
   readonly modifiedIndex: number | null
+
   constructor(message: string, init: FailureFields & { readonly modifiedIndex?: number | null }) {
     super(message)
     this.status = init.status
@@ -29,8 +30,9 @@ export class ApiError extends Error implements FailureFields {
 export class ApiUnreachableError extends Error {
   override readonly name = 'ApiUnreachableError'
   readonly code = 'ERR_API_UNREACHABLE'
-  /** False: the request was not sent, so repeating it is safe. */
+  /** False: the request was a read, or was not sent. So it is safe to repeat it. */
   readonly mayHaveTakenEffect: boolean
+
   constructor(message: string, mayHaveTakenEffect: boolean, options?: ErrorOptions) {
     super(message, options)
     this.mayHaveTakenEffect = mayHaveTakenEffect
@@ -88,6 +90,7 @@ function adviceFor(code: string, url: string): string | null {
   if (UNTRUSTED.test(code)) {
     return 'this machine does not trust its certificate; set NODE_EXTRA_CA_CERTS to the file of the certificate'
   }
+
   if (code !== 'ECONNREFUSED') return null
   return isLoopback(new URL(url).hostname)
     ? 'no peer runs there; run `pinset up` there, with an invitation if you have a cluster'
@@ -95,32 +98,40 @@ function adviceFor(code: string, url: string): string | null {
 }
 
 /** Explains an error of `fetch`: which API, why, and whether the request was sent. */
-export function unreachable(url: string, error: unknown, write: boolean): Error {
+export function explainUnreachable(url: string, error: unknown, isWrite: boolean): Error {
   if (error instanceof Error && (error.name === 'AbortError' || error.name === 'TimeoutError')) return error
+
   const { code, message } = innermost(error)
   const reason = code === '' ? message : code
-  const sent = !NEVER_SENT.has(code) && !UNTRUSTED.test(code) && !NOT_TLS.test(code)
+  const wasSent = !NEVER_SENT.has(code) && !UNTRUSTED.test(code) && !NOT_TLS.test(code)
+  const mayHaveTakenEffect = wasSent && isWrite
+
   const mayBeTls = (code === 'UND_ERR_SOCKET' || code === 'ECONNRESET') && url.startsWith('http:')
   const repeat = mayBeTls
     ? 'repeat the request; if the peer uses encryption, begin the address with https://'
     : 'check the address and repeat the request'
-  const text = `the API at ${url} did not answer (${reason}): ${adviceFor(code, url) ?? (sent && write ? MAY_HAVE_TAKEN_EFFECT : repeat)}`
-  return new ApiUnreachableError(text, sent && write, { cause: error })
+  const advice = adviceFor(code, url) ?? (mayHaveTakenEffect ? MAY_HAVE_TAKEN_EFFECT : repeat)
+
+  const text = `the API at ${url} did not answer (${reason}): ${advice}`
+  return new ApiUnreachableError(text, mayHaveTakenEffect, { cause: error })
 }
 
 /** Explains an error while reading a response that has begun. */
-export function cutShort(url: string, error: unknown, write: boolean): Error {
+export function explainIncomplete(url: string, error: unknown, isWrite: boolean): Error {
   if (error instanceof Error && (error.name === 'AbortError' || error.name === 'TimeoutError')) return error
-  const advice = write
+
+  const advice = isWrite
     ? MAY_HAVE_TAKEN_EFFECT
     : 'the log of that peer says why; repeat the request, or ask another peer'
-  return new ApiUnreachableError(`the API at ${url} did not finish its response: ${advice}`, write, { cause: error })
+  return new ApiUnreachableError(`the API at ${url} did not finish its response: ${advice}`, isWrite, { cause: error })
 }
 
+/** Returns the code and the message of the deepest cause, because `fetch` wraps the errors of the system. */
 function innermost(error: unknown): { code: string; message: string } {
   let current = error as Partial<Record<'code' | 'message' | 'cause' | 'errors', unknown>>
   let code = ''
   let message = String(error)
+
   for (let depth = 0; depth < 8 && typeof current === 'object' && current !== null; depth += 1) {
     if (typeof current.code === 'string') code = current.code
     if (typeof current.message === 'string' && current.message !== '') message = current.message

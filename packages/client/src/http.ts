@@ -11,7 +11,7 @@ import { CorruptError, InvalidRequestError, messageOf, type WriteOptions, type W
 import { attempt, type Line, readLineBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { cutShort, errorFromResponse, unreachable } from './errors.ts'
+import { errorFromResponse, explainIncomplete, explainUnreachable } from './errors.ts'
 import type { CidInput, Fetch, Reply, ResponseHeaders } from './options.ts'
 import { prepareBody, type Upload } from './uploads.ts'
 
@@ -77,12 +77,13 @@ export class Http {
       deadline.abort(new DOMException(`no response within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
     }, this.#init.timeoutMs)
     const signal = input?.signal === undefined ? deadline.signal : AbortSignal.any([input.signal, deadline.signal])
+
     try {
-      const res = await this.#send(endpoint, { ...input, signal }, toUpload(endpoint, body))
-      const text = await this.#text(res, endpoint)
+      const reply = await this.#send(endpoint, { ...input, signal }, toUpload(endpoint, body))
+      const text = await this.#text(reply, endpoint)
       const { response } = endpoint
-      const value = response.kind === 'json' ? valueOf(response.format, parsed(text)) : undefined
-      return { value: value as Item, revision: readInteger(res.headers, 'x-pinset-revision'), headers: res.headers }
+      const value = response.kind === 'json' ? valueOf(response.format, parseJson(text)) : undefined
+      return { value: value as Item, revision: readInteger(reply.headers, 'x-pinset-revision'), headers: reply.headers }
     } finally {
       clearTimeout(timer)
     }
@@ -148,8 +149,8 @@ export class Http {
   }
 
   async *#lineBatches(endpoint: RouteDefinition, input: Settings, upload?: Upload): AsyncGenerator<readonly Line[]> {
-    const res = await this.#send(endpoint, input, upload, { 'x-pinset-stream-errors': 'inline' })
-    yield* readLineBatches(this.#chunks(res, endpoint), {
+    const reply = await this.#send(endpoint, input, upload, { 'x-pinset-stream-errors': 'inline' })
+    yield* readLineBatches(this.#chunks(reply, endpoint), {
       maxCharacters: MAX_LINE_CHARACTERS,
       toError: (problem) => new CorruptError(`the response of ${endpoint.path} is invalid: ${problem}`),
     })
@@ -167,9 +168,10 @@ export class Http {
     const values: Values = { ...input }
     const address = `${url}${pathOf(endpoint, values)}${queryText(endpoint, values)}`
     const body = upload && (await prepareBody(upload, signal))
-    let res: Reply
+
+    let reply: Reply
     try {
-      res = await this.#init.fetch(address, {
+      reply = await this.#init.fetch(address, {
         method: endpoint.method,
         headers: {
           ...(upload && { 'content-type': upload.type }),
@@ -185,36 +187,39 @@ export class Http {
         ...(signal && { signal }),
       })
     } catch (error) {
-      throw unreachable(url, error, isWrite(endpoint))
+      throw explainUnreachable(url, error, isWrite(endpoint))
     }
-    if (!res.ok) throw await this.#failure(res, endpoint)
-    input.onHeaders?.(res.headers)
-    return res
+
+    if (!reply.ok) throw await this.#failure(reply, endpoint)
+    input.onHeaders?.(reply.headers)
+    return reply
   }
 
-  async #failure(res: Reply, endpoint: RouteDefinition): Promise<Error> {
-    const text = await this.#text(res, endpoint)
-    const { status, statusText, headers } = res
+  async #failure(reply: Reply, endpoint: RouteDefinition): Promise<Error> {
+    const text = await this.#text(reply, endpoint)
+    const { status, statusText, headers } = reply
     const problem =
       status === 413
         ? 'refuses a request of this size (413); raise the limit of its proxy, such as client_max_body_size in nginx'
         : `does not answer like the API of a peer, which usually has port 9094: ${text.slice(0, 1000) || `${status} ${statusText}`}`
     const message = messageIn(text) ?? `${this.#init.url} ${problem}`
+
     const index = headers.get('x-pinset-modified-index')
     return errorFromResponse(status, headers.get('x-pinset-error'), message, index === null ? null : Number(index))
   }
 
-  async #text(res: Reply, endpoint: RouteDefinition): Promise<string> {
+  async #text(reply: Reply, endpoint: RouteDefinition): Promise<string> {
     try {
-      return await res.text()
+      return await reply.text()
     } catch (error) {
-      throw cutShort(this.#init.url, error, isWrite(endpoint))
+      throw explainIncomplete(this.#init.url, error, isWrite(endpoint))
     }
   }
 
-  async *#chunks(res: Reply, endpoint: RouteDefinition): AsyncGenerator<Uint8Array> {
-    if (res.body === null) return
-    const reader = res.body.getReader()
+  async *#chunks(reply: Reply, endpoint: RouteDefinition): AsyncGenerator<Uint8Array> {
+    if (reply.body === null) return
+
+    const reader = reply.body.getReader()
     try {
       for (;;) {
         const idleTimer =
@@ -224,7 +229,7 @@ export class Http {
         yield value
       }
     } catch (error) {
-      throw cutShort(this.#init.url, error, isWrite(endpoint))
+      throw explainIncomplete(this.#init.url, error, isWrite(endpoint))
     } finally {
       await reader.cancel().catch(() => {})
     }
@@ -240,7 +245,11 @@ function isWrite({ method }: RouteDefinition): boolean {
   return method !== 'GET'
 }
 
-/** IPFS Cluster does not send the headers of Pinset. The result is then 0. */
+/**
+ * Returns the number in a header, or 0 if the header is missing. IPFS Cluster does not send the headers of Pinset.
+ *
+ * @throws {CorruptError} when the header is not an integer.
+ */
 export function readInteger(headers: ResponseHeaders, name: string): number {
   const value = Number(headers.get(name) ?? 0)
   if (!Number.isSafeInteger(value)) {
@@ -252,19 +261,19 @@ export function readInteger(headers: ResponseHeaders, name: string): number {
 function toUpload({ body: format }: RouteDefinition, body: unknown): Upload | undefined {
   if (format === null) return undefined
   if (format === 'upload') return (body as () => Upload)()
-  return { type: 'application/json', body: JSON.stringify(written('the body is wrong', format, body)) }
+  return { type: 'application/json', body: JSON.stringify(writeValue('the body is wrong', format, body)) }
 }
 
 function pathOf({ path }: RouteDefinition, values: Values): string {
   return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: keyof typeof PATH_PARAMETERS) =>
     part === '*'
-      ? encodedPath(String(values['*']))
+      ? encodePath(String(values['*']))
       : encodeURIComponent(PATH_PARAMETERS[name].write(values[name] as never)),
   )
 }
 
 /** Encodes each name of a path. */
-function encodedPath(path: string): string {
+function encodePath(path: string): string {
   const names = path.split('/').filter((name) => name !== '')
   // In a URL, "." and ".." would lead to another endpoint.
   if (names.some((name) => name === '.' || name === '..')) {
@@ -281,15 +290,15 @@ function queryText(endpoint: RouteDefinition, values: Values): string {
       for (const [key, item] of Object.entries(value ?? {})) text.set(`meta-${key}`, String(item))
     } else if (value !== undefined) {
       const option = endpoint.query[name]
-      const given = option === undefined ? '' : written(`option ${name} is invalid`, option, value)
+      const given = option === undefined ? '' : writeValue(`option ${name} is invalid`, option, value)
       if (given !== '') text.set(name, given)
     }
   }
   return text.size === 0 ? '' : `?${text.toString()}`
 }
 
-/** @throws {InvalidRequestError} with the message that the API has for such a value. */
-function written<Text>(problem: string, format: Format<unknown, Text>, value: unknown): Text {
+/** @throws {InvalidRequestError} when the value does not fit the format. The API would send the same message. */
+function writeValue<Text>(problem: string, format: Format<unknown, Text>, value: unknown): Text {
   try {
     return format.write(value)
   } catch (error) {
@@ -308,7 +317,7 @@ interface StreamError {
 }
 
 function itemOf<Item>(format: Json<Item>, line: string): Item {
-  const json = parsed(line)
+  const json = parseJson(line)
   const failure = (json as StreamError | null)?.stream_error
   if (failure === undefined) return valueOf(format, json)
   throw errorFromResponse(failure.code, failure.error ?? null, failure.message)
@@ -322,7 +331,7 @@ function valueOf<Item>(format: Json<Item>, json: unknown): Item {
   }
 }
 
-function parsed(text: string): unknown {
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {

@@ -2,10 +2,9 @@
  * Finds the pin for a text: `CID`, `NAME` or `NAME@VERSION`, perhaps with a path.
  *
  * Names belong to owners. The caller's own names always come first, so another owner cannot change what a text means. A
- * read may use the name of another owner, if no other has it. A change needs the option `owner` for that.
+ * read may use the name of another owner, if only one owner has this name. A change needs the option `owner` for that.
  */
-import { followOwner } from '@pinset/endpoints'
-import { toCid } from '@pinset/endpoints'
+import { followOwner, toCid } from '@pinset/endpoints'
 import { type ListedRequest, NotFoundError, type ReadOptions } from '@pinset/interface'
 import { attempt, ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -48,6 +47,7 @@ export type NameProblem =
 /** There is no such name or version, or only other owners have the name. */
 export class UnknownNameError extends NotFoundError {
   readonly problem: NameProblem
+
   constructor(problem: NameProblem) {
     super(describe(problem))
     this.problem = problem
@@ -62,32 +62,37 @@ interface Reading {
 }
 
 /**
- * Returns a CID without a request, also if it is not pinned.
+ * Returns the version and the path that a text names. A CID is returned as it is, even if it is not pinned.
  *
- * @throws {UnknownNameError}
+ * @throws {UnknownNameError} when there is no such name or version, or the option `owner` is needed to choose the name.
  */
 export async function findPin(source: NameSource, what: PinInput, options: FindOptions = {}): Promise<FoundPin> {
   const text = typeof what === 'string' ? what : ''
   const { pin, path } = splitPath(text)
   const cid = typeof what === 'string' ? attempt(() => toCid(pin)) : toCid(what)
   if (cid !== undefined) return { cid, path, request: undefined, versions: [], hasNumber: false }
+
   const { owner, minRevision, consistency, signal } = options
   const filters = { owner, minRevision, consistency, signal }
   let foreign: { readonly reading: Reading; readonly requests: readonly ListedRequest[] } | undefined
   for (const reading of listReadings(text)) {
     const requests = await Array.fromAsync(source.requests({ ...filters, name: reading.name }))
     if (requests.length === 0) continue
+
     const caller = owner ?? (await source.me({ signal })).owner
     const own = requests.filter((request) => request.owner === caller)
     if (own.length > 0) return choose(reading, own)
     foreign ??= { reading, requests }
   }
+
   // The text may be a path on this machine, such as `./photos` or `/home/alice`.
   if (foreign === undefined) throw new UnknownNameError({ kind: 'name', name: /^\.{0,2}$/u.test(pin) ? text : pin })
+
   const { reading, requests } = foreign
   // A followed name needs no owner, because an administrator has chosen it.
   const isFollowed = requests[0]?.owner === followOwner(reading)
-  if ((options.isChange === true && !isFollowed) || requests.some((each) => each.owner !== requests[0]?.owner)) {
+  const hasSeveralOwners = requests.some((each) => each.owner !== requests[0]?.owner)
+  if ((options.isChange === true && !isFollowed) || hasSeveralOwners) {
     throw new UnknownNameError({ kind: 'owner', name: reading.name, requests })
   }
   return choose(reading, requests)
@@ -106,6 +111,7 @@ function* listReadings(text: string): Generator<Reading> {
     const name = parts.slice(0, count).join('/')
     const path = parts.slice(count).filter(Boolean).join('/')
     if (name !== '') yield { name, path }
+
     const [, before, digits] = /^(.+)@(\d{1,15})$/su.exec(name) ?? []
     if (before !== undefined) yield { name: before, version: Number(digits), path }
   }

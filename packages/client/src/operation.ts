@@ -8,13 +8,14 @@
  */
 export interface Operation<Report> extends AsyncIterable<Report>, Promise<Report[]> {}
 
-/** @param reports - a generator, which does nothing until somebody reads from it. */
+/** Wraps a generator, which does nothing until somebody reads from it. */
 export function createOperation<Report>(reports: AsyncGenerator<Report>): Operation<Report> {
   let result: Promise<Report[]> | undefined
   const finish = (): Promise<Report[]> => {
     result ??= Array.fromAsync(reports)
     return result
   }
+
   return {
     [Symbol.toStringTag]: 'Operation',
     [Symbol.asyncIterator]: () => reports,

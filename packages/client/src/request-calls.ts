@@ -109,6 +109,7 @@ export interface RequestCalls {
    * Changes the given options of a request. A new `keep` of the newest version also prunes its name. A write; needs
    * the scope `pin`.
    *
+   * @returns the changed request, and the revision of the change.
    * @throws {NotFoundError} when the caller has no request with this id.
    */
   changeRequest(id: string, change: RequestChange, options?: AbortOptions): Promise<RequestResult>
@@ -117,6 +118,7 @@ export interface RequestCalls {
    *
    * @param options - with `successor`, the id of another request: the call returns at once, but the request stays
    *   until enough peers have verified the content of the successor.
+   * @returns the request, and the revision of the change.
    * @throws {NotFoundError} when the caller has no request with this id.
    */
   rmRequest(id: string, options?: AbortOptions & { readonly successor?: string | undefined }): Promise<RequestResult>
@@ -129,6 +131,7 @@ export interface RequestCalls {
    * @example
    *   for await (const removed of client.removed({ name: 'photos' })) await client.undelete(removed)
    *
+   * @returns the restored request, and the revision of the change.
    * @throws {NotFoundError} when there is no such removal, or no peer has the whole content.
    * @throws {RefusedError} when the name has no place for it; then give another `name`.
    */
@@ -168,6 +171,7 @@ export interface RequestCalls {
    * @example
    *   await client.publish('site', { domain: 'www.example.org' })
    *
+   * @returns what the domain serves now, and the revision of the change.
    * @throws {InvalidRequestError} when `domain` is not a host name.
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the domain serves another name, or the name has no complete version.
@@ -183,36 +187,45 @@ export interface RequestCalls {
   /** Lists the IPNS names of the cluster. Needs the scope `read` or `admin`. */
   publications(options?: AbortOptions): AsyncIterable<PublicationStatus>
   /**
-   * Publishes a name or the list of public pins with IPNS, as `Publications.add` does. A write; needs the scope
-   * `admin`.
+   * Publishes a name or the list of public pins with IPNS. The newest version of a name and all later versions become
+   * public. It is safe to repeat the call. A write; needs the scope `admin`.
+   *
+   * @returns the publication with its IPNS name, and the revision of the change.
+   * @throws {NotFoundError} when the name has no version.
+   * @throws {RefusedError} when the key publishes another name, or the name has no complete version.
+   * @throws {OnHoldError} when the cluster is on hold after a restore.
    */
   addPublication(publication: NewPublication, options?: AbortOptions): Promise<PublicationResult>
   /**
-   * The file for `ipfs key import`, in base64. Needs the scope `admin`.
+   * Returns the private key of an IPNS name: the file for `ipfs key import`, in base64. Needs the scope `admin`.
    *
-   * @throws {NotFoundError}
+   * @throws {NotFoundError} when the IPNS name is not published.
    */
   exportKey(ipnsName: string, options?: AbortOptions): Promise<string>
   /**
    * Ends a publication and deletes its key. A write; needs the scope `admin`.
    *
-   * @throws {RefusedError} without `deleteKey`.
+   * @throws {NotFoundError} when the IPNS name is not published.
+   * @throws {RefusedError} when `deleteKey` is false.
    */
   rmPublication(ipnsName: string, options: AbortOptions & { readonly deleteKey: boolean }): Promise<Written>
   /** Lists the follows by name, each with its last success and its problem. Needs the scope `read` or `admin`. */
   follows(options?: AbortOptions): AsyncIterable<FollowStatus>
   /**
-   * Makes the cluster keep a copy of a name or a list, as `Follows.add` does. A write; needs the scope `admin`.
+   * Makes the cluster keep a copy of a name or a list. Resolves before the content is copied. For an existing follow,
+   * it changes only the given options. A write; needs the scope `admin`.
    *
    * @throws {SourceError} when the source cannot be read now.
    * @throws {NotFoundError} when the name of the source has no record.
-   * @throws {RefusedError} when the name is in use.
+   * @throws {RefusedError} when the name is in use, or there are too many follows.
+   * @throws {OnHoldError} when the cluster is on hold after a restore.
    */
   addFollow(follow: NewFollow, options?: AbortOptions): Promise<Written>
   /**
-   * Ends a follow. Its pins stay, except those of a list with `removePins`. A write; needs the scope `admin`.
+   * Ends a follow. Its pins stay, unless `removePins` is set. That also works after the follow has ended. A write;
+   * needs the scope `admin`.
    *
-   * @throws {NotFoundError}
+   * @throws {NotFoundError} when there is no such follow, and no pin to remove.
    */
   rmFollow(name: string, options?: AbortOptions & { readonly removePins?: boolean | undefined }): Promise<Written>
   /** Lists the deny rules. Needs the scope `admin`. */

@@ -29,7 +29,11 @@ export function streamUpload(type: string, source: Iterable<Uint8Array> | AsyncI
       throw error
     }
   }
-  const cancel = async (): Promise<void> => void (await chunks.return(undefined))
+
+  const cancel = async (): Promise<void> => {
+    await chunks.return(undefined)
+  }
+
   const upload: Upload = { type, body: new ReadableStream({ pull, cancel }, { highWaterMark: 0 }) }
   return upload
 }
@@ -45,6 +49,7 @@ export function carUpload(car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8
 export async function prepareBody({ body }: Upload, signal: AbortSignal | undefined): Promise<Upload['body']> {
   const isBrowser = 'document' in globalThis || 'importScripts' in globalThis
   if (!isBrowser || !(body instanceof ReadableStream)) return body
+
   // A pipe would wait until the source is closed, which may take for ever.
   const abortable = body.pipeThrough(new TransformStream(), { preventCancel: true, ...(signal && { signal }) })
   try {
@@ -93,9 +98,10 @@ async function* nonEmpty(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array
 }
 
 /** Encodes the list for `POST /pins`. */
-export async function* encodedList(list: PinListSource): AsyncGenerator<Uint8Array, void> {
+export async function* encodeList(list: PinListSource): AsyncGenerator<Uint8Array, void> {
   const encoder = new TextEncoder()
   let held = ''
+
   for await (const item of list) {
     if (item instanceof Uint8Array) {
       yield encoder.encode(held)
@@ -103,11 +109,13 @@ export async function* encodedList(list: PinListSource): AsyncGenerator<Uint8Arr
       yield item
       continue
     }
+
     const given = typeof item === 'string' || !('cid' in item) ? { cid: item } : item
     const isBare = Object.keys(given).length === 1
     const pin = { ...DEFAULT_PIN_OPTIONS, ...given, cid: toCid(given.cid) }
     held += `${isBare ? pin.cid.toString() : JSON.stringify(PIN_REQUEST.write(pin))}\n`
     if (held.length < CHUNK_CHARACTERS) continue
+
     yield encoder.encode(held)
     held = ''
   }

@@ -8,7 +8,7 @@ const RETRY_MS = 1000
 /** These responses stay the same until a person changes something. */
 const FINAL_STATUSES = new Set([400, 401, 403])
 
-/** An event of `watch`: an event of the cluster, or a change of the connection. */
+/** An event of `watchCluster`: an event of the cluster, or a change of the connection. */
 export type WatchedEvent =
   | Exclude<ClusterEvent, { readonly kind: 'begin' }>
   /**
@@ -43,6 +43,7 @@ export async function* watchCluster(
     } catch (error) {
       if (isAborted()) return
       if (FINAL_STATUSES.has((error as Partial<FailureFields>).status ?? 0)) throw error
+
       if (error instanceof RevisionGoneError) {
         after = undefined
       } else {

@@ -11,15 +11,15 @@ import * as z from 'zod/mini'
 export interface Format<Value, Written> {
   readonly schema: z.ZodMiniType<Value>
   /**
-   * Ignores unknown fields.
+   * Returns the value for a text or for JSON. Ignores unknown fields.
    *
-   * @throws {InvalidRequestError} with the field and the problem, such as `name: must be a text`.
+   * @throws {InvalidRequestError} when the input does not fit the schema. The message is like `name: must be a text`.
    */
   read(this: void, written: Written): Value
   /**
-   * Leaves out unknown properties.
+   * Returns the text or the JSON for a value. Leaves out unknown properties.
    *
-   * @throws {TypeError} with the field and the problem, if the value does not fit the schema.
+   * @throws {TypeError} when the value does not fit the schema. The message names the field.
    */
   write(this: void, value: Value): Written
   /** For long lists: a faster way to the text `JSON.stringify(write(value))`. */
@@ -32,9 +32,14 @@ export type Json<Value> = Format<Value, unknown>
 /** The value that a format has in the program. */
 export type Infer<Of> = Of extends { read(written: never): infer Value } ? Value : never
 
-/** @param id - the name in the `components` of OpenAPI. Undefined: the schema is written where it is used. */
+/**
+ * Creates the format of a schema.
+ *
+ * @param id - the name in the `components` of OpenAPI. Without it, the schema is written where it is used.
+ */
 export function format<Value, Written = unknown>(schema: z.ZodMiniType<Value>, id?: string): Format<Value, Written> {
   if (id !== undefined) z.globalRegistry.add(schema, { id })
+
   return {
     schema,
     read(written) {
@@ -82,6 +87,7 @@ function withEmptyValues(json: unknown, issues: readonly z.core.$ZodIssue[]): un
   type Parent = Record<PropertyKey, unknown>
   const copy: Parent = { json }
   const copies = new Set<unknown>()
+
   // Copies only the parents of missing values. The rest of the JSON may be large or deep.
   const copyChild = (parent: Parent, name: PropertyKey): Parent => {
     const child = parent[name] as Parent
@@ -92,8 +98,10 @@ function withEmptyValues(json: unknown, issues: readonly z.core.$ZodIssue[]): un
     }
     return parent[name] as Parent
   }
+
   for (const issue of issues) {
     if (issue.code !== 'invalid_type') continue
+
     const path = ['json', ...issue.path]
     const parent = path.slice(0, -1).reduce(copyChild, copy)
     parent[path.at(-1) ?? ''] ??= EMPTY_VALUES[issue.expected]
@@ -154,23 +162,38 @@ export function renamed<const Fields extends Readonly<Record<string, Field>>>(
   constants: Readonly<Record<string, string | number | boolean | null>> = {},
 ): z.ZodMiniType<z.output<z.ZodMiniObject<ProgramShape<Fields>>>> {
   const shape: Record<string, z.core.$ZodType> = {}
-  const pairs = Object.entries(fields).map(([name, field]) => {
+  const toProgram: Renaming[] = []
+  const toJson: Renaming[] = []
+  for (const [name, field] of Object.entries(fields)) {
     const [own, schema] = '_zod' in field ? [toCamelCase(name), field] : field
     shape[name] = schema
-    return [name, own] as const
-  })
-  const literals = Object.entries(constants).map(([name, value]) => [name, fallback(z.literal(value), value)])
-  const copy = (source: Record<string, unknown>, from: 0 | 1, to: 0 | 1, target: typeof source): typeof source => {
-    for (const pair of pairs) {
-      if (source[pair[from]] !== undefined) target[pair[to]] = source[pair[from]]
-    }
-    return target
+    toProgram.push({ from: name, to: own })
+    toJson.push({ from: own, to: name })
   }
+
+  const literals = Object.entries(constants).map(([name, value]) => [name, fallback(z.literal(value), value)])
   return convert(
     z.object({ ...Object.fromEntries(literals), ...shape } as z.core.$ZodShape),
-    (json) => copy(json, 0, 1, {}),
-    (value) => copy(value, 1, 0, { ...constants }),
+    (json) => copyFields(json, {}, toProgram),
+    (value) => copyFields(value, { ...constants }, toJson),
   ) as never
+}
+
+interface Renaming {
+  readonly from: string
+  readonly to: string
+}
+
+/** Copies the defined fields under their new names, and returns `target`. */
+function copyFields(
+  source: Record<string, unknown>,
+  target: Record<string, unknown>,
+  renamings: readonly Renaming[],
+): Record<string, unknown> {
+  for (const { from, to } of renamings) {
+    if (source[from] !== undefined) target[to] = source[from]
+  }
+  return target
 }
 
 /**

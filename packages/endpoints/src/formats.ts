@@ -360,7 +360,7 @@ export const VERIFICATION = format<readonly PeerVerification[]>(
 )
 
 /** Addition: an entry of a directory. */
-export const LINK: Json<IpfsLink> = message('DirectoryEntry', {
+export const DIRECTORY_ENTRY: Json<IpfsLink> = message('DirectoryEntry', {
   name: text,
   cid,
   type: ['kind', fallback(z.enum(['file', 'directory', 'symlink', 'unknown']), 'unknown')],

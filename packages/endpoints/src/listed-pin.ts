@@ -47,11 +47,13 @@ export function listedPinReader(
   const defaults = { ...fieldsOf(DEFAULT_PIN_OPTIONS), timestamp: undefined, owner: fallback }
   const hasOptions = Object.keys(options).length > 0
   const readJson = jsonReader(defaults)
+
   const read = (line: PinFields | string): ListedPin | null => {
     if (typeof line === 'string') {
       const owner = forced ?? fallback
       return { ...DEFAULT_PIN_OPTIONS, ...options, cid: cidFromText(line), owner, onlyIfAbsent: !hasOptions }
     }
+
     const given = readJson(line)
     if (given === null || given.owner === INTERNAL_OWNER) return null
     const request = hasOptions || forced !== undefined ? overridden(given, options, forced) : given
@@ -60,16 +62,20 @@ export function listedPinReader(
       ? { ...request, staysPrivate: true }
       : request
   }
+
   return (line) => {
     const given = line.startsWith('{') ? translateJson(objectOf(line), isOrigin) : translateText(line)
     if (given === null) return null
+
     const content = typeof given === 'string' ? given : given['cid']
     const address = typeof content === 'string' && content.includes('/') ? parseContentAddress(content) : undefined
     if (address === undefined) return read(given)
+
     const { namespace, path, gateway } = address
     const root = namespace === 'ipfs' ? address.root : NO_CID.toString()
     const request = read(typeof given === 'string' ? root : { ...given, cid: root })
     if (request === null) return null
+
     const { cid, ...rest } =
       gateway === undefined ? request : { ...request, origins: [gateway, ...request.origins], onlyIfAbsent: false }
     return path === `/ipfs/${root}` ? { ...rest, cid } : { ...rest, path }
@@ -96,16 +102,17 @@ function fieldsOf(options: PinOptions): PinFields {
   return PIN.write({ ...options, cid: NO_CID, allocations: [], timestampMs: 0 }) as PinFields
 }
 
-/** Neighbours mostly differ only in these fields. The last two are ignored. */
+/** Consecutive lines mostly differ only in these fields. The last two are ignored. */
 const OWN_FIELDS = new Set(['cid', 'name', 'timestamp', 'allocations', 'bytes'])
 
-/** Does the same as `requestFromJson`, but checks the options of neighbours only once. */
+/** Like `requestFromJson`, but does not check options again that an earlier line had too. */
 function jsonReader(defaults: PinFields): (given: PinFields) => PinRequest | null {
   let model: { readonly given: PinFields; readonly request: PinRequest } | undefined
   return (given) => {
-    const { request: similar } = model !== undefined && haveSameFields(given, model.given) ? model : {}
+    const similar = model !== undefined && haveSameFields(given, model.given) ? model.request : undefined
     const known = similar && attempt(() => withOwnFields(similar, given))
     if (known !== undefined) return known
+
     const request = requestFromJson(given, defaults)
     if (request !== null) model = { given, request: { ...request } }
     return request
@@ -152,12 +159,14 @@ function requestFromJson(given: PinFields, defaults: PinFields): ListedPin | nul
     if (!Object.hasOwn(defaults, name) && !Object.hasOwn(REQUEST_FIELDS, name)) throw unknownField(name, defaults)
     json[name] = value
   }
+
   const type = typeof json['type'] === 'number' ? OLD_TYPES[json['type']] : json['type']
   const mode = given['mode'] || (given['max_depth'] === 0 ? 'direct' : defaults['mode'])
   if (!given['cid']) throw new InvalidRequestError('the field "cid" is missing')
   if (type === 'shard-pin' || type === 'clusterdag-pin') return null
   if (type !== 'pin' && type !== 'meta-pin') throw new InvalidRequestError('the type must be "pin" or "meta-pin"')
   if (mode !== 'recursive' && mode !== 'direct') throw new InvalidRequestError('the mode must be recursive or direct')
+
   json['mode'] = type === 'meta-pin' ? 'recursive' : mode
   json['pin_update'] = null
   const shardIndex = type === 'meta-pin' ? cidField.safeParse(json['reference']).data : undefined

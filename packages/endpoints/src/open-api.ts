@@ -48,11 +48,13 @@ export function openApi(
     description: 'An error. The header `X-Pinset-Error` has its code.',
     content: content('application/json', format(z.object({ code: z.int(), message: z.string() }), 'Error')),
   }
+
   const paths: Record<string, Record<string, object>> = {}
   for (const [operationId, endpoint] of Object.entries(endpoints)) {
     const path = endpoint.path.replaceAll(/:([a-z]+)/gu, '{$1}').replace('*', '{path}')
     paths[path] = { ...paths[path], [endpoint.method.toLowerCase()]: operation(operationId, endpoint, content) }
   }
+
   const securitySchemes = { token: { type: 'http', scheme: 'bearer' }, password: { type: 'http', scheme: 'basic' } }
   return {
     openapi: '3.1.0',

@@ -45,6 +45,7 @@ function lazyParameter<Value>(createSchema: () => z.ZodMiniType<Value>): Paramet
     made ??= format(createSchema())
     return made
   }
+
   return {
     get schema() {
       return get().schema

@@ -65,6 +65,7 @@ function fieldsToPeer({ ipfs: { error, ...node }, servesEverybody, storage, pins
     ...(missing !== undefined && { missing }),
     ...(arrivingTotalBytes !== undefined && { arrivingTotalBytes }),
   }
+
   const ipfs = node.id === '' ? null : { ...node, ...(servesEverybody && { servesEverybody }) }
   return { ...peer, ipfs, ipfsError: error, storage: storage ?? null, pins: pins === undefined ? null : counts }
 }

@@ -14,6 +14,8 @@ import { attempt } from '@pinset/model'
 import { base64url } from 'multiformats/bases/base64'
 
 /**
+ * Returns the path `/signed/SIGNATURE/NAME`. It does not check that the pin exists.
+ *
  * @param key - a token, or its SHA-256 hash.
  * @param name - what the recipient sees. Only its part after the last slash is used.
  */
@@ -21,6 +23,7 @@ export function signedPath(key: string | Uint8Array, signedUrl: SignedUrl, name:
   const { requestId, path, expireAtMs, epoch = 0 } = signedUrl
   const tokenHash = typeof key === 'string' ? sha256(utf8ToBytes(key)) : key
   const title = name.split('/').findLast((part) => !/^\.{0,2}$/u.test(part)) ?? 'shared'
+
   const text = `${Math.ceil(expireAtMs).toString(36)}/${epoch.toString(36)}/${requestId}/${path}`
   const encrypted = createCipher(tokenHash, title).encrypt(utf8ToBytes(text))
   // The id of the token tells a peer which user to check.
@@ -28,10 +31,11 @@ export function signedPath(key: string | Uint8Array, signedUrl: SignedUrl, name:
   return `/signed/${signature}/${encodeURIComponent(title)}`
 }
 
-/** Undefined: the signature was not made with this token for this name. */
+/** Returns what a signature allows, even if it has expired. Undefined: it is not from this token, or for this name. */
 export function decryptSignedUrl(tokenHash: Uint8Array, signature: Uint8Array, name: string): SignedUrl | undefined {
   const bytes = attempt(() => createCipher(tokenHash, name).decrypt(signature.subarray(TOKEN_ID_BYTES)))
   if (bytes === undefined) return undefined
+
   const [expiry = '', epoch = '', requestId = '', ...names] = new TextDecoder().decode(bytes).split('/')
   return {
     requestId,

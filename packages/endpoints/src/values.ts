@@ -16,9 +16,14 @@ export function timeToText(milliseconds: number | null): string {
   return written.text
 }
 
-/** @returns Unix milliseconds, or null for Go's zero time. */
+/**
+ * Returns a time in Unix milliseconds, or null for `ZERO_TIME`.
+ *
+ * @throws {CorruptError} when the text is not a time.
+ */
 export function timeFromText(text: string): number | null {
   if (text.startsWith('0001-01-01T00:00:00')) return null
+
   const milliseconds = Date.parse(text)
   if (Number.isNaN(milliseconds)) throw new CorruptError(`not a time: ${JSON.stringify(text.slice(0, 64))}`)
   return milliseconds
@@ -37,26 +42,35 @@ const MAX_READ_IDS = 1000
 export function peerIdFromText(text: string): PeerId {
   const known = readIds.get(text)
   if (known !== undefined) return known
-  const id = decodedPeerId(text)
+
+  const id = decodePeerId(text)
   if (readIds.size >= MAX_READ_IDS) readIds.clear()
   readIds.set(text, id)
   return id
 }
 
-function decodedPeerId(text: string): PeerId {
+function decodePeerId(text: string): PeerId {
   const cid = parseKeyCid(text)
   if (cid !== undefined) return multihashText(cid.multihash) as PeerId
   throw new InvalidRequestError(`not a peer id: ${JSON.stringify(text.slice(0, 80))}; a peer id looks like 12D3KooW…`)
 }
 
-/** @throws {InvalidRequestError} when the text is not a CID. */
+/**
+ * Returns the CID in a text, which may have any multibase.
+ *
+ * @throws {InvalidRequestError} when the text is not a CID.
+ */
 export function cidFromText(text: string): CID {
   const cid = attempt(() => parseCid(text))
   if (cid !== undefined) return cid
   throw new InvalidRequestError(`not a CID: ${JSON.stringify(text.slice(0, 80))}; a CID looks like bafy… or Qm…`)
 }
 
-/** @throws {InvalidRequestError} when a text is not a CID. */
+/**
+ * Like `cidFromText`, but returns a CID object unchanged.
+ *
+ * @throws {InvalidRequestError} when a text is not a CID.
+ */
 export function toCid(cid: CID | string): CID {
   return typeof cid === 'string' ? cidFromText(cid) : cid
 }

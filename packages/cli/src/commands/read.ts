@@ -1,5 +1,5 @@
 /** `pinset get`, `pinset ls` and `pinset cat`. */
-import { LINK } from '@pinset/endpoints'
+import { DIRECTORY_ENTRY } from '@pinset/endpoints'
 import { type IpfsLink } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 
@@ -72,7 +72,7 @@ async function list(context: Context, what: string | undefined): Promise<void> {
 }
 
 async function printLinks(context: Context, links: AsyncIterable<IpfsLink>): Promise<void> {
-  if (!context.isTerminal) return await context.printAll(links, LINK.write, linkText)
+  if (!context.isTerminal) return await context.printAll(links, DIRECTORY_ENTRY.write, linkText)
   await context.printTable(LIST_COLUMNS, await Array.fromAsync(links), 'this folder is empty')
 }
 

@@ -75,22 +75,23 @@ export const VERSION_OPTIONS = {
 
 /** Copies only the options of `VERSION_OPTIONS`. */
 export const pickVersionOptions = createPicker(VERSION_OPTIONS)
-/** The other options are those of a pin already. */
+
+/** These three options need a conversion. The others have the same form in a query and in a pin. */
 const { replication: _replication, 'expire-in': _expireIn, 'shard-size': _shardSize, ...PLAIN_OPTIONS } = PIN_OPTIONS
 const pickPlainOptions = createPicker(PLAIN_OPTIONS)
 
 /**
- * Only the options that the query names.
+ * Returns the options of a pin that the query names, without defaults.
  *
  * @param nowMs - the time from which `expire-in` counts.
- * @throws {InvalidRequestError} when the pin would expire at once, or the metadata is reserved. The cluster checks the
- *   other limits.
+ * @throws {InvalidRequestError} when `expire-in` is less than a second. The cluster checks the other limits.
  */
 export function chosenPinOptions(query: QueryOf<typeof PIN_OPTIONS>, nowMs: number): Partial<PinOptions> {
   const { replication, expireInMs } = query
   if (expireInMs !== undefined && expireInMs < 1000) {
     throw new InvalidRequestError('option expire-in is invalid: it takes a duration of at least 1s')
   }
+
   return {
     ...(expireInMs !== undefined && { expireAtMs: nowMs + expireInMs }),
     ...pickPlainOptions(query),

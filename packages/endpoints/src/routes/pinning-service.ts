@@ -58,7 +58,9 @@ const MILLISECONDS = parsedText(
     if (Number.isNaN(timeMs)) {
       throw new InvalidRequestError(`${JSON.stringify(given.slice(0, 80))} is not a time such as 2030-01-31T12:00:00Z`)
     }
-    return Math.max(0, timeMs + Number(milliseconds.padEnd(3, '0')) + (/[1-9]/u.test(rest) ? 0.5 : 0))
+
+    const fraction = /[1-9]/u.test(rest) ? 0.5 : 0
+    return Math.max(0, timeMs + Number(milliseconds.padEnd(3, '0')) + fraction)
   },
   (timeMs) => new Date(timeMs).toISOString(),
 )

@@ -1,4 +1,4 @@
-/** The endpoints for peers, their cluster and its users. */
+/** The endpoints for peers, their cluster, its health and the web page. */
 import * as z from 'zod/mini'
 
 import { bytes, EMPTY, events, get, json, lines, post, remove } from '../declare.ts'

@@ -8,7 +8,7 @@ import { bytes, get, json, lines, post, remove } from '../declare.ts'
 import { EXPORTED_REQUEST } from '../exported-request.ts'
 import { cidList } from '../fields.ts'
 import { format } from '../format.ts'
-import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
+import { ADDED, DIRECTORY_ENTRY, GARBAGE, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
 import { ADD_OPTIONS } from '../options/add-options.ts'
 import { PIN_OPTIONS, VERSION_OPTIONS, VISIBILITY } from '../options/pin-options.ts'
 import { READ_OPTIONS } from '../options/read-options.ts'
@@ -46,6 +46,7 @@ const WRITE_OPTIONS = {
     REVISION,
   ),
 }
+
 /** Faster than `values`, which reads each CID twice. */
 const BLOCK_CIDS = parsedText(
   { examples: ['bafkqaaa,bafkqaaa'] },
@@ -56,6 +57,7 @@ const BLOCK_CIDS = parsedText(
   },
   (cids) => cids.map(toCid).map(cidText).join(','),
 )
+
 const CIDS = format(z.object({ cids: cidList(MAX_CIDS_ASKED) }))
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
@@ -283,7 +285,7 @@ export const CONTENT = {
     scope: 'read',
     deadline: 'content',
     stream: 'list',
-    response: lines(LINK),
+    response: lines(DIRECTORY_ENTRY),
   }),
   blocks: get('/blocks', {
     summary:
@@ -353,7 +355,11 @@ export const REST = { ...CORE_REST, ...DOMAIN_ROUTES, ...PUBLICATION_ROUTES, ...
 
 checkRouteNames(Object.values(SECTIONS))
 
-/** @throws {Error} when two tables have a route of the same name, because one would replace the other. */
+/**
+ * Checks that these tables of routes can be joined.
+ *
+ * @throws {Error} when two tables have a route of the same name, because one would replace the other.
+ */
 export function checkRouteNames(tables: readonly object[]): void {
   const names = tables.flatMap((table) => Object.keys(table))
   const repeated = names.find((name, at) => names.indexOf(name) !== at)
