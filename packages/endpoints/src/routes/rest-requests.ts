@@ -106,7 +106,7 @@ export const REQUESTS = {
       ...READ_OPTIONS,
       search: about('Only names that contain this text, and CIDs without a name that begin with it', TEXT),
       cids: about('The names of each of these CIDs. Other versions do not count', values(CID_TEXT, 1000)),
-      'after-name': about('Begin after this line: `OWNER/NAME_OPTIONS`, or the CID of a line without a name', TEXT),
+      'after-name': about('Begin after this line: `OWNER/NAME`, or the CID of a line without a name', TEXT),
       limit: about('The largest number of lines', number(1, 1_000_000)),
     },
     response: lines(LISTED_NAME),
