@@ -47,13 +47,7 @@ const DEFAULT_TIMEOUT_MS = 120_000
  * @throws {InvalidRequestError} when the URL is invalid.
  */
 export function createClient(init: ClientInit): PinsetClient {
-  const { url, authorization } = addressOf(init)
-  if (!/^https?:\/\/[^/]+/u.test(url) || !URL.canParse(url)) {
-    throw new InvalidRequestError(
-      `${JSON.stringify(init.url)} is not the URL of an API; write it like http://127.0.0.1:9094`,
-    )
-  }
-
+  const { url, authorization } = parseAddress(init)
   const fetch = init.fetch ?? globalThis.fetch.bind(globalThis)
   const http = new Http({ url, authorization, fetch, timeoutMs: init.timeoutMs ?? DEFAULT_TIMEOUT_MS })
   return {
@@ -67,12 +61,28 @@ export function createClient(init: ClientInit): PinsetClient {
 }
 
 /** Takes the credentials out of the URL, because `fetch` refuses them there, and error messages contain the URL. */
-function addressOf({ url, token }: ClientInit): Pick<HttpInit, 'authorization' | 'url'> {
-  const [, scheme = '', name = '', password = '', rest = ''] = /^(https?:\/\/)([^/@:]*):([^/@]*)@(.*)$/u.exec(url) ?? []
-  const given = token ?? decodeURIComponent(password)
-  const login = token === undefined && name !== '' ? basic(decodeURIComponent(name), given) : `Bearer ${given}`
-  const plain = scheme === '' ? url : `${scheme}${rest}`
-  return { url: plain.replace(/\/+$/u, ''), authorization: given === '' ? null : login }
+function parseAddress({ url: given, token }: ClientInit): Pick<HttpInit, 'authorization' | 'url'> {
+  const [, scheme = '', name = '', password = '', rest = given] =
+    /^(https?:\/\/)([^/:]*):([^/]*)@(.*)$/u.exec(given) ?? []
+  const url = `${scheme}${rest}`.replace(/\/+$/u, '')
+  if (!/^https?:\/\/[^/@]+(?:\/|$)/u.test(url) || !URL.canParse(url)) {
+    const shown = JSON.stringify(given.replace(/^(\w+:\/\/)?.*@/su, '$1…@'))
+    throw new InvalidRequestError(`${shown} is not the URL of an API; write it like http://127.0.0.1:9094`)
+  }
+
+  const secret = token ?? decodeCredential(password)
+  if (secret === '') return { url, authorization: null }
+
+  const hasName = token === undefined && name !== ''
+  return { url, authorization: hasName ? basic(decodeCredential(name), secret) : `Bearer ${secret}` }
+}
+
+function decodeCredential(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    throw new InvalidRequestError('the name or the password in the URL of the API is malformed; write % as %25')
+  }
 }
 
 /** Other servers, such as IPFS Cluster, need the name too. */

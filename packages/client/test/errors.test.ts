@@ -119,6 +119,21 @@ describe('errors.ts', () => {
     })
   })
 
+  it.each([
+    'alice:secret@peer:9094',
+    'http://alice:secret@peer:99999',
+    'http://alice:a/secret@peer',
+    'http://alice:secret%@peer',
+    'http://secret@peer',
+  ])('the error for the URL %s does not show its password', (url) => {
+    expect(() => createClient({ url })).toThrow(InvalidRequestError)
+    expect(() => createClient({ url })).not.toThrow('secret')
+  })
+
+  it('the URL for messages has no part of a password with @', () => {
+    expect(createClient({ url: 'http://alice:a@secret@peer' }).url).toBe('http://peer')
+  })
+
   it('a response with invalid or unexpected JSON is refused as corrupt', async () => {
     for (const text of ['<html>', '{}', '[]', '{"id":"bob"}', 'null']) {
       await withServer(
