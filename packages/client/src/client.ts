@@ -209,8 +209,8 @@ export interface PinCalls {
    *     name: 'hello',
    *   })
    *
-   * @param what - a CID, a name, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path once, and pins
-   *   its CID.
+   * @param what - a CID, a name, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path
+   *   once, and pins its CID.
    * @returns the recorded pin, the id of the request, and the revision of the change.
    * @throws {CommitOutcomeUnknownError} when the pin may have been recorded. Repeat the call.
    * @throws {RefusedError} when the cluster cannot keep the pin, for example with too few peers.

@@ -3,7 +3,7 @@
  *
  * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `lifetime.ts` and
  *   `slow-readers.ts`.
- * - The number of connections is limited. At the limit, the server accepts the new one, and closes a silent connection of
+ * - The number of connections is limited. At the limit, the server accepts a new one, and closes a silent connection of
  *   the address that has the most.
  * - A connection may have only a few unfinished requests. Browsers and proxies have one.
  */

@@ -14,7 +14,7 @@ const pendingChecks = new WeakMap<Cluster, Promise<string | null>>()
 /**
  * An upload may take hours. So a peer that cannot pin the files refuses them at the beginning.
  *
- * @throws {NotReadyError} when the peer must be restarted or replaced. A missing leader is no reason, because the upload
+ * @throws {NotReadyError} when the peer must be restarted or replaced. A missing leader is no reason: the upload
  *   waits for an election.
  */
 export function checkCanPinFiles(cluster: Pick<Cluster, 'clusterStatus'>): void {
