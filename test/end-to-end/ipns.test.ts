@@ -191,7 +191,9 @@ describe('pinset publish --ipns', () => {
   it('publishes the list of pins beside a pin with the same name', async () => {
     const peer = cluster.peer(1)
     await addSite('pinset-list', 'mine')
-    expect(await peer.must('publish', '--pinset')).toMatch(/pinset follow https:\/\/HOST\/ipns\/k51\w+ --name NAME/u)
+    expect(await peer.must('publish', '--pinset')).toMatch(
+      /pinset follow http:\/\/127\.0\.0\.1:\d+\/ipns\/k51\w+ --name list-\w+/u,
+    )
     await peer.must('unpublish', '--pinset', '--force')
     expect(await peer.must('publish')).not.toContain('pinset-list')
   })

@@ -1,4 +1,5 @@
 /** The commands in messages work, and publish nothing that a person has hidden. */
+import { chooseGateway, reachOf } from '@pinset/endpoints'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -28,6 +29,30 @@ async function findProblem(on: TestPeer, name: string): Promise<string> {
 }
 
 const visit = async (host: string): Promise<string> => (await peer.visit('/', { headers: { host } })).text
+
+describe('`publish`', () => {
+  it('prints an address and a line for volunteers that work as printed, and says for whom @long', async () => {
+    await using home = await startPeer()
+    await using volunteer = await startPeer()
+    await addPages('name=maps', ['a map'], home)
+
+    const [url = ''] = /http:\S+/u.exec(await say('publish maps --ipns', home)) ?? []
+    await until(async () => (await (await fetch(url)).text()) === 'a map')
+
+    const { stdout, stderr } = await home.run(['publish', '--pinset'], { isOutputTerminal: true })
+    expect(stderr).toMatch(/only on this machine.*api\.gateway/su)
+    const [line = ''] = /(?<=pinset )follow .*/u.exec(stdout) ?? []
+    await volunteer.must(line.split(' '))
+    await until(async () => (await Array.fromAsync(volunteer.admin.requests())).length > 0)
+  })
+
+  it('prefers the gateway that most people can reach', () => {
+    const urls = ['http://127.0.0.1:9098', 'http://192.168.1.2:9098', 'http://[fd00::1]', 'http://203.0.113.5']
+    expect(urls.map(reachOf)).toEqual(['machine', 'network', 'network', 'internet'])
+    expect(chooseGateway(urls.map((gateway) => ({ gateway })))).toBe('http://203.0.113.5')
+    expect(chooseGateway([{}])).toBeUndefined()
+  })
+})
 
 describe('`rm`', () => {
   it('names one command for all versions of a name', async () => {

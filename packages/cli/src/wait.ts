@@ -24,7 +24,7 @@ import type { Context } from './context.ts'
 import { arrivedText, byName, commandText, pinCountsText } from './output/format.ts'
 import { cut } from './output/table.ts'
 import { lineReporter } from './views/progress.ts'
-import { type Arrived, countArrived, problemsOf } from './views/status-list.ts'
+import { type Arrived, countArrived, findFurthest, problemsOf } from './views/status-list.ts'
 import { findProblemPins } from './views/status-summary.ts'
 
 export interface WaitOptions {
@@ -108,7 +108,7 @@ export async function waitForStatus(
       }
       check?.(info, progress)
       if (context.progress.isShown || waitedMs >= nextLineMs) {
-        report(progressLine(context.progress.isShown ? cut(label, MOST_LABEL) : label, progress))
+        report(progressLine(context.progress.isShown ? cut(label, MOST_LABEL) : label, info, progress))
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
       }
       await sleep(pauseAfter(waitedMs), undefined, { signal })
@@ -319,10 +319,15 @@ function progressOf(info: GlobalPinInfo, options: Pick<WaitOptions, 'target' | '
   }
 }
 
-function progressLine(label: string, { text, blocks, errors, ...arrived }: WaitProgress): string {
-  const fetched =
-    blocks + arrived.bytes === 0 ? '' : `, ${blocks === 0 ? '' : `${blocks} blocks, `}${arrivedText(arrived)}`
-  return `${label}: ${text}${fetched}${errors.length === 0 ? '' : ` (${errors.join('; ')})`}`
+function progressLine(label: string, info: GlobalPinInfo, { text, errors }: WaitProgress): string {
+  const isSharded = info.shards !== undefined
+  const arrived = isSharded ? countArrived(info) : findFurthest(info.peers)
+
+  const parts = [text]
+  if (arrived.blocks > 0) parts.push(`${arrived.blocks} blocks`)
+  if (arrived.bytes > 0) parts.push(`${arrivedText(arrived)}${isSharded ? ' for all copies' : ''}`)
+
+  return `${label}: ${parts.join(', ')}${errors.length === 0 ? '' : ` (${errors.join('; ')})`}`
 }
 
 function whatStays(context: Context, label: string, { target }: Pick<WaitOptions, 'target'>): string {

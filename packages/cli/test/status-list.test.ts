@@ -10,8 +10,8 @@ const pinning = (totalBytes?: number): PinInfo =>
   }) as PinInfo
 
 describe('status-list.ts', () => {
-  it('says how much of a pin has arrived, of how much if all peers know it', () => {
-    expect(underWayText([pinning(2e9), pinning(2e9)])).toBe('2 pinning, 1.0 GB of 4.0 GB fetched')
-    expect(underWayText([pinning(2e9), pinning()])).toBe('2 pinning, 1.0 GB fetched')
+  it('says how much of a pin has arrived, and does not add up its copies', () => {
+    expect(underWayText([pinning(2e9), pinning(2e9)])).toBe('2 pinning, 500 MB of 2.0 GB fetched')
+    expect(underWayText([pinning(), pinning()])).toBe('2 pinning, 500 MB fetched')
   })
 })

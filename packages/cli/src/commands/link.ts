@@ -1,11 +1,11 @@
 /** `pinset link`: lets somebody without a token see a file or folder. */
 import { timeToText } from '@pinset/endpoints'
-import { isLoopback } from '@pinset/model'
 
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { lifetime, OWNER_OPTION } from '../options/arguments.ts'
 import { dateText, versionText } from '../output/format.ts'
+import { noteReach } from '../views/gateway-reach.ts'
 
 export const LINK: Command = {
   summary: 'Print a link for somebody who has no token',
@@ -36,9 +36,5 @@ async function link(context: Context, what: string, { expireIn }: { readonly exp
   const shown = url.endsWith('/') ? `everything in the folder ${name}` : `the file ${name}`
   context.note(`Whoever has this link can see ${shown} until ${dateText(expireAtMs)} UTC, and nothing else.`)
   if (request?.keep) context.note(`It ends earlier if newer versions replace ${versionText(request)}.`)
-  if (isLoopback(new URL(url).hostname)) {
-    context.note(
-      'The link works only on this machine. To open the public gateway, run `pinset config api.gateway 0.0.0.0:9098`; behind a proxy, run `pinset config api.linkUrl https://HOST`. Then restart the peer, and make the link again.',
-    )
-  }
+  noteReach(context, url, 'run `pinset config api.linkUrl https://HOST`, restart the peer, and make the link again')
 }

@@ -1,5 +1,6 @@
 /** The parts of `pinset publish` and `pinset unpublish` for IPNS names. */
 import {
+  chooseGateway,
   type NewPublication,
   PUBLICATION,
   type PublicationStatus,
@@ -7,7 +8,7 @@ import {
   volunteerCommand,
 } from '@pinset/endpoints'
 import { messageOf } from '@pinset/interface'
-import { isLoopback, ownerToName } from '@pinset/model'
+import { ownerToName } from '@pinset/model'
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 
@@ -15,6 +16,7 @@ import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { bytesFrom } from '../options/secrets.ts'
 import { visible } from '../output/format.ts'
+import { noteReach } from '../views/gateway-reach.ts'
 
 export const EXPORT_KEY_OPTION = {
   '--export-key <file>': 'save the key of the IPNS name, for `ipfs key import`',
@@ -32,21 +34,29 @@ export async function publishIpns(context: Context, what: NewPublication, flags:
   }
   const privateKey = flags.key && (await bytesFrom(flags.key, context.io, 'key')).toString('base64')
   const { publication } = await context.client.addPublication({ ...what, privateKey })
-  const next = publication.isList
-    ? `Volunteers run this, with the address of your public gateway as HOST:\n  ${volunteerCommand(publication)}`
-    : `For DNSLink, add this DNS record to your domain:\n  _dnslink TXT "dnslink=/ipns/${publication.ipnsName}"`
-  await context.print(
-    PUBLICATION.write(publication),
-    `${visible(publicationText({ ...publication, problem: '' }))}\n${next}`,
-  )
+  await context.print(PUBLICATION.write(publication), visible(publicationText({ ...publication, problem: '' })))
+
   if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
-  if (context.json) return
-  const gateways = await Array.fromAsync(context.client.peers(), ({ gateway }) => gateway)
-  if (gateways.every((url) => url === undefined || isLoopback(new URL(url).hostname))) {
-    context.note(
-      'Other machines cannot reach your public gateway without a proxy. To open it as http://HOST:9098, run `pinset config api.gateway 0.0.0.0:9098`, and restart the peer.',
+  if (!context.json) await printAddress(context, publication)
+}
+
+/** Uses `write`, because a line that people copy must not be wrapped. */
+async function printAddress(context: Context, { isList, ipnsName }: PublicationStatus): Promise<void> {
+  if (!isList) {
+    await context.write(
+      `For DNSLink, add this DNS record to your domain:\n  _dnslink TXT "dnslink=/ipns/${ipnsName}"\n`,
     )
   }
+
+  const gateway = chooseGateway(await Array.fromAsync(context.client.peers()))
+  if (gateway !== undefined) {
+    await context.write(
+      isList
+        ? `Volunteers run this:\n  ${volunteerCommand({ ipnsName }, gateway)}\n`
+        : `In a few seconds, visitors can open this:\n  ${gateway}/ipns/${ipnsName}/\n`,
+    )
+  }
+  noteReach(context, gateway, 'put its address into the line above')
 }
 
 export async function unpublishIpns(context: Context, text: string, flags: KeyFlags): Promise<void> {

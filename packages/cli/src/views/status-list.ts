@@ -206,7 +206,7 @@ export function statusToRow(info: GlobalPinInfo): Row {
   }
 }
 
-/** What the peers that are still fetching have together. */
+/** The part of a pin that peers have fetched so far. */
 export interface Arrived {
   readonly blocks: number
   readonly bytes: number
@@ -214,7 +214,10 @@ export interface Arrived {
   readonly totalBytes: number | undefined
 }
 
-/** For a sharded pin, this includes the complete shards. So it grows until the last shard has arrived. */
+/**
+ * Sums over all peers that still fetch the pin, which shows whether anything arrives. For a sharded pin, this includes
+ * the complete shards. So it grows until the last shard has arrived.
+ */
 export function countArrived({ peers, shards }: Pick<GlobalPinInfo, 'peers' | 'shards'>): Arrived {
   if (shards === undefined) return fetchedOn(peers)
   return {
@@ -235,6 +238,13 @@ function fetchedOn(peers: readonly PinInfo[]): Arrived {
   }
 }
 
+/** The progress of the peer that has fetched most. People expect the size of their content, not a sum of its copies. */
+export function findFurthest(peers: readonly PinInfo[]): Arrived {
+  const arriving = peers.flatMap(({ progress }) => progress ?? [])
+  const { blocks = 0, bytes = 0, totalBytes } = arriving.sort((a, b) => b.bytes - a.bytes)[0] ?? {}
+  return { blocks, bytes, totalBytes }
+}
+
 /** For example `2 pinning, 12.3 MB of 40.0 MB fetched`. */
 export function underWayText(peers: readonly PinInfo[]): string {
   const busy = peers.map(({ status }) => status).filter((status) => status !== 'pinned' && status !== 'unpinned')
@@ -243,7 +253,7 @@ export function underWayText(peers: readonly PinInfo[]): string {
 }
 
 function fetchedText(peers: readonly PinInfo[]): string {
-  const arrived = fetchedOn(peers)
+  const arrived = findFurthest(peers)
   return arrived.bytes === 0 ? '' : `${arrivedText(arrived)} fetched`
 }
 

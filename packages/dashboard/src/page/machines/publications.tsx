@@ -1,5 +1,5 @@
 /** The IPNS names of the cluster. */
-import { volunteerCommand } from '@pinset/endpoints'
+import { chooseGateway, reachOf, volunteerCommand } from '@pinset/endpoints'
 import type { JSX } from 'preact'
 
 import { client } from '../app.ts'
@@ -7,6 +7,12 @@ import { Copyable } from '../parts/copy.tsx'
 import { withCode } from '../parts/elements.tsx'
 import { useReading } from '../parts/hooks.ts'
 import { fullSentence } from '../text.ts'
+
+const REACH_TEXTS = {
+  machine: 'It works only on the machine of the gateway, until you change the setting api.gateway.',
+  network: 'It works only in the local network.',
+  internet: 'Your firewall must let them reach this address.',
+}
 
 export function Publications({ everyMs }: { readonly everyMs: number }): JSX.Element | null {
   const { value: all = [] } = useReading((signal) => Array.fromAsync(client.publications({ signal })), { everyMs })
@@ -21,15 +27,37 @@ export function Publications({ everyMs }: { readonly everyMs: number }): JSX.Ele
             <p class="machine-state">{problem ? 'Has a problem' : value ? 'Published' : 'Waits for a version'}</p>
             <p class="machine-advice machine-notes">/ipns/{ipnsName}</p>
             {problem !== '' && <p class="machine-advice small">{withCode(fullSentence(problem))}</p>}
-            {isList && (
-              <div class="machine-advice">
-                <p class="small">Volunteers keep copies with this command. HOST is your public gateway.</p>
-                <Copyable noun="command" text={volunteerCommand({ ipnsName })} />
-              </div>
-            )}
+            {isList && <VolunteerCommand ipnsName={ipnsName} everyMs={everyMs} />}
           </li>
         ))}
       </ul>
     </section>
+  )
+}
+
+function VolunteerCommand({
+  ipnsName,
+  everyMs,
+}: {
+  readonly ipnsName: string
+  readonly everyMs: number
+}): JSX.Element | null {
+  const { value: peers } = useReading((signal) => Array.fromAsync(client.peers({ signal })), { everyMs })
+  if (peers === undefined) return null
+
+  const gateway = chooseGateway(peers)
+  if (gateway === undefined) {
+    return (
+      <p class="machine-advice small">Volunteers need a public gateway. Turn it on with the setting api.gateway.</p>
+    )
+  }
+  return (
+    <div class="machine-advice">
+      <p class="small">
+        Volunteers keep copies with this command. {REACH_TEXTS[reachOf(gateway)]} Behind a proxy or a router, put its
+        address into the command.
+      </p>
+      <Copyable noun="command" text={volunteerCommand({ ipnsName }, gateway)} />
+    </div>
   )
 }

@@ -1,0 +1,28 @@
+/** Says who cannot open a printed URL of the public gateway, and what is missing for them. */
+import { reachOf } from '@pinset/endpoints'
+
+import type { Context } from '../context.ts'
+import { withDataOption } from '../output/format.ts'
+
+const OPEN_GATEWAY = 'run `pinset config api.gateway 0.0.0.0:9098`, restart the peer, and repeat this command'
+
+/**
+ * Prints nothing if the host of the URL may be reachable from the internet.
+ *
+ * @param url - undefined if no peer has a public gateway.
+ * @param proxyAdvice - how to use the address of a proxy or a router instead.
+ */
+export function noteReach(context: Context, url: string | undefined, proxyAdvice: string): void {
+  const note = (text: string): void => context.note(withDataOption(text, context.options.data))
+  if (url === undefined) return note(`No peer has a public gateway, so ${OPEN_GATEWAY}.`)
+
+  const reach = reachOf(url)
+  if (reach === 'internet') return
+
+  note(
+    reach === 'machine'
+      ? `This address works only on this machine. For other machines, ${OPEN_GATEWAY}.`
+      : 'This address works only in the local network.',
+  )
+  note(`If a proxy or a router forwards to the gateway, ${proxyAdvice}.`)
+}
