@@ -9,7 +9,7 @@ export const DISK_FULL = 'the disk is full; free some space, then run the comman
 /** The signals that stop a command: from Ctrl-C, from `kill`, and from closing the terminal window. */
 export const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
-/** The same codes as in shells: 130 for SIGINT, 143 for SIGTERM, 129 for SIGHUP. */
+/** Returns the same codes as shells: 130 for SIGINT, 143 for SIGTERM, 129 for SIGHUP. */
 export function exitCodeOf(signal: (typeof STOP_SIGNALS)[number]): number {
   return 128 + constants.signals[signal]
 }
@@ -20,6 +20,7 @@ export class CommandError extends Error {
   readonly exitCode: number
   /** Possible choices, printed below the message. */
   readonly details: readonly string[]
+
   constructor(
     message: string,
     options: ErrorOptions & { readonly exitCode?: number; readonly details?: readonly string[] } = {},
@@ -30,7 +31,7 @@ export class CommandError extends Error {
   }
 }
 
-/** A command has failed with the exit code for a refusal. */
+/** Returns an error with exit code 2, which says that the cluster or a safety check has refused the command. */
 export function refusal(message: string, details: readonly string[] = []): CommandError {
   return new CommandError(message, { details, exitCode: EXIT.refused })
 }

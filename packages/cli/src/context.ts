@@ -33,25 +33,28 @@ export interface GlobalOptions {
  */
 export type OnClosedOutput = 'continue' | 'end' | 'fail'
 
+/** The surroundings of one command. It connects to the peer only when the command first needs it. */
 export class Context {
   readonly io: Io
   readonly progress: ProgressLine
+
   /** These two are set after the command line was parsed, before the command runs. */
   options: GlobalOptions = {}
   onClosedOutput: OnClosedOutput = 'continue'
   /** Applied to notes and errors. A command that sends a token to an outside server sets it. */
   hideSecrets = (text: string): string => text
-  #signal: AbortSignal | null = null
+
+  #signal: AbortSignal | undefined
   #client: PinsetClient | undefined
   #names: PinNames | undefined
   /** Why nothing more can be written to standard output. */
-  #outputError: Error | null = null
+  #outputError: Error | undefined
 
   constructor(io: Io) {
     this.io = io
     this.progress = new ProgressLine(io.stderr)
     io.stdout.on('error', (error) => {
-      this.#outputError ??= explained(error, io.stdout)
+      this.#outputError ??= explainOutputError(error, io.stdout)
     })
   }
 
@@ -64,6 +67,7 @@ export class Context {
     return !this.json && this.io.stdout.isTTY === true
   }
 
+  /** The absolute path of the data directory, which may not exist. */
   get directory(): string {
     return dataDirectoryOf(this.options, this.io.env)
   }
@@ -76,6 +80,7 @@ export class Context {
     return this.#signal
   }
 
+  /** The value of `--timeout` for messages, such as `30 s`. */
   get timeoutText(): string {
     return this.options.timeout === undefined ? 'some minutes' : `${this.options.timeout / 1000} s`
   }
@@ -97,14 +102,16 @@ export class Context {
   }
 
   /**
-   * Looks for the peer again, which may have restarted.
+   * Looks for the peer again, which may have restarted, and returns a new client for it.
    *
    * @param options - may name another peer than the global options.
+   * @throws {CommandError} when no peer runs in the data directory, or the address of the API is malformed.
    */
   connect(options: Pick<GlobalOptions, 'data' | 'api'> = this.options): PinsetClient {
     const { fetch: send = fetchOverHttp, ...target } = targetOf(options, this.io.env)
     const fetch: Fetch = (url, { signal, ...init }) =>
       send(url, { ...init, signal: signal ? AbortSignal.any([signal, this.signal]) : this.signal })
+
     const client = createClient({ ...target, fetch })
     if (this.progress.isShown) setTimeout(() => void this.#explainWaiting(client), EXPLAIN_AFTER_MS).unref()
     return client
@@ -112,7 +119,7 @@ export class Context {
 
   /** Names the peers that are missing or stuck, because changes wait for them. */
   async #explainWaiting(client: PinsetClient): Promise<void> {
-    const status = await client.cluster().catch(() => null)
+    const status = await client.cluster().catch(() => undefined)
     if (status?.relation !== 'member') return
 
     const [ownObstacle] = obstacleTexts(status.members.filter(({ peerId }) => peerId === status.peerId))
@@ -120,14 +127,20 @@ export class Context {
     if (reason !== undefined) this.note(`still waiting: ${reason}`)
   }
 
-  /** @throws {CommandError} when the disk of standard output is full. For a closed output, see `OnClosedOutput`. */
+  /**
+   * Writes to standard output, and waits while its buffer is full. For a closed output, see `OnClosedOutput`.
+   *
+   * @throws {CommandError} when the write fails, for example on a full disk.
+   */
   async write(chunk: string | Uint8Array, onWritten?: () => void): Promise<void> {
     const { stdout } = this.io
-    if (this.#outputError !== null || stdout.destroyed) {
+    if (this.#outputError !== undefined || stdout.destroyed) {
       return this.#handle(this.#outputError ?? new OutputClosedError())
     }
+
     const write = (): boolean => stdout.write(chunk, onWritten)
     if (stdout.isTTY === true ? this.progress.above(write) : write()) return
+
     try {
       await once(stdout, 'drain', { signal: this.io.interrupt })
     } catch (error) {
@@ -141,7 +154,7 @@ export class Context {
     if (stdout.writableLength > 0) await new Promise((resolve) => stdout.write('', resolve))
     // A stream reports its error a moment after the write.
     await new Promise((resolve) => setImmediate(resolve))
-    if (this.#outputError !== null) this.#handle(this.#outputError)
+    if (this.#outputError !== undefined) this.#handle(this.#outputError)
   }
 
   #handle(error: unknown): void {
@@ -176,7 +189,11 @@ export class Context {
     }
   }
 
-  /** @param ifEmpty - a note instead of a table without rows. */
+  /**
+   * Prints rows as `tableLines` formats them, also with `--json`.
+   *
+   * @param ifEmpty - a note instead of a table without rows.
+   */
   async printTable<Row>(columns: readonly Column<Row>[], rows: readonly Row[], ifEmpty?: string): Promise<void> {
     if (rows.length === 0 && ifEmpty !== undefined) return this.note(ifEmpty)
     for (const line of tableLines(columns, rows, this.io.stdout)) await this.write(`${line}\n`)
@@ -188,8 +205,9 @@ export class Context {
   }
 }
 
-function explained(error: NodeJS.ErrnoException, { isTTY }: Io['stdout']): Error {
+function explainOutputError(error: NodeJS.ErrnoException, { isTTY }: Io['stdout']): Error {
   if (error.code === 'EPIPE' || isTTY === true) return new OutputClosedError()
+
   const reason = error.code === 'ENOSPC' ? DISK_FULL : error.message
   return new CommandError(`cannot write the output: ${reason}`, { cause: error })
 }

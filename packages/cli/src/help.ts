@@ -44,6 +44,7 @@ export function helpLayout(common: CommandGroups, rare: CommandGroups): HelpConf
       const groups = new Map<string, typeof visible>(
         ['Options:', ...Object.keys(OPTION_GROUPS)].map((name) => [name, []]),
       )
+
       for (const item of visible) {
         const heading = (hasGroups && item instanceof Option && groupOf(item)) || headingOf(item)
         groups.set(heading, [...(groups.get(heading) ?? []), item])
@@ -62,6 +63,7 @@ function programHelp(program: Command, help: Help, common: CommandGroups, rare: 
     const width = Math.max(11, ...rows.map(([term]) => term.length))
     return `${heading}\n${rows.map(([term, text]) => `${help.formatItem(term, width, text, help)}\n`).join('')}`
   }
+
   const summaries = program.commands.map((command) => [command.name(), help.subcommandDescription(command)] as const)
   const groups = Object.entries(common).map(([heading, group]) =>
     section(
@@ -71,6 +73,7 @@ function programHelp(program: Command, help: Help, common: CommandGroups, rare: 
   )
   const topics = Object.entries(rare).map(([topic, group]) => [topic, Object.keys(group).join(', ')] as const)
   const options = program.options.map(({ flags, description }) => [flags, description] as const)
+
   const sections = [...groups, section('More commands:', topics), section('Options of all commands:', options)]
   const about = help.boxWrap(program.description(), Math.min(80, help.helpWidth ?? 80))
   return [`${about}\n`, `Usage: ${help.commandUsage(program)}\n`, ...sections, ENDING].join('\n')

@@ -74,12 +74,15 @@ const RARE = {
 }
 
 /**
+ * Returns the parser, which runs a command when it has parsed it. It throws instead of ending the process.
+ *
  * @param onUsageError - gets the messages of commander about a wrong command line.
  * @param firstWord - of the command line. If it names a command, the program gets only this command, which saves time.
  */
-export function createProgram(context: Context, onUsageError: (text: string) => void, firstWord = ''): Parser {
+export function createProgram(context: Context, onUsageError: (text: string) => void, firstWord?: string): Parser {
   const { stdout } = context.io
   const print = (text: string): void => void stdout.write(text)
+
   const program = new Parser('pinset')
     .description(
       'Pinset keeps files and IPFS content on several machines. Each machine runs a peer, and the peers agree by Raft on what stays pinned.',
@@ -97,6 +100,7 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
     .addHelpText('afterAll', ({ command }) =>
       command.parent === null ? '' : '\n`pinset --help` shows the options of all commands, such as --data and --json.',
     )
+
   const all = Object.values({ ...COMMON, ...RARE }).flatMap((commands) => Object.entries<Command>(commands))
   // The completion needs all commands for its suggestions.
   const named = all.filter(([name, command]) => name === firstWord && command !== COMPLETION)
@@ -117,18 +121,23 @@ function addCommands(parent: Parser, commands: Readonly<Record<string, Command>>
       .helpCommand(false)
     if (command.alias !== undefined) parser.alias(command.alias)
     if (usage !== undefined) parser.usage(usage)
+
     for (const [syntax, parameter] of listParameters(command.arguments)) {
       parser.addArgument(withValues(new Argument(syntax, parameter.about), parameter))
     }
     for (const [syntax, parameter] of listParameters(command.options)) parser.addOption(toOption(syntax, parameter))
+
     const heading = `\nExample${examples.length === 1 ? '' : 's'}:`
     if (examples.length > 0) parser.addHelpText('after', [heading, ...examples].join('\n  $ '))
+
     addCommands(parser, command.commands ?? {}, context)
     if (run === undefined) continue
+
     parser.action(async (...values: unknown[]) => {
       context.options = parser.optsWithGlobals()
       context.onClosedOutput = command.onClosedOutput ?? 'continue'
       checkNotEmpty(parser, context.options)
+
       await run(context, ...(values as never[])).catch((error: unknown) => {
         if (command.isLocal !== true || !(error instanceof Error) || error instanceof DOMException) throw error
         throw Object.assign(error, { message: withDataOption(error.message, context.options.data) })

@@ -17,24 +17,32 @@ import { visible, visibleJson } from './output/format.ts'
 import { wrapped } from './output/table.ts'
 import { createProgram } from './program.ts'
 
+/**
+ * Runs a command line, and prints its errors instead of throwing them.
+ *
+ * @param argv - the words after `pinset`.
+ * @returns the exit code.
+ */
 export async function run(argv: readonly string[], io: Io): Promise<number> {
   const context = new Context(io)
   const json = optionsOf(argv).includes('--json')
-  let saidMore = false
+  let hasExplained = false
+
   // Treat `pinset help pin add` as `pinset pin add --help`.
   const line = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv
   const onUsageError = (text: string): void => {
-    saidMore = true
+    hasExplained = true
     tell(io, json, usageMessage(text, program, line), 0)
   }
   const program = createProgram(context, onUsageError, line[0])
+
   try {
     await program.parseAsync(withoutMisleadingHelp(program, line), { from: 'user' })
     await context.flush()
     return EXIT.ok
   } catch (error) {
     context.progress.remove()
-    if (error instanceof CommanderError && !isHelp(error) && !saidMore) onUsageError(error.message)
+    if (error instanceof CommanderError && !isHelp(error) && !hasExplained) onUsageError(error.message)
     return report(error, context)
   }
 }
@@ -60,10 +68,12 @@ function tell(io: Io, json: boolean, message: string, status: number, details: r
 /** An error of the client has one of these fields. */
 type Failure = Error & { readonly status?: number; readonly mayHaveTakenEffect?: boolean }
 
+/** Prints the error unless the person knows it already, and returns the exit code for it. */
 function report(error: unknown, { io, json, timeoutText, hideSecrets }: Context): number {
   if (error instanceof OutputClosedError) return EXIT.ok
   if (error instanceof CommanderError) return isHelp(error) ? EXIT.ok : EXIT.requestProblem
   if (io.interrupt.aborted) return exitCodeOf(io.interrupt.reason)
+
   const {
     name,
     message,
@@ -78,6 +88,7 @@ function report(error: unknown, { io, json, timeoutText, hideSecrets }: Context)
     status,
     error instanceof CommandError ? error.details : [],
   )
+
   if (error instanceof CommandError) return error.exitCode
   if (name === 'TimeoutError' || status === 504 || mayHaveTakenEffect === true) return EXIT.timedOut
   return status > 0 ? EXIT.refused : EXIT.requestProblem

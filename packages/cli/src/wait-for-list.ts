@@ -23,7 +23,22 @@ const POLL_MS = 200
 /** Without a terminal, each report of the progress is a line. */
 const LINE_MS = 5000
 const MOST_NAMED = 20
-const NOT_ASKED = {
+
+/** The latest status of a pin that lacks a copy. */
+interface MissingPin {
+  readonly name: string
+  readonly copies: number
+  /** The most bytes that had arrived at any poll. */
+  readonly bytes: number
+  readonly reason: string
+  /** No peer is likely to complete it soon. */
+  readonly hasFailed: boolean
+  /** This command has asked the peers to try again, which it does only once. */
+  readonly isRetried: boolean
+  readonly isSharded: boolean
+}
+
+const NOT_ASKED: MissingPin = {
   name: '',
   copies: 0,
   bytes: 0,
@@ -57,9 +72,10 @@ interface StatusJson {
 }
 
 /**
- * Prints which pins are verified, however the wait ends.
+ * Waits until the pins have all their copies. Prints which pins are verified, however the wait ends.
  *
- * @throws {CommandError} unless all are.
+ * @throws {CommandError} with exit code 62 when some pins lack a copy at the time limit, or after a time without
+ *   progress.
  */
 export async function waitForList(
   context: Context,
@@ -68,6 +84,7 @@ export async function waitForList(
 ): Promise<void> {
   const signal = AbortSignal.any([context.signal, ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)])])
   const wait = new ListWait(context, pins)
+
   try {
     await wait.run(graceMs, { minRevision, signal })
   } catch (error) {
@@ -76,6 +93,7 @@ export async function waitForList(
     context.progress.remove()
     await wait.print()
   }
+
   if (wait.missing.size === 0) return
   throw new CommandError(
     `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command, perhaps with another --origin`,
@@ -84,8 +102,8 @@ export async function waitForList(
 }
 
 class ListWait {
-  /** The latest status of each CID that lacks a copy. */
-  readonly missing = new Map<string, typeof NOT_ASKED>()
+  /** By the text of the CID. */
+  readonly missing = new Map<string, MissingPin>()
   readonly #context: Context
   readonly #total: number
   /** The number of verified pins, by the number of their copies. */
@@ -104,12 +122,15 @@ class ListWait {
     const { client } = this.#context
     const mostInBatches =
       this.#total <= FEW_PINS ? FEW_PINS : Math.max(FEW_PINS, (await client.countPins(options)) / 10)
+
     for (let roundMs = 0; this.missing.size > 0;) {
       const listsAll = this.missing.size > mostInBatches
       if (listsAll) await this.#waitForPeers(Math.max(LISTING_PAUSE_MS, 10 * roundMs), options)
+
       const startMs = performance.now()
       await (listsAll ? this.#listAll(options) : this.#askInBatches(options))
       roundMs = performance.now() - startMs
+
       const haveFailed = [...this.missing.values()].every(({ hasFailed }) => hasFailed)
       if (startMs - this.#changedMs >= (haveFailed ? graceMs : MOST_IDLE_MS)) return
     }
@@ -119,6 +140,7 @@ class ListWait {
     const verified = [...this.#verified].sort(([a], [b]) => b - a).map(([machines, pins]) => ({ pins, machines }))
     const missing = [...this.missing].map(([cid, { name, copies, reason }]) => ({ cid, name, copies, reason }))
     if (this.#context.json) return await this.#context.printJson({ total: this.#total, verified, missing })
+
     const share = (pins: number): string => `${pins.toLocaleString('en')} of ${countText(this.#total, 'pin')}`
     const lines = verified.map(({ pins, machines }) => `verified on ${countText(machines, 'machine')}: ${share(pins)}`)
     if (missing.length > 0) lines.push(`not arrived: ${share(missing.length)}`)
@@ -129,6 +151,7 @@ class ListWait {
       lines.push(`    reason: ${reason}`)
     }
     if (missing.length > MOST_NAMED) lines.push(`  and ${missing.length - MOST_NAMED} more; --json shows all`)
+
     for (const line of lines) await this.#context.print(null, visible(line))
   }
 
@@ -137,6 +160,7 @@ class ListWait {
     for (const endMs = performance.now() + limitMs; performance.now() < endMs;) {
       this.#showProgress()
       await sleep(POLL_MS, undefined, { signal })
+
       const peers = await Array.fromAsync(this.#context.client.peers({ signal }))
       const counts = peers.map(({ pins }) => pins && countProgress(pins))
       if (counts.every((each) => each !== null && Math.max(each.all, this.#total) - each.done <= FEW_PINS)) return
@@ -149,6 +173,7 @@ class ListWait {
     for await (const lines of this.#context.client.jsonLines.statusAll(options)) {
       for (const json of lines.map((line) => JSON.parse(line) as StatusJson)) {
         if (!this.missing.has(json.cid)) continue
+
         const key = [json.allocations, Object.entries(json.peer_map).map(([id, { status }]) => id + status)].join()
         const copies = known.get(key)
         if (copies === undefined) known.set(key, await this.#update(PIN_STATUS.read(json), options))
@@ -181,21 +206,25 @@ class ListWait {
     const last = this.missing.get(key)
     // The shards begin anew, with fewer bytes than the failed attempt.
     const before = last?.isSharded === isSharded ? last : NOT_ASKED
+
     const { complete: copies, wanted } = countCopies(info)
     if (copies > before.copies) this.#changedMs = performance.now()
     if (copies >= wanted) {
       this.#setVerified(key, copies)
       return copies
     }
+
     const lacking = info.peers.filter(({ peerId, status }) => isAllocatedTo(info, peerId) && status !== 'pinned')
     const isRemoved = lacking.some(({ status }) => status === 'unpinned')
     // The cluster may still shard a pin that does not fit, or move it.
     const mayFitLater = info.allocations.length > 0 && lacking.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
     const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== ''))
+
     const errors = new Set(lacking.map(({ error }) => error.replace(CHECK_THE_CID, '').trim()))
     // Without any copy, all peers usually have the same problem.
     const problems = copies === 0 ? [...errors].filter(Boolean).sort() : problemsOf(info)
     const reason = isRemoved ? 'the pin was removed' : problems.join('; ') || 'the peers still fetch it'
+
     const bytes = Math.max(before.bytes, countArrived(info).bytes)
     const isRetried = before.isRetried || lacking.some(({ status }) => status === 'pin_error')
     this.missing.set(key, { name: info.name, copies, bytes, reason, hasFailed, isRetried, isSharded })
@@ -209,6 +238,7 @@ class ListWait {
     const text = `verified ${(this.#total - this.missing.size).toLocaleString('en')} of ${countText(this.#total, 'pin')}`
     this.#context.progress.show(text)
     if (this.#context.progress.isShown || performance.now() - this.#notedMs < LINE_MS) return
+
     this.#notedMs = performance.now()
     this.#context.note(text)
   }
@@ -221,6 +251,7 @@ function* splitCids(cids: Iterable<string>): Generator<readonly string[]> {
     batch.push(cid)
     characters += cid.length + '%2C'.length
     if (characters < BATCH_CHARACTERS) continue
+
     yield batch.splice(0)
     characters = 0
   }

@@ -73,23 +73,30 @@ export const MOST_IDLE_MS = 5 * 60_000
 /** Missing pins that have a name in messages. */
 const MOST_MISSING = 5
 
-/** @returns the final status, and a sentence about it. */
+/**
+ * Polls the status of a pin until enough peers have reached the target, and shows the progress.
+ *
+ * @returns the final status, and a sentence about it.
+ * @throws {CommandError} with exit code 62 when `timeoutMs` is over, or when only full peers lack the pin.
+ */
 export async function waitForStatus(
   context: Context,
   { cid, name, shards = [] }: Pick<Pin, 'cid' | 'name' | 'shards'>,
   options: WaitOptions,
 ): Promise<{ readonly info: GlobalPinInfo; readonly summary: string }> {
   const { client } = context
-  const timeout = options.timeoutMs === undefined ? null : AbortSignal.timeout(options.timeoutMs)
-  const signal = timeout === null ? context.signal : AbortSignal.any([context.signal, timeout])
+  const timeout = options.timeoutMs === undefined ? undefined : AbortSignal.timeout(options.timeoutMs)
+  const signal = timeout === undefined ? context.signal : AbortSignal.any([context.signal, timeout])
   const label = name === '' ? cid.toString() : name
   const report = lineReporter(context)
   const check = options.check ?? (options.target === 'pinned' ? fullPeerCheck(context, label) : undefined)
-  let progress: WaitProgress | null = null
+
+  let progress: WaitProgress | undefined
   const startMs = performance.now()
   let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
   let { retries = false } = options
   const leaving = options.target === 'unpinned' ? [...shards] : []
+
   try {
     for (let polls = 1; ; polls += 1) {
       // A peer that is switched off must not delay a wait that needs only some peers. The limit grows, for slow
@@ -99,14 +106,17 @@ export async function waitForStatus(
       const read = (asked: CID): Promise<GlobalPinInfo> =>
         client.status(asked, { minRevision: options.minRevision, peerTimeoutMs, signal })
       const info = (await findLeavingShard(leaving, read, options)) ?? (await read(cid))
+
       const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)
       if (progress.done >= progress.wanted) return { info, summary: `${label}: ${progress.text}` }
+
       if (retries && info.peers.some(({ status, error }) => status !== 'cluster_error' && error !== '')) {
         retries = false
         await retryFailed(context, info, signal)
       }
       check?.(info, progress)
+
       if (context.progress.isShown || waitedMs >= nextLineMs) {
         report(progressLine(context.progress.isShown ? cut(label, MOST_LABEL) : label, info, progress))
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
@@ -116,11 +126,12 @@ export async function waitForStatus(
   } catch (error) {
     const rest = whatStays(context, label, options)
     if (timeout?.aborted === true && !context.signal.aborted) {
-      const reached = progress === null ? `the status of ${label} is not known` : `${label} is ${progress.text}`
+      const reached = progress === undefined ? `the status of ${label} is not known` : `${label} is ${progress.text}`
       const message = `waited ${(options.timeoutMs ?? 0) / 1000} s: ${reached}`
       throw new CommandError(`${message}; ${rest}`, { cause: error, exitCode: EXIT.timedOut })
     }
     if (!context.signal.aborted) throw error
+
     context.progress.remove()
     context.note(`no longer waiting for ${label}: ${rest}`)
     throw context.signal.reason as Error
@@ -153,6 +164,7 @@ function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions
   const noted = new Set<string>()
   let hopefulMs = performance.now()
   let mostBytes = 0
+
   return (info, { done, all, bytes }) => {
     if (info.shards !== undefined && bytes > mostBytes) {
       mostBytes = bytes
@@ -166,8 +178,10 @@ function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions
       noted.add(error)
       context.note(error)
     }
+
     if (full.length === 0 || done + countNodes(peers) < all) hopefulMs = performance.now()
     if (performance.now() - hopefulMs < (info.allocations.length === 0 ? GRACE_MS : MOST_IDLE_MS)) return
+
     throw new CommandError(
       `${label} is pinned on ${done} of ${all} peers, and does not fit on the others; ${whatStays(context, label, { target: 'pinned' })}`,
       { details: full, exitCode: EXIT.timedOut },
@@ -193,15 +207,18 @@ export async function waitForSecondCopy(
   let arrived = { done: -1, blocks: 0, bytes: 0 }
   let arrivedMs = 0
   let healthyMs = 0
+
   const check = (info: GlobalPinInfo, { done, wanted, blocks, bytes, errors }: WaitProgress): void => {
     const nowMs = performance.now()
     const healthy = info.peers.filter(
       ({ peerId, status, error }) => isAllocatedTo(info, peerId) && status !== 'cluster_error' && error === '',
     )
+
     if (done > arrived.done || blocks > arrived.blocks || bytes > arrived.bytes) arrivedMs = nowMs
     arrived = { done, blocks, bytes }
     if (countNodes(healthy) >= wanted || arrivedMs === nowMs) healthyMs = nowMs
     if (nowMs - healthyMs < GRACE_MS && nowMs - arrivedMs < MOST_IDLE_MS) return
+
     const label = root.name || root.cid.toString()
     const copies =
       done === 0 ? 'no peer has confirmed a copy yet' : `only 1 peer has ${info.shards ? 'some parts of it' : 'it'}`
@@ -214,6 +231,7 @@ export async function waitForSecondCopy(
       },
     )
   }
+
   const { info } = await waitForStatus(context, root, {
     target: 'pinned',
     limit: SAFE_COPIES,
@@ -229,6 +247,7 @@ export async function waitForSecondCopy(
 export function warnOfOneDisk(context: Context, info: GlobalPinInfo, name: string): void {
   const { onlyOn, sharing } = countCopies(info)
   if (onlyOn.length === 0) return
+
   const reasons = [...sharing.map(sharedNodeText), ...(info.away ?? []).map((peer) => `${nameOf(peer)} is away`)]
   context.note(
     `only one disk has ${name || info.cid.toString()}, because ${reasons.join(', and ')}; keep your own files until a second disk has it`,
@@ -240,15 +259,18 @@ export function warnOfOneDisk(context: Context, info: GlobalPinInfo, name: strin
  * pins may be away.
  *
  * @param idleMs - ends the wait with an error when nothing has arrived for this time.
+ * @throws {CommandError} with exit code 62 after `idleMs` without progress, or when `--timeout` is over.
  */
 export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promise<void> {
   const { client, signal } = context
   const report = lineReporter(context)
   const { members } = await client.cluster()
   const mayMiss = new Set(members.filter(isSpare).map(({ peerId }) => peerId))
-  let progress = ''
+
+  let progress: string | undefined
   let arrived = { pins: -1, bytes: 0 }
   let arrivedAtMs = 0
+
   try {
     for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(SLOWEST_POLL_MS, pauseMs * 1.5)) {
       const peers: PeerInfo[] = []
@@ -257,16 +279,19 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
       }
       const wanted = Math.max(...peers.map(({ pins }) => (pins === null ? 0 : countProgress(pins).all)))
       const isDone = peers.every(({ pins }) => pins !== null && countProgress(pins).done === wanted)
-      const isFirst = progress === ''
+
+      const isFirst = progress === undefined
       progress = peers
         .toSorted(byName)
         .map(({ name, id, pins }) => `${name || id}: ${pins === null ? 'does not answer' : pinCountsText(pins)}`)
         .join('; ')
       report(progress)
       if (isDone) return
+
       if (isFirst) {
         for (const pin of await missingPins(context)) context.note(`missing: ${pin}`)
       }
+
       const now = arrivedOn(peers)
       if (now.pins !== arrived.pins || now.bytes > arrived.bytes) {
         arrived = now
@@ -279,7 +304,7 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
     }
   } catch (error) {
     if (!signal.aborted || context.io.interrupt.aborted) throw error
-    const message = `waited ${context.timeoutText}; the peers go on: ${progress || 'no peer has answered'}`
+    const message = `waited ${context.timeoutText}; the peers go on: ${progress ?? 'no peer has answered'}`
     throw new CommandError(message, { cause: error, exitCode: EXIT.timedOut })
   } finally {
     context.progress.remove()
@@ -336,7 +361,10 @@ function whatStays(context: Context, label: string, { target }: Pick<WaitOptions
     : 'it is out of the pinset, and the peers go on'
 }
 
-/** `recover` also fetches a pin that looks too large, which may cost removed content. Only a person decides that. */
+/**
+ * Lets the peers try a failed pin again. With a full peer it avoids `recover`, which also fetches a pin that looks too
+ * large. That may cost removed content, so only a person decides it.
+ */
 export async function retryFailed(
   { client }: Context,
   { cid, peers }: GlobalPinInfo,

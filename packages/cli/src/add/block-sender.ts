@@ -58,15 +58,21 @@ export class BlockSender {
     return this.#batchBytes >= maxBytes || this.#batch.size >= MAX_CIDS_ASKED ? this.#flush() : undefined
   }
 
-  /** Sends the rest, and pins the root. */
+  /**
+   * Sends the rest, and pins the root.
+   *
+   * @throws {IncompleteDagError} when the peer lacks some blocks. Also throws the error of an earlier batch.
+   */
   async finish(root: CID, options: ClientAddOptions): Promise<AddedRoot> {
     await this.#sending
     // On a full disk, a second request could push out the blocks of the first one.
     if (this.#request !== undefined) await this.#flush().then(() => this.#sending)
     this.signal.throwIfAborted()
+
     const rest = await this.#missing(this.#takeBatch())
     await this.#endRequest()
     this.signal.throwIfAborted()
+
     return await pinRoots(this.#init.client, [root], { ...options, signal: this.signal }, rest)
   }
 
@@ -92,6 +98,7 @@ export class BlockSender {
 
   async #missing(blocks: readonly Block[]): Promise<readonly Uint8Array[]> {
     if (blocks.length === 0) return []
+
     const has = await this.#init.hasBlocks(
       blocks.map(({ cid }) => cid),
       this.signal,
@@ -106,10 +113,12 @@ export class BlockSender {
     const pieces = await this.#missing(blocks)
     if (pieces.length === 0) return
     this.signal.throwIfAborted()
+
     const body = this.#request?.body ?? this.#begin()
     if (body.writableNeedDrain) await once(body, 'drain', { signal: this.signal })
     this.#requestBytes += pieces.reduce((sum, { byteLength }) => sum + byteLength, 0)
     for (const piece of pieces) body.write(piece)
+
     if (this.#requestBytes >= this.#init.partBytes) await this.#endRequest()
   }
 
@@ -117,6 +126,7 @@ export class BlockSender {
     clearInterval(this.#keepAlive)
     this.#request?.body.end()
     await this.#request?.ended
+
     this.#request = undefined
     this.#requestBytes = 0
   }
@@ -126,11 +136,13 @@ export class BlockSender {
     const body = new PassThrough({ objectMode: true, highWaterMark: 1 })
     body.on('error', () => {}) // the request has failed, and reports the reason
     body.write(carHeader([]))
+
     const send = async (): Promise<void> => {
       await client.addCar(body, { ...options, expectedBytes: estimateBytes(), signal: this.signal })
       if (!body.writableEnded) throw endedEarly()
     }
     this.#request = { body, ended: send().catch((error: unknown) => this.#abort.abort(error)) }
+
     const empty = Buffer.concat(carSection({ cid: parseCid(EMPTY_BLOCK), bytes: new Uint8Array() }))
     this.#keepAlive = setInterval(() => body.write(empty), KEEP_ALIVE_MS)
     return body
@@ -141,6 +153,8 @@ export class BlockSender {
  * Pins DAGs that the peer stores, as one version.
  *
  * @param sections - blocks of these DAGs that the peer lacks, in the CAR format.
+ * @returns the pinned root.
+ * @throws {CommandError} when the response ends before the root, so that the outcome is unknown.
  */
 export async function pinRoots(
   client: PinsetClient,
@@ -151,6 +165,7 @@ export async function pinRoots(
   const expectedBytes = sections.reduce((sum, { byteLength }) => sum + byteLength, 0)
   const [added] = await client.addCar([carHeader(roots), ...sections], { ...options, expectedBytes })
   if (added === undefined) throw endedEarly()
+
   // The sections are only the last part of the upload, so their counts say nothing.
   const { droppedBlocks: _dropped, uncheckedBlocks: _unchecked, ...pinned } = added
   return pinned

@@ -18,8 +18,11 @@ import type { Uploaded } from './uploader.ts'
 const READ_BYTES = 1 << 20
 
 /**
+ * Uploads CAR files, and returns their pinned roots.
+ *
  * @param optionsOf - the options for the pin of this file.
  * @param storedBytes - the size of the last versions, whose blocks the files may repeat.
+ * @throws {CommandError} when a file cannot be read, or no file names a root.
  */
 export async function uploadCarFiles(
   context: Context,
@@ -51,6 +54,7 @@ export async function uploadCarFiles(
   const expectedBytes = Math.max(0, totalBytes - storedBytes)
   const uploadId = randomUUID()
   const asPart = pinsLater && { noPin: true, uploadId }
+
   const added = await client.add(files, { ...options, ...asPart, format: 'car', expectedBytes })
   if (added.length === 0) {
     throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
@@ -109,6 +113,7 @@ function sizeOf(path: string): number {
   } catch (error) {
     throw new CommandError(`${cannotRead(path, error).message}; nothing was added`, { cause: error })
   }
+
   if (stats.isDirectory()) throw new CommandError(`${path} is a directory; give the CAR files in it`)
   return stats.size
 }

@@ -37,6 +37,7 @@ export interface PlannedPin {
 export function sourceOf([first = '', ...others]: readonly string[]): string {
   const source = visible(`${hostname()}:${others.length === 0 ? resolve(first) : dirname(resolve(first))}`)
   if (Buffer.byteLength(source) <= MAX_SOURCE_BYTES) return source
+
   const hash = createHash('sha256').update(source).digest('hex').slice(0, 16)
   return `${source.slice(0, SHORT_SOURCE_CHARACTERS).toWellFormed()}…${hash}`
 }
@@ -45,7 +46,8 @@ export function sourceOf([first = '', ...others]: readonly string[]): string {
  * Checks all pins of a command, before anything is sent.
  *
  * @returns the newest versions of their names.
- * @throws {CommandError} with the option that allows the upload.
+ * @throws {CommandError} when two paths have one name, a name has another source, or a folder belongs to a site with
+ *   another name. The error names the option that allows the upload.
  */
 export async function checkPlannedPins(
   context: Context,
@@ -64,6 +66,7 @@ export async function checkPlannedPins(
       )
     }
   }
+
   if (flags.ifNewest !== undefined && planned.length > 1) {
     throw new CommandError('--if-newest takes only one file or folder, because each name has another newest version')
   }
@@ -74,6 +77,7 @@ export async function checkPlannedPins(
     if (pin.name === '') continue
     const [newest] = await names.requests({ name: pin.name, owner: await names.owner(), limit: 1 })
     if (newest === undefined) continue
+
     if (!mayHaveNewSource(pin.paths, flags)) checkSource(pin, newest)
     versions.push(newest)
   }
@@ -111,10 +115,13 @@ async function checkNoSite({ client, names }: Context, newFolders: readonly Plan
   }
 }
 
-/** A file with `--name` may come from anywhere, as in `pinset add db-2026-05-01.sql --name db`. */
+/**
+ * Whether the check of the source is off: with `--new-source`, and for one file with `--name`, as in `pinset add
+ * db-2026-05-01.sql --name db`.
+ */
 export function mayHaveNewSource(paths: readonly string[], { name, newSource = false }: SafetyFlags): boolean {
-  if (newSource || name === undefined || paths.length !== 1) return newSource
-  return isFile(paths)
+  const isNamedFile = name !== undefined && paths.length === 1 && isFile(paths)
+  return newSource || isNamedFile
 }
 
 function isFile([first = '']: readonly string[]): boolean {

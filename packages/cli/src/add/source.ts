@@ -50,9 +50,9 @@ export type Omission = 'skipped' | 'vanished' | 'unreadable'
 export type OnOmit = (why: Omission, text: string) => void
 
 /**
- * Like `grep -r`, follows a symbolic link only if it is one of the paths.
+ * Returns an entry for each path. Like `grep -r`, follows a symbolic link only if it is one of the paths.
  *
- * @throws {CommandError} when a path is wrong.
+ * @throws {CommandError} when a path cannot be read, is the root directory, or has the name of another path.
  */
 export function findPaths(paths: readonly string[]): Found[] {
   const names = new Set<string>()
@@ -61,6 +61,7 @@ export function findPaths(paths: readonly string[]): Found[] {
     if (name === '') throw new CommandError('the root directory cannot be added; name a directory in it')
     if (names.has(name)) throw new CommandError(`two of the paths are named ${name}; add them one after the other`)
     names.add(name)
+
     try {
       const stats = fs.statSync(path, { throwIfNoEntry: false }) ?? fs.lstatSync(path)
       return { name: fromText(name), source: fromText(path.replace(/\/+$/u, '')), path: fromText(name), stats }
@@ -83,7 +84,7 @@ export class Source {
   /**
    * The entries of a directory, sorted by name.
    *
-   * @throws {UnreadableError} at once.
+   * @throws {UnreadableError} before the first entry, when the directory cannot be listed.
    */
   list(directory: Found, onOmit: OnOmit): Iterable<Found> {
     const names = reading(directory.source, (path) => fs.readdirSync(path, 'latin1')).sort()
@@ -115,7 +116,7 @@ export class Source {
   /**
    * The first `stats.size` bytes of a file. All pieces share one buffer. `onEnd` gets the state of the file after them.
    *
-   * @throws {UnreadableError}
+   * @throws {UnreadableError} when the file cannot be opened, or a read fails.
    */
   *read(
     { source, stats }: Found,
@@ -129,6 +130,7 @@ export class Source {
       for (let left = opened.ino === stats.ino ? stats.size : 0; left > 0;) {
         const bytes = reading(source, () => fs.readSync(fd, this.#buffer, 0, Math.min(left, READ_BYTES), null))
         if (bytes === 0) break
+
         left -= bytes
         onBytes(bytes)
         yield this.#buffer.subarray(0, bytes)
@@ -143,6 +145,7 @@ export class Source {
     for (const name of names) {
       const source = `${directory.source}/${name}`
       const path = `${directory.path}/${name}`
+
       let stats: Stats
       try {
         stats = reading(source, (native) => fs.lstatSync(native))
@@ -152,6 +155,7 @@ export class Source {
         }
         continue
       }
+
       if (this.#isExcluded(path, stats.isDirectory())) continue
       const what = this.#unwanted(stats)
       if (what === undefined) yield { name, source, path, stats, parent: directory }
@@ -168,6 +172,7 @@ export class Source {
   #isExcluded(path: string, isDirectory: boolean): boolean {
     const { exclude } = this.#options
     if (exclude.length === 0) return false
+
     if (this.#matcher !== undefined) this.#matched += 1
     if (this.#matcher === undefined || this.#matched % MAX_MATCHED === 0) {
       this.#matcher = ignore({ ignoreCase: false, allowRelativePaths: true }).add(exclude.join('\n'))
@@ -207,6 +212,7 @@ function wasDeleted({ parent, stats }: Listed): boolean {
   if (parent === undefined) return false
   const wasMountPoint = stats?.isDirectory() === true && stats.dev !== parent.stats.dev
   if (wasMountPoint) return false
+
   try {
     const { dev, ino } = presentStats(parent)
     if (dev !== parent.stats.dev) return false
@@ -216,20 +222,24 @@ function wasDeleted({ parent, stats }: Listed): boolean {
   }
 }
 
-/** @throws {UnreadableError} */
+/** @throws {UnreadableError} when the entry is gone, or cannot be reached. */
 function presentStats({ source, parent }: Found): Stats {
   return reading(source, (path) => (parent === undefined ? fs.statSync(path) : fs.lstatSync(path)))
 }
 
-/** @throws {UnreadableError} */
+/**
+ * Returns the bytes of the path in a link.
+ *
+ * @throws {UnreadableError} when the entry is gone, or is no longer a link.
+ */
 export function targetOfSymlink({ source }: Found): Uint8Array {
   return reading(source, (path) => fs.readlinkSync(path, 'buffer'))
 }
 
 /**
- * The same file, in its present state.
+ * Returns the same file, in its present state.
  *
- * @throws {UnreadableError}
+ * @throws {UnreadableError} when the entry is gone, or is no longer a file.
  */
 export function refreshed(found: Found): Found {
   const stats = presentStats(found)
@@ -245,12 +255,13 @@ export function racyMs({ mtimeMs, ctimeMs }: Stats): number {
   const tickMs = ctimeMs % 1000 === 0 ? COARSE_TICK_MS : TICK_MS
   const nowMs = Date.now()
   if (ctimeMs > nowMs + tickMs) return Infinity
+
   // Programs can set any mtime, and some file systems have no real ctime.
   const changedMs = mtimeMs > nowMs + tickMs ? ctimeMs : Math.max(mtimeMs, ctimeMs)
   return Math.max(0, changedMs + tickMs - nowMs)
 }
 
-/** Without the usual permissions, because they need no space. */
+/** Returns the date and the permissions to store. It leaves out the usual permissions, which saves space. */
 export function attributesOf(stats: Stats): FileAttributes {
   if (process.platform === 'win32') return { mtimeMs: stats.mtimeMs } // Windows reports that everybody may write
   const mode = (stats.mode & 0o777) | 0o400

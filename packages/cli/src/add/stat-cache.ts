@@ -20,9 +20,12 @@ const MAX_UNUSED_MS = 90 * 24 * 3_600_000
 const CHECKSUM_CHARACTERS = 8
 const LINES_PER_WRITE = 1000
 
+/** Equals no result of `stampOf`, so the file is read again. */
+export const UNTRUSTED_STAMP = ''
+
 /** A file, link or directory, as it was added. */
 export interface CachedEntry {
-  /** From `stampOf`. Empty: read the file again. */
+  /** From `stampOf`, or `UNTRUSTED_STAMP`. */
   readonly stamp: string
   /** The bytes of the CID, in base64. */
   readonly cid: string
@@ -43,11 +46,12 @@ export function stampOf({ size, mtimeMs, ctimeMs, ino, mode }: Stats): string {
   return `${size} ${mtimeMs} ${ctimeMs} ${ino} ${mode}`
 }
 
-/** Null if the user has no home directory. */
+/** Returns the folder for the cache files, or null if the user has no home directory. */
 export function cacheDirectoryOf(env: Io['env']): string | null {
   try {
     const given = env['XDG_CACHE_HOME'] || env['LOCALAPPDATA'] || ''
     if (isAbsolute(given)) return join(given, 'pinset', 'add')
+
     const home = env['HOME'] || homedir()
     const usual = process.platform === 'darwin' ? 'Library/Caches' : '.cache'
     return fs.existsSync(home) ? join(home, usual, 'pinset', 'add') : null
@@ -107,11 +111,13 @@ export class StatCache {
   save(): void {
     for (const [path, directory] of this.#open) this.#lines.set(path, encode(path, directory))
     if (this.#file === null) return
+
     const directory = join(this.#file, '..')
     const temporary = `${this.#file}.${randomUUID()}`
     try {
       fs.mkdirSync(directory, { recursive: true, mode: 0o700 })
       if (!fs.existsSync(this.#file)) deleteUnused(directory)
+
       const fd = fs.openSync(temporary, 'wx', 0o600)
       try {
         const lines = [...this.#lines.values()]
@@ -125,6 +131,7 @@ export class StatCache {
     } catch {
       fs.rm(temporary, () => {})
     }
+
     this.#savedMs = performance.now()
   }
 
@@ -148,6 +155,7 @@ export class StatCache {
 function encode(path: string, { cid, entries }: CachedDirectory): Buffer {
   const rows = Array.from(entries, ([name, entry]): Row => [name, entry.stamp, entry.cid, entry.dagBytes])
   const text = `${JSON.stringify(path)}\t${JSON.stringify([cid, rows])}\n`
+
   const line = Buffer.from(' '.repeat(CHECKSUM_CHARACTERS) + text, 'latin1')
   line.write(checksumOf(line.subarray(CHECKSUM_CHARACTERS)))
   return line

@@ -22,7 +22,7 @@ import {
   toText,
   UnreadableError,
 } from './source.ts'
-import { type CachedDirectory, type CachedEntry, stampOf, type StatCache } from './stat-cache.ts'
+import { type CachedDirectory, type CachedEntry, stampOf, type StatCache, UNTRUSTED_STAMP } from './stat-cache.ts'
 
 /** How often a file is read if it changes meanwhile. */
 const MAX_READS = 2
@@ -71,8 +71,10 @@ export class TreeWalk {
   }
 
   /**
+   * Gives the new blocks to the builder, and updates the cache.
+   *
    * @param isWrapped - put the paths into a new directory. Otherwise there is one path.
-   * @returns undefined if no path can be read.
+   * @returns the root, or undefined if no path can be read.
    */
   async build(paths: readonly Found[], isWrapped: boolean): Promise<Built | undefined> {
     const { cache, builder } = this.#init
@@ -80,6 +82,7 @@ export class TreeWalk {
     await this.#update(top, paths, false)
     cache.close('', true)
     cache.prune()
+
     const entries = linksOf(top)
     return isWrapped && entries.length > 0 ? await builder.directory(entries) : entries[0]
   }
@@ -88,6 +91,7 @@ export class TreeWalk {
    * Makes the entries of the cache equal to those on the disk.
    *
    * @param isStored - the peer has all cached entries.
+   * @returns whether an entry was added or replaced.
    */
   async #update(directory: CachedDirectory, children: Iterable<Found>, isStored: boolean): Promise<boolean> {
     const { onEntry, pause } = this.#init
@@ -95,6 +99,7 @@ export class TreeWalk {
     const missing = isStored ? undefined : await this.#missing(directory)
     const gone = new Set(entries.keys())
     let hasChanged = false
+
     for (const found of children) {
       await pause()
       const old = entries.get(found.name)
@@ -102,16 +107,20 @@ export class TreeWalk {
         const known = { entry: old, isStored: missing?.has(found.name) !== true }
         const entry = await (found.stats.isDirectory() ? this.#directory(found, known) : this.#file(found, known))
         gone.delete(found.name)
+
         const isNew = entry.cid !== old?.cid
         if (isNew) directory.cid = null
         if (entry !== old) entries.set(found.name, entry)
         hasChanged ||= entry !== old
-        onEntry(found, () => addedOf(found, entry), isNew ? 'new' : known.isStored ? 'stored' : 'missing')
+
+        const oldState = known.isStored ? 'stored' : 'missing'
+        onEntry(found, () => addedOf(found, entry), isNew ? 'new' : oldState)
       } catch (error) {
         if (!(error instanceof UnreadableError)) throw error
         reportFailure(error, found, this.#init.onOmit)
       }
     }
+
     for (const name of gone) entries.delete(name)
     if (gone.size > 0) directory.cid = null
     return hasChanged
@@ -129,33 +138,44 @@ export class TreeWalk {
     const directory = cache.open(found.path)
     const isComplete = isStored && entry?.cid === directory.cid
     const hasChanged = await this.#update(directory, children, isComplete)
+
     const stamp = stampOf(found.stats)
     const isSame = isComplete && directory.cid !== null && entry.stamp === stamp
     const result = isSame
       ? entry
       : entryOf(await builder.directory(linksOf(directory), attributesOf(found.stats)), stamp)
+
     directory.cid = result.cid
     cache.close(found.path, hasChanged || !isSame)
     return result
   }
 
   async #file(first: Found, { entry, isStored }: Known): Promise<CachedEntry> {
-    const { source, builder, onBytes, onChanged, signal } = this.#init
+    const { builder, onBytes } = this.#init
     if (isStored && entry?.stamp === stampOf(first.stats)) {
       if (first.stats.isFile()) onBytes(first.stats.size)
       return entry
     }
+
     if (first.stats.isSymbolicLink()) {
-      const stamp = racyMs(first.stats) === 0 ? stampOf(first.stats) : ''
+      const stamp = racyMs(first.stats) === 0 ? stampOf(first.stats) : UNTRUSTED_STAMP
       return entryOf(await builder.symlink(targetOfSymlink(first), attributesOf(first.stats)), stamp)
     }
+    return await this.#readFile(first)
+  }
+
+  /** Reads the file again if it changes meanwhile. After `MAX_READS`, it reports the change and takes the last read. */
+  async #readFile(first: Found): Promise<CachedEntry> {
+    const { source, builder, onBytes, onChanged, signal } = this.#init
+
     for (let found = first, reads = 1; ; reads += 1) {
       // After this wait, every write changes the timestamps. So they show a change during the read, and any later
       // change.
       const waitMs = racyMs(found.stats)
       if (waitMs > 0 && waitMs < Infinity) await sleep(waitMs + 1, undefined, { signal })
+
       const stamp = stampOf(found.stats)
-      const read = { bytes: 0, stamp: '' }
+      const read = { bytes: 0, stamp: UNTRUSTED_STAMP }
       const count = (bytes: number): void => {
         read.bytes += bytes
         onBytes(bytes)
@@ -163,19 +183,21 @@ export class TreeWalk {
       const pieces = source.read(found, count, (stats) => {
         read.stamp = stampOf(stats)
       })
+
       this.#unusedReads += 1
       const built = await builder.file(pieces, attributesOf(found.stats))
       if (read.stamp === stamp) {
         this.#unusedReads -= 1
-        return entryOf(built, waitMs < Infinity ? stamp : '')
+        return entryOf(built, waitMs < Infinity ? stamp : UNTRUSTED_STAMP)
       }
+
       onBytes(-read.bytes)
       // This throws if the change was a deletion.
       found = refreshed(found)
       if (reads === MAX_READS) {
         onBytes(read.bytes)
         onChanged(toText(found.source))
-        return entryOf(built, '')
+        return entryOf(built, UNTRUSTED_STAMP)
       }
     }
   }

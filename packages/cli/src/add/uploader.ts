@@ -88,7 +88,10 @@ export class Uploader {
   #hasResponded = false
   #partBytes = Infinity
 
-  /** @throws {CommandError} when a path is wrong, {InvalidRequestError} when the options exclude each other. */
+  /**
+   * @throws {CommandError} when `findPaths` refuses a path.
+   * @throws {InvalidRequestError} when the options exclude each other.
+   */
   constructor(context: Context, paths: readonly string[], init: UploaderInit) {
     resolveOptions(init.unixfs)
     this.uploads = init.isWrapped ? [findPaths(paths)] : paths.map((path) => findPaths([path]))
@@ -98,7 +101,13 @@ export class Uploader {
     this.#report = transferReporter(context, 'adding')
   }
 
-  /** @param optionsOf - the options of the pin. They depend on what could be read. */
+  /**
+   * Sends the blocks of one of the `uploads`, and pins their root. Files that cannot be read are only counted.
+   *
+   * @param optionsOf - the options of the pin. They depend on what could be read.
+   * @throws {ApiUnreachableError} when the peer has never responded, or stays away for three more attempts.
+   * @throws {IncompleteDagError} when the peer lacks blocks although all were sent again.
+   */
   async upload(
     named: readonly Found[],
     optionsOf: Upload['optionsOf'],
@@ -108,11 +117,13 @@ export class Uploader {
     if (progress.isShown) {
       this.#totalBytes ??= await this.#source.totalBytes(this.uploads.flat(), () => this.#pause(signal))
     }
+
     const paths = named.filter(({ source, stats }) => {
       if (stats.isFile() || stats.isDirectory()) return true
       this.#note(`left out ${toText(source)}: it is ${stats.isSymbolicLink() ? 'a broken symbolic link' : NOT_A_FILE}`)
       return false
     })
+
     const isSmall = paths.length <= 1 && paths.every(({ stats }) => stats.isFile() && stats.size < MIN_CACHED_BYTES)
     const key = [paths.map(({ source }) => resolve(toText(source))), resolveOptions(this.#init.unixfs)]
     const cache = new StatCache(isSmall ? null : cacheDirectoryOf(io.env), key)
@@ -126,6 +137,7 @@ export class Uploader {
       directories: new Map(),
       sendsAll: false,
     }
+
     try {
       const uploaded = await this.#retrying(upload)
       this.#doneBytes += uploaded.bytes
@@ -139,11 +151,13 @@ export class Uploader {
     const { signal } = this.#context
     const delaysMs = [...RECONNECT_DELAYS_MS]
     let lost: ApiUnreachableError | undefined
+
     for (let incomplete = 0; ;) {
       try {
         return await this.#attempt(upload)
       } catch (error) {
         signal.throwIfAborted()
+
         const smaller = PART_BYTES.find((bytes) => bytes < this.#partBytes)
         if (error instanceof ApiError && error.status === 413 && smaller !== undefined) {
           this.#partBytes = smaller
@@ -152,6 +166,7 @@ export class Uploader {
           lost ??= error
           const delayMs = delaysMs.shift()
           if (delayMs === undefined) throw lost
+
           this.#note('lost the connection to the peer; trying again')
           await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
         } else if (error instanceof IncompleteDagError && !upload.sendsAll) {
@@ -169,12 +184,14 @@ export class Uploader {
     const { unixfs, isWrapped, print } = this.#init
     const { paths, cache, optionsOf, files, directories } = upload
     const counts = { files: 0, bytes: 0, unreadable: 0, changed: 0, skipped: 0, vanished: 0 }
+
     const has = async (cids: readonly CID[], blocks: boolean, signal: AbortSignal): Promise<readonly boolean[]> => {
       if (upload.sendsAll || cids.length === 0) return []
       const result = await this.#context.client.has(cids, { blocks, members: upload.isPooled || undefined, signal })
       this.#hasResponded = true
       return result
     }
+
     const uploadId = randomUUID()
     const sender = new BlockSender({
       client: this.#context.client,
@@ -184,6 +201,7 @@ export class Uploader {
       partBytes: this.#partBytes,
       signal: this.#context.signal,
     })
+
     const { signal } = sender
     const events = this.#events(upload, counts)
     const pause = (): Promise<void> | undefined =>
@@ -193,23 +211,27 @@ export class Uploader {
       })
     const builder = createBuilder(unixfs, (block) => sender.put(block) ?? pause())
     const hasDags = (cids: readonly CID[]): Promise<readonly boolean[]> => has(cids, false, signal)
+
     try {
       const walk = new TreeWalk({ ...events, source: this.#source, cache, builder, hasDags, pause, signal })
       const built = await walk.build(paths, isWrapped)
+
       const { skipped, vanished } = counts
       if (skipped > MAX_NAMED) this.#note(`left out ${skipped - MAX_NAMED} more sockets, pipes or devices`)
       if (vanished > MAX_NAMED) this.#note(`left out ${vanished - MAX_NAMED} more files that were deleted meanwhile`)
       if (built === undefined) return { ...counts, roots: [] }
+
       // With the id, the last request promises that the root links to the blocks of all parts.
       const added = await sender.finish(built.cid, { ...optionsOf(counts), ...(!walk.hasUnusedBlocks && { uploadId }) })
       await print?.([...files.takeAll(), ...directories.values()])
+
       const only = isWrapped ? undefined : paths[0]
       const contentBytes = only?.stats.isFile() === true ? counts.bytes : 0
       const root = { ...added, path: toText(only?.path ?? ''), contentBytes, dagBytes: built.dagBytes }
       return { ...counts, roots: [root] }
     } catch (error) {
-      const reason: unknown = signal.aborted ? signal.reason : error
-      throw reason
+      signal.throwIfAborted()
+      throw error
     } finally {
       sender.close()
     }
@@ -253,9 +275,11 @@ export class Uploader {
       onEntry: ({ path, stats }, entry, state) => {
         if (!stats.isDirectory()) counts.files += 1
         if (print === undefined || !(isWrapped || path.includes('/'))) return
+
         const isRepeated = state !== 'new' && counts.files <= upload.seen
         upload.seen = Math.max(upload.seen, counts.files)
         if (state === 'stored' && !printsAll) return
+
         if (stats.isDirectory()) upload.directories.set(path, entry())
         else if (!isRepeated) upload.files.add(entry())
       },
@@ -265,6 +289,7 @@ export class Uploader {
   /** Lets the event loop and `meanwhile` run, if the command has been busy for long enough. */
   #pause(signal: AbortSignal, meanwhile?: () => Promise<void>): Promise<void> | undefined {
     if (performance.now() - this.#pausedMs < MAX_BUSY_MS) return undefined
+
     return (async () => {
       await setImmediate()
       signal.throwIfAborted()

@@ -88,7 +88,6 @@ const OPTIONS = {
   },
 } as const
 
-/** Without `--wait` and `--no-wait`, `wait` is undefined. The command then waits for two copies. */
 type AddFlags = Flags<typeof OPTIONS>
 
 export const ADD: Command = {
@@ -113,14 +112,33 @@ interface Added {
   readonly name: string
 }
 
-async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
-  const { names } = context
-  checkArguments(context, paths, flags)
+type AddedList = readonly [Added, ...Added[]]
 
+async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
+  checkArguments(context, paths, flags)
+  const { added, total } = await uploadAll(context, paths, flags)
+
+  if (flags.pin) await finishPins(context, added, total, flags)
+  else if (isForPerson(context, flags)) context.note(`${totalText(added, total)}; not pinned`)
+
+  failIfIncomplete(total)
+}
+
+/**
+ * Uploads the paths, and prints each root.
+ *
+ * @throws {CommandError} when no path can be read.
+ */
+async function uploadAll(
+  context: Context,
+  paths: readonly string[],
+  flags: AddFlags,
+): Promise<{ readonly added: AddedList; readonly total: Counts }> {
   const added: Added[] = []
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
+
   const before: ListedRequest[] = []
   for await (const uploaded of uploads(context, paths, flags, before)) {
     for (const key of ['files', 'bytes', 'unreadable', 'changed'] as const) total[key] += uploaded[key]
@@ -128,6 +146,7 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
       await printAdded(context, [root], flags)
       const name = uploaded.nameOf(root)
       added.push({ root, name })
+
       if (root.isSharded === true && isForPerson(context, flags)) {
         context.note(
           `${name || root.cid.toString()} is sharded: its parts are spread over ${countText(root.allocations.length, 'peer')}`,
@@ -138,31 +157,50 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   }
   context.io.interrupt.removeEventListener('abort', onInterrupt)
   context.progress.remove()
-  const [first] = added
+
+  const [first, ...others] = added
   if (first === undefined) throw new CommandError('nothing was added; name a file or folder that can be read')
+  return { added: [first, ...others], total }
+}
+
+/** Waits for the copies that the flags ask for, and says what the person may not expect. */
+async function finishPins(context: Context, added: AddedList, total: Counts, flags: AddFlags): Promise<void> {
+  const { names } = context
+  const pinned = added.map(({ root: { cid }, name }) => ({ cid, label: name || cid.toString() }))
+
   // The response to an upload names all peers, also if the pin has no allocations.
-  const [request] = flags.pin && flags.allocations ? await names.requests({ cid: first.root.cid }) : []
+  const [request] = flags.allocations ? await names.requests({ cid: added[0].root.cid }) : []
   if (request !== undefined) noteVainAllocations(context, flags, request)
-  if (flags.pin && flags.wait === undefined) {
+
+  const awaited = awaitedCopies(flags)
+  if (awaited === 'two') {
     for (const { root, name } of added) await waitForSecondCopy(context, { ...root, name }, flags.waitTimeout)
   }
-  if (flags.pin && flags.wait === true) {
+  if (awaited === 'all') {
     await waitForRoots(context, added, flags)
   } else if (isForPerson(context, flags)) {
-    const verb = added.every(({ root }) => root.isUnchanged === true) ? 'checked' : 'added'
-    const text = `${verb} ${total.files === 1 ? '1 file' : `${total.files} files`}, ${bytesText(total.bytes)}`
-    const which = added.length === 1 ? [first.name || first.root.cid.toString()] : []
-    const status = commandText('status', context.options.owner, ...which)
-    context.note(flags.pin ? `${text}; ${status} shows which peers have it` : `${text}; not pinned`)
+    const labels = pinned.length === 1 ? pinned.map(({ label }) => label) : []
+    const status = commandText('status', context.options.owner, ...labels)
+    context.note(`${totalText(added, total)}; ${status} shows which peers have it`)
   }
-  if (flags.pin && isForPerson(context, flags)) {
+
+  if (isForPerson(context, flags)) {
     const owner = await names.owner()
     const addedNames = added.map(({ name }) => ({ owner, name }))
     await noteDomains(context, addedNames)
   }
-  const pinned = added.map(({ root: { cid }, name }) => ({ cid, label: name || cid.toString() }))
-  if (flags.pin) await checkPrivate(context, flags, pinned)
-  failIfIncomplete(total)
+  await checkPrivate(context, flags, pinned)
+}
+
+function awaitedCopies({ wait }: AddFlags): 'none' | 'two' | 'all' {
+  if (wait === undefined) return 'two'
+  return wait ? 'all' : 'none'
+}
+
+/** For example `added 3 files, 1.2 MB`. */
+function totalText(added: AddedList, { files, bytes }: Counts): string {
+  const verb = added.every(({ root }) => root.isUnchanged === true) ? 'checked' : 'added'
+  return `${verb} ${files === 1 ? '1 file' : `${files} files`}, ${bytesText(bytes)}`
 }
 
 /** @throws {CommandError} when a path does not exist, and looks like an argument of `pinset pin add`. */
@@ -205,20 +243,24 @@ async function* uploads(
     noPin: !flags.pin,
     allowEmpty: flags.allowEmpty === true,
   })
+
   const isWrapped = flags.wrapWithDirectory === true
   const groups = isWrapped ? [paths] : paths.map((path) => [path])
   const planned = groups.map((group) => ({ name: nameOf(group, flags), paths: group }))
+
   if (flags.format === 'car') {
     const { uploadCarFiles } = await import('../add/car-files.ts')
     // With --name, several files are the parts of one version.
     const pins = flags.name === undefined ? planned : planned.slice(0, 1)
     if (flags.pin) before.push(...(await checkPlannedPins(context, pins, flags)))
+
     const carOptions = (path: string): ClientAddOptions => ({ ...optionsOf([path]), wrapWithDirectory: isWrapped })
     const uploaded = await explainingConflict(names, pins[0]?.name ?? '', flags, () =>
       uploadCarFiles(context, paths, carOptions, sumBytes(before)),
     )
     return yield { ...uploaded, nameOf: ({ path }) => nameOf([path], flags) }
   }
+
   const { Uploader } = await import('../add/uploader.ts')
   // A folder may have thousands of files. A person sees only the folder, a script also sees the files.
   const isHidden = flags.quieter === true || (context.io.stdout.isTTY === true && isForPerson(context, flags))
@@ -230,6 +272,7 @@ async function* uploads(
     print: isHidden ? undefined : (entries) => printAdded(context, entries, flags),
   })
   if (flags.pin) before.push(...(await checkPlannedPins(context, planned, flags)))
+
   for (const [at, { name, paths: group }] of planned.entries()) {
     const found = uploader.uploads[at] ?? []
     const previous = before.filter((version) => version.name === name)
@@ -266,30 +309,36 @@ async function noteVersion(
   const all = await context.names.requests({ cid: root.cid })
   const request = all.find(({ id }) => id === root.requestId)
   if (request === undefined) return
+
   const isPublic = (each: ListedRequest): boolean => visibilityOf(each) === 'public'
   const { name, version, isPartial, owner } = request
   const sharing = all.find(isPublic)
   const { expireAtMs } = request
   const hasOtherExpiry = before.some((each) => each.id === request.id && each.expireAtMs !== expireAtMs)
-  const parts = [
-    name !== '' &&
-      (root.isUnchanged === true
-        ? `${hasOtherExpiry ? 'no file' : 'nothing'} has changed since ${versionText(request)}`
-        : `this is version ${version} of ${name}`),
-    expireAtMs === null ? hasOtherExpiry && 'it no longer expires' : `it expires at ${dateText(expireAtMs)} UTC`,
-    isPartial && 'it is partial, so it replaces no other version',
-    isPublic(request) && 'the content is public: every IPFS node that knows the CID can get it',
-    !isPublic(request) &&
-      sharing !== undefined &&
-      flags.private !== true &&
-      `the content is public, because ${requestText(sharing, owner)} is public and has the same CID`,
-  ].filter(Boolean)
+
+  const parts: string[] = []
+  if (name !== '') {
+    const unchanged = `${hasOtherExpiry ? 'no file' : 'nothing'} has changed since ${versionText(request)}`
+    parts.push(root.isUnchanged === true ? unchanged : `this is version ${version} of ${name}`)
+  }
+
+  if (expireAtMs !== null) parts.push(`it expires at ${dateText(expireAtMs)} UTC`)
+  else if (hasOtherExpiry) parts.push('it no longer expires')
+  if (isPartial) parts.push('it is partial, so it replaces no other version')
+
+  if (isPublic(request)) {
+    parts.push('the content is public: every IPFS node that knows the CID can get it')
+  } else if (sharing !== undefined && flags.private !== true) {
+    parts.push(`the content is public, because ${requestText(sharing, owner)} is public and has the same CID`)
+  }
+
   if (parts.length > 0) context.note(parts.join('; '))
   noteStronger(context, flags, request, all)
 }
 
 function failIfIncomplete({ unreadable, changed }: Counts): void {
   if (unreadable + changed === 0) return
+
   const reasons = [
     unreadable === 1 && '1 file or folder cannot be read; make it readable',
     unreadable > 1 && `${unreadable} files or folders cannot be read; make them readable`,
@@ -311,9 +360,11 @@ async function waitForRoots(context: Context, added: readonly Added[], flags: Ad
     warnOfOneDisk(context, end.info, name)
     ends.push(end)
   }
+
   const [first] = ends
   if (first === undefined) return
   if (ends.length === 1) return context.note(first.summary)
+
   const fewest = Math.min(...ends.map(({ info }) => countCopies(info).complete))
   context.note(`${ends.length} pins: pinned on ${fewest} of ${countCopies(first.info).wanted} peers`)
 }

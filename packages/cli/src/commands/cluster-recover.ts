@@ -23,6 +23,7 @@ async function recover(context: Context, { yes = false }): Promise<void> {
       'run this command on the machine of the peer that is left, and name its directory with --data',
     )
   }
+
   const { recoverCluster } = await context.io.loadPeer()
   const recovered = await recoverCluster({
     directory: context.directory,
@@ -32,6 +33,7 @@ async function recover(context: Context, { yes = false }): Promise<void> {
       await confirm(context, `go on with ${plan.name} alone`, { yes })
     },
   })
+
   const data = context.options.data === undefined ? '' : ` --data ${quoted(context.options.data)}`
   const { peerId, pins, lost, replication } = recovered
   const lines = [
@@ -50,6 +52,7 @@ async function recover(context: Context, { yes = false }): Promise<void> {
     'A Kubo gives its blocks to everybody, also during the hold.',
     `Check that it has your last deny rules and private pins. Then end the hold: \`pinset cluster resume${data}\``,
   )
+
   await context.print({ peerId, pins, lost }, lines.join('\n'))
 }
 
@@ -57,6 +60,7 @@ function planSentences(plan: RecoveryPlan): string[] {
   const { name, pins, pinsElsewhere, lastChangeMs, lost, responding, newer, isDamaged } = plan
   const list = new Intl.ListFormat('en')
   const others = list.format(lost)
+
   return [
     `${name} has ${countText(pins, 'pin')}. The last change was at ${dateText(lastChangeMs)} UTC.`,
     `The cluster gives up ${others} for good. What only ${lost.length === 1 ? 'that peer' : 'those peers'} had is lost.`,

@@ -73,6 +73,7 @@ export const CLUSTER: Command = {
 async function showStatus(context: Context): Promise<void> {
   const status = await context.client.cluster()
   if (!context.isTerminal) return await context.print(CLUSTER_STATUS.write(status), clusterText(status))
+
   // Members do not respond to a removed peer, so its table would be wrong.
   const members = status.relation === 'member' ? status.members.toSorted(byName) : []
   if (members.length > 0) await context.printTable(memberColumns(status), members)
@@ -83,6 +84,7 @@ async function transferLeadership(context: Context, what: string | undefined): P
   const { client } = context
   const to = what === undefined ? null : await findPeer(client, what)
   const leader = await client.transferLeadership(to)
+
   const { members } = await client.cluster()
   const name = members.find(({ peerId }) => peerId === leader)?.name || leader
   const text = name === null ? 'another peer will lead in a moment; see `pinset cluster status`' : `${name} leads now`
@@ -104,12 +106,14 @@ async function setVisibility(context: Context, visibility: Visibility): Promise<
 async function newSecret(context: Context): Promise<void> {
   const { client, signal } = context
   await client.newSecret()
+
   const deadlineMs = performance.now() + SECRET_WAIT_MS
   let status = await client.cluster()
   while (status.secretIsChanging && performance.now() < deadlineMs) {
     await setTimeout(100, undefined, { signal })
     status = await client.cluster()
   }
+
   await context.print({ old_secret_works: status.secretIsChanging }, secretText(status))
 }
 
@@ -117,6 +121,7 @@ function secretText({ secretIsChanging, members }: ClusterStatus): string {
   if (!secretIsChanging) {
     return 'all peers have the new secret; the old one and all old invitations do not work any more'
   }
+
   const who = visible(silentNames(members).join(' and ')) || 'some peers'
   return `the old secret still works, because ${who} did not get the new one yet; start ${who} again, or see \`pinset peers rm --help\``
 }
@@ -136,6 +141,7 @@ function sentencesOf(status: ClusterStatus): string[] {
   const absence = absenceText(status, advise)
   if ((relation === 'removed' || isLeftBehind) && absence !== null) return [absence]
   if (relation === 'joining') return [NOT_JOINED]
+
   const hasQuorum = quorum.reachable >= quorum.size
   const isCutOff = !hasQuorum && absence === null && silentNames(status.members).length > 0
   const hasConnectionDown = status.connections?.some(({ state }) => state === 'down') === true
@@ -162,6 +168,7 @@ function sentencesOf(status: ClusterStatus): string[] {
 
 function backupText({ backup }: ClusterStatus): string[] {
   if (backup === undefined) return []
+
   const last = backup.lastMs === null ? 'there is no backup yet' : `the last backup is from ${dateText(backup.lastMs)}`
   if (backup.failure !== null) return [`the pinset could not be backed up: ${backup.failure}; ${last}`]
   return backup.lastMs === null ? [] : [`${last}, in the folder backups of the data directory`]

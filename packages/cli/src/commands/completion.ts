@@ -3,6 +3,7 @@
  * command with the words before the cursor. The suggestions come from the definitions of the commands, and the names of
  * pins and peers from the running peer.
  */
+import type { PinsetClient } from '@pinset/client'
 import { nameOf, nameToOwner, ownerToName } from '@pinset/model'
 import type { Command as Parser, Option } from 'commander'
 
@@ -93,6 +94,7 @@ function unquoted(word: string): string {
 async function suggestions(context: Context, line: Line, current: string): Promise<readonly Suggestion[]> {
   const { command, parents, option, position, target } = line
   if (option !== undefined) return await valuesOf(option.argChoices, option.flags, context, { ...target, current })
+
   const help = command.createHelp()
   if (current.startsWith('-')) {
     const options = [command, ...parents].flatMap((each) => help.visibleOptions(each))
@@ -103,6 +105,7 @@ async function suggestions(context: Context, line: Line, current: string): Promi
       .visibleCommands(command)
       .map((each) => ({ value: each.name(), description: help.subcommandDescription(each) }))
   }
+
   const last = command.registeredArguments.at(-1)
   const argument = command.registeredArguments[position] ?? (last?.variadic === true ? last : undefined)
   return argument ? await valuesOf(argument.argChoices, `<${argument.name()}>`, context, { ...target, current }) : []
@@ -124,6 +127,7 @@ function readWords(program: Parser, words: readonly string[]): Line {
   let option: Option | undefined
   let position = 0
   const values: Record<string, string> = {}
+
   for (const word of words) {
     const known = [command, ...parents].flatMap(({ options }) => options)
     const subcommand = command.commands.find((each) => each.name() === word || each.alias() === word)
@@ -139,6 +143,7 @@ function readWords(program: Parser, words: readonly string[]): Line {
       command = subcommand
     }
   }
+
   const { data, api, owner } = values
   const target = { ...(data && { data }), ...(api && { api }), ...(owner && { owner: nameToOwner(owner) }) }
   return { command, parents, option, position, target }
@@ -155,35 +160,67 @@ async function valuesOf(
   if (placeholder.endsWith('<setting>')) {
     return (await import('@pinset/config')).ALL_SETTINGS.map(({ name, about }) => ({ value: name, description: about }))
   }
-  const isPeer = /<peers?>$/u.test(placeholder)
-  if (!isPeer && !/<(?:pins?|old|owner|domain|site)\b[^>]*>$/u.test(placeholder)) return []
-  const found = new Map<string, string>()
+
+  const [, list] = LISTS.find(([pattern]) => pattern.test(placeholder)) ?? []
+  if (list === undefined) return []
+
+  const found = new Map<string, Suggestion>()
   try {
-    const signal = AbortSignal.timeout(MAX_WAIT_MS)
     const client = context.connect(Object.keys(target).length === 0 ? undefined : target)
-    if (isPeer) {
-      const { members } = await client.cluster({ signal })
-      return members.map((member) => ({ value: nameOf(member), description: member.peerId }))
-    }
-    if (/<(?:domain|site)>$/u.test(placeholder)) {
-      for await (const { domain, name } of client.domains({ signal })) {
-        if (placeholder.endsWith('<site>')) found.set(name, domain)
-        else found.set(domain, name)
-      }
-      return Array.from(found, ([value, description]) => ({ value, description }))
-    }
-    const name = /^(.+)@\d*$/su.exec(current)?.[1]
-    if (name !== undefined) {
-      for await (const request of client.requests({ name, owner, signal, limit: MAX_PINS })) {
-        found.set(versionText(request), dateText(request.createdMs))
-      }
-    }
-    for await (const request of client.requests({ owner, signal, limit: MAX_PINS })) {
-      if (placeholder.endsWith('<owner>')) found.set(ownerToName(request.owner), '')
-      else if (request.name !== '' && !found.has(request.name)) found.set(request.name, request.cid.toString())
+    for await (const each of list(client, { current, owner, signal: AbortSignal.timeout(MAX_WAIT_MS) })) {
+      if (!found.has(each.value)) found.set(each.value, each)
     }
   } catch {
     // No peer runs, or it is slow. Suggest what has arrived.
   }
-  return [...found].map(([value, description]) => ({ value, description }))
+  return [...found.values()]
+}
+
+interface Search {
+  /** The word at the cursor. */
+  readonly current: string
+  readonly owner: string | undefined
+  readonly signal: AbortSignal
+}
+
+/** The values that come from the peer, by their placeholder. A list may repeat a value. */
+const LISTS = [
+  [/<peers?>$/u, listPeers],
+  [/<domain>$/u, listDomains],
+  [/<site>$/u, listSites],
+  [/<owner>$/u, listOwners],
+  [/<(?:pins?|old)\b[^>]*>$/u, listPins],
+] as const
+
+async function* listPeers(client: PinsetClient, { signal }: Search): AsyncGenerator<Suggestion> {
+  const { members } = await client.cluster({ signal })
+  for (const member of members) yield { value: nameOf(member), description: member.peerId }
+}
+
+async function* listDomains(client: PinsetClient, { signal }: Search): AsyncGenerator<Suggestion> {
+  for await (const { domain, name } of client.domains({ signal })) yield { value: domain, description: name }
+}
+
+async function* listSites(client: PinsetClient, { signal }: Search): AsyncGenerator<Suggestion> {
+  for await (const { domain, name } of client.domains({ signal })) yield { value: name, description: domain }
+}
+
+async function* listOwners(client: PinsetClient, { signal }: Search): AsyncGenerator<Suggestion> {
+  for await (const { owner } of client.requests({ signal, limit: MAX_PINS })) {
+    yield { value: ownerToName(owner), description: '' }
+  }
+}
+
+/** Yields the names. After `NAME@`, the versions of this name come first. */
+async function* listPins(client: PinsetClient, { current, owner, signal }: Search): AsyncGenerator<Suggestion> {
+  const name = /^(.+)@\d*$/su.exec(current)?.[1]
+  if (name !== undefined) {
+    for await (const request of client.requests({ name, owner, signal, limit: MAX_PINS })) {
+      yield { value: versionText(request), description: dateText(request.createdMs) }
+    }
+  }
+
+  for await (const request of client.requests({ owner, signal, limit: MAX_PINS })) {
+    if (request.name !== '') yield { value: request.name, description: request.cid.toString() }
+  }
 }

@@ -30,7 +30,12 @@ const COLUMNS: readonly Column<SettingValue>[] = [
   { title: 'FROM', least: 12, cell: sourceText },
 ]
 
-/** @param text - the new value. The word `default` removes the setting. Without a value, nothing changes. */
+/**
+ * Shows all settings, a group or one setting. With `text`, changes one setting.
+ *
+ * @param text - the new value. The word `default` removes the setting from the file.
+ * @throws {CommandError} when the directory has no peer, the name is unknown, or the value does not fit.
+ */
 export async function config(context: Context, name: string | undefined, text: string | undefined): Promise<void> {
   const { directory, io, options } = context
   if (options.api !== undefined) {
@@ -38,12 +43,14 @@ export async function config(context: Context, name: string | undefined, text: s
       'the settings are in the data directory of the peer; name it with --data DIR, not with --api',
     )
   }
+
   const file = await readConfigFile(join(directory, 'config.json'))
   if (file === undefined) {
     throw new CommandError(
       `there is no peer in ${directory}; create one with \`pinset init\`, or name its directory with --data DIR`,
     )
   }
+
   // A service has other environment variables than this terminal.
   const running = findRunningPeer(directory)
   const env = running?.environment ?? io.env
@@ -52,12 +59,14 @@ export async function config(context: Context, name: string | undefined, text: s
     if (setting === undefined) throw new CommandError(unknownSetting(name))
     return await change(context, { file, env, isRunning: running !== null }, setting, text)
   }
+
   const values = shownValues(file, env)
   if (setting !== undefined) {
     const value = values.find((each) => each.setting === setting)
     if (value !== undefined) await context.print(toJson(value), visible(valueToText(value.value)))
     return
   }
+
   const shown = name === undefined ? values : values.filter((each) => each.setting.name.startsWith(`${name}.`))
   if (name !== undefined && shown.length === 0) throw new CommandError(unknownSetting(name))
   await (context.json ? context.printAll(shown, toJson) : context.printTable(COLUMNS, shown))
@@ -91,11 +100,13 @@ async function change(
   if (!isReset && !setting.accepts(value)) {
     throw new CommandError(`${name} must be ${values}; for example: \`pinset config ${name} ${quoted(sample)}\``)
   }
+
   const changed = withSetting(file, setting, value)
   const now = shownValues(changed, env).find((each) => each.setting === setting)
   await writeConfigFile(changed)
   if (now !== undefined) await context.print(toJson(now), `${name} is ${visible(valueToText(now.value)) || 'not set'}`)
   if (now?.from === 'environment') context.note(`The environment variable ${variable} wins over config.json.`)
+
   try {
     effectiveConfig(changed, env)
   } catch (error) {

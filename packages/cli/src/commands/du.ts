@@ -46,9 +46,11 @@ async function du(context: Context, by: UsageGroup): Promise<void> {
   const { client } = context
   const lines = client.usage(by)
   if (context.json) return await context.printAll(lines, USAGE_LINE.write)
+
   const usages = await Array.fromAsync(lines)
   if (usages.length === 0) return context.note(NOTHING_PINNED)
   usages.sort((a, b) => b.bytes - a.bytes || byName({ name: a.name ?? '' }, { name: b.name ?? '' }))
+
   // The disks hold the pins of all owners, so the peer does not report them to everybody.
   const seesDisks = (await client.me()).seesAllOwners
   const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
@@ -56,6 +58,7 @@ async function du(context: Context, by: UsageGroup): Promise<void> {
   if (by === 'peer') {
     return context.note(seesDisks ? `${SHARED} ${DISK}` : SHARED)
   }
+
   const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)
   const total = sumText({ bytes: sum('bytes'), unknownSizes: sum('unknownSizes') })
   const next = seesDisks ? 'See the disks with `pinset du peer`.' : 'See your quota with `pinset users me`.'

@@ -68,6 +68,7 @@ export const UNFOLLOW: Command = {
   async run(context, name: string, { removePins }: { readonly removePins?: boolean }) {
     const found = (await Array.fromAsync(context.client.follows())).find((each) => each.name === name)
     await context.client.rmFollow(name, { removePins })
+
     if (removePins) return await context.print({ name }, 'ended the follow, and removed its pins')
     if (found === undefined) return
     await context.print(FOLLOW.write(found), `ended the follow; its pins stay, and ${listCommand(found)} shows them`)
@@ -80,6 +81,7 @@ async function follow(context: Context, source: string | undefined, flags: Flags
   if (source === undefined || name === undefined) {
     throw new CommandError('give a source and a name, such as `pinset follow /ipns/example.org --name docs`')
   }
+
   const token = await tokenFrom(tokenFile, context.io)
   await context.client.addFollow({
     name,
@@ -92,6 +94,7 @@ async function follow(context: Context, source: string | undefined, flags: Flags
     origins: flags.origin,
     replace,
   })
+
   for await (const each of context.client.follows()) {
     if (each.name !== name) continue
     await context.print(
@@ -105,6 +108,7 @@ async function follow(context: Context, source: string | undefined, flags: Flags
 async function listFollows(context: Context): Promise<void> {
   const follows = await Array.fromAsync(context.client.follows())
   if (context.json) return await context.printAll(follows, FOLLOW.write)
+
   await context.printTable(COLUMNS, follows, 'nothing is followed; see `pinset follow --help`')
   for (const { name, problem } of follows) {
     if (problem !== '') await context.print(null, visible(`${name}: ${problem}`))

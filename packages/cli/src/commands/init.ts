@@ -47,13 +47,14 @@ export const INIT: Command = {
 async function init(context: Context, flags: InitFlags): Promise<void> {
   const mode = await initMode(flags, context.io)
   const { peerId, directory, movedAside, replacedPeerId } = await createPeer(context, { ...flags, mode })
+
   const add = ' Then run `pinset peers add ADDRESS` on a member; `pinset id` prints the address here.'
   const next = `Start it with \`pinset start\`, or as a service with \`pinset up\`.${mode.kind === 'wait' ? add : ''}`
   const text = `Created a peer in ${directory}.\n${withDataOption(next, context.options.data)}`
   await context.print({ peerId, directory, movedAside, replacedPeerId }, text)
 }
 
-/** Also prints advice about the old files, the votes and the IPFS node. */
+/** Creates the files of a peer, and returns its id. Prints advice about the old files and the IPFS node. */
 export async function createPeer(
   context: Context,
   flags: Flags<typeof NEW_PEER_OPTIONS> & { readonly mode: InitMode; readonly ifMissing?: boolean },
@@ -62,6 +63,7 @@ export async function createPeer(
   const { initPeer } = await io.loadPeer()
   const api = options.api?.replace(/^https?:\/\//u, '')
   const made = await initPeer({ ...flags, directory, env: io.env, api })
+
   const { movedAside, replacedPeerId } = made
   if (movedAside !== null) {
     // If `ipfs` is a volume of its own, its old files stay on that volume.
@@ -73,12 +75,14 @@ export async function createPeer(
       context.note(`The old peer ${replacedPeerId} may still be a member; see \`pinset peers --help\`.`)
     }
   }
+
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, options.data))
   return made
 }
 
 async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Promise<InitMode> {
   if (!wait && secret === undefined) return await joinOrFound(join ?? (io.env['PINSET_JOIN'] || undefined), io)
+
   if (join !== undefined) {
     throw new CommandError('use --join or --secret, not both; an invitation already contains the secret')
   }
@@ -88,11 +92,17 @@ async function initMode({ join, wait = false, secret }: InitFlags, io: Io): Prom
   return { kind: 'wait', secret: await textFrom(secret, io, 'secret') }
 }
 
+/**
+ * Returns how a new peer gets its cluster: it joins with the invitation, or else creates one.
+ *
+ * @throws {CommandError} when the invitation is empty or unreadable, or there is none and `PINSET_PEERS` is set.
+ */
 export async function joinOrFound(invitation: string | undefined, io: Io): Promise<InitMode> {
   if (invitation?.trim() === '') {
     throw new CommandError('the invitation is empty; run `pinset invite` on a peer of the cluster to print one')
   }
   if (invitation !== undefined) return { kind: 'join', token: await invitationFrom(invitation.trim(), io) }
+
   if (io.env['PINSET_PEERS']) {
     throw new CommandError(
       'PINSET_PEERS is set, so this peer must not create a cluster of its own; run only `pinset start`',

@@ -39,10 +39,12 @@ export const INVITE: Command = {
 async function invite(context: Context, name = '', { expireIn, mayBeAway = false }: InviteFlags): Promise<void> {
   const { client, io } = context
   restrictOutput(context)
+
   const asked = { name, expireAtMs: Date.now() + expireIn, mayBeAway }
   const status = await client.cluster()
   const { token } = await client.invite(asked)
   await context.print({ token }, token)
+
   // The guide sends the invitation to a file, and the person must still see the warning.
   if (io.stderr.isTTY !== true || context.json) return
   if (io.stdout.isTTY === true) {
@@ -50,6 +52,7 @@ async function invite(context: Context, name = '', { expireIn, mayBeAway = false
       'On the new machine, run `pinset up INVITATION` with this text. Keep the text secret: whoever has it can join.',
     )
   }
+
   const addresses = status.members.flatMap((member) => member.addresses)
   const [, port] = /\/tcp\/(\d+)/u.exec(addresses[0] ?? '') ?? []
   if (port !== undefined && addresses.every(isPrivateAddress)) {
@@ -80,6 +83,7 @@ export const INVITATIONS: Command = {
 async function listInvitations(context: Context): Promise<void> {
   const invitations = context.client.invitations()
   if (context.json) return await context.printAll(invitations, INVITATION.write)
+
   const none = 'there are no open invitations; make one with `pinset invite`'
   await context.printTable(COLUMNS, await Array.fromAsync(invitations), none)
 }

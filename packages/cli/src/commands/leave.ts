@@ -23,6 +23,7 @@ async function leave(context: Context, { force = false }): Promise<void> {
       'run `pinset leave` on the machine of the peer, because it also stops the peer. On other machines, see `pinset peers rm --help`',
     )
   }
+
   const client = context.connect({ data: directory })
   const { peerId, members, relation } = await client.cluster()
   if (relation === 'joining') throw new CommandError('this peer is in no cluster yet; to stop it, run `pinset down`')
@@ -35,9 +36,11 @@ async function leave(context: Context, { force = false }): Promise<void> {
     const what = members.find((member) => member.peerId === peerId)?.name || peerId
     await removeWithReport(context, client, { peer: peerId, what, force })
   }
+
   await takeDown(directory, signal).catch((cause: Error) => {
     throw signal.aborted ? cause : new CommandError(`this peer has left the cluster, but ${cause.message}`, { cause })
   })
+
   await context.print(
     { left: peerId, data: directory },
     `this peer has left the cluster and has stopped. Its files are still in ${directory}.\n` +

@@ -31,8 +31,10 @@ async function link(context: Context, what: string, { expireIn }: { readonly exp
   const url = await context.client
     .link(request ?? cid, { path, expireAtMs, owner: context.options.owner })
     .catch(async (error: unknown) => (await import('../files/history.ts')).rethrowWithHint(error, context, found))
+
   await context.print({ url, expire_at: timeToText(expireAtMs) }, url)
   if (context.json) return
+
   const shown = url.endsWith('/') ? `everything in the folder ${name}` : `the file ${name}`
   context.note(`Whoever has this link can see ${shown} until ${dateText(expireAtMs)} UTC, and nothing else.`)
   if (request?.keep) context.note(`It ends earlier if newer versions replace ${versionText(request)}.`)

@@ -55,10 +55,14 @@ export const LIST_PINS: Command = {
   run: listPins,
 }
 
-/** Other programs get the owner, the name, the CID, the versions, the bytes and the date, with tabs between them. */
+/**
+ * Prints each name with its newest version. Other programs get the owner, the name, the CID, the versions, the bytes
+ * and the date, with tabs between them.
+ */
 export async function listNames(context: Context): Promise<void> {
   const names = newestVersions(context.client.requests({ owner: context.options.owner }))
   if (context.isTerminal) return await printTable(context, await namesToRows(names))
+
   await context.printAll(
     names,
     ({ versions, ...request }) => ({ ...(LISTED_REQUEST.write(request) as object), versions }),
@@ -74,7 +78,8 @@ async function* newestVersions(requests: AsyncIterable<ListedRequest>): AsyncGen
   for await (const request of requests) {
     if (request.name === '' || request.name !== newest?.name || request.owner !== newest.owner) {
       if (newest !== undefined) yield { ...newest, versions }
-      ;[newest, versions] = [request, 0]
+      newest = request
+      versions = 0
     }
     versions += 1
   }
@@ -87,6 +92,7 @@ async function listPins(context: Context, what: string | undefined, { filter = [
   if (context.options.owner !== undefined) {
     throw new CommandError('`pinset pin ls` lists the CIDs of all owners; use `pinset ls --owner`')
   }
+
   const { client } = context
   if (context.json) await context.printJsonLines(client.jsonLines.pins())
   else if (context.isTerminal) await printTable(context, await pinsToRows(client.pins()))
@@ -161,6 +167,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   const merged = (await client.get(cid)).pin
   const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
   if (!context.isTerminal) return await context.print(PIN.write(pin), pinText(pin))
+
   const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
     client.visibility(cid),
     peerNames(client),
@@ -169,6 +176,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   ])
   const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = pin
   const bytes = requests[0]?.bytes ?? null
+
   const fields: readonly (readonly [string, string])[] = [
     ['NAME', pin.name],
     ['CID', cid.toString()],
@@ -185,6 +193,7 @@ async function showPin(context: Context, what: string): Promise<void> {
     ['ADDED', dateText(pin.timestampMs)],
     ['EXPIRES', expireAtMs === null ? 'never' : `${untilText(expireAtMs, Date.now())}, ${dateText(expireAtMs)}`],
   ]
+
   for (const [title, text] of fields) {
     if (text !== '') await context.write(`${title.padEnd(11)}  ${visible(text)}\n`)
   }

@@ -47,6 +47,7 @@ async function showId(context: Context, address: string | undefined): Promise<vo
     const peer = await client.id()
     return await context.print(PEER.write(peer), peerText(peer))
   }
+
   const found = await client.identify(address)
   const { clusterId } = await client.cluster()
   await context.print(PEER_IDENTITY.write(found), identityText(found, clusterId))
@@ -120,6 +121,7 @@ async function changeMember(context: Context, what: string, setting: string, val
   const { client } = context
   const peer = await findPeer(client, what)
   await client.changeMember(peer, settings)
+
   const status = await client.cluster()
   const member = status.members.find(({ peerId }) => peerId === peer)
   const away = settings.mayBeAway === undefined ? '' : `${settings.mayBeAway ? 'may be away' : 'must stay on'}, and `
@@ -138,7 +140,11 @@ async function removePeer(context: Context, what: string, { force = false }): Pr
   await context.print({ removed: peer }, `removed ${what === peer ? peer : `${what} (${peer})`}`)
 }
 
-/** @param what - the name of the peer for messages. */
+/**
+ * Removes a peer, and shows the progress while the others take over its pins. This can take hours.
+ *
+ * @param options.what - the name of the peer for messages.
+ */
 export async function removeWithReport(
   context: Context,
   client: PinsetClient,
@@ -168,10 +174,12 @@ export async function removeWithReport(
 async function listPeers(context: Context): Promise<void> {
   const { client } = context
   if (context.json) return await context.printAll(client.peers(), PEER.write)
+
   const status = await checkMember(client)
   for (const text of stuckTexts(status)) context.note(text)
 
   if (!context.isTerminal) return await context.printAll(client.peers(), PEER.write, peerText)
+
   const votes = new Map(status.members.map((member) => [member.peerId, voteText(member)]))
   const remarks = ({ id, tags }: PeerInfo): string =>
     [votes.get(id) === 'voter' ? '' : votes.get(id), tagsText(tags)].filter(Boolean).join(', ')
@@ -192,8 +200,9 @@ async function listPeers(context: Context): Promise<void> {
 async function addPeer(context: Context, address: string): Promise<void> {
   const { client } = context
   const added = await client.addPeer(address)
+
   // If this call fails, the peer was added anyway.
-  const status = context.json ? null : await client.cluster().catch(() => null)
+  const status = context.json ? undefined : await client.cluster().catch(() => undefined)
   const member = status?.members.find(({ peerId }) => peerId === added.id)
   await context.print(PEER.write(added), `${peerText(added)}\nadded; it ${voteClause(member)}`)
 }

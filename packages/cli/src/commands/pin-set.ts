@@ -56,11 +56,13 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   if (Object.keys(change).every((option) => option === 'allowSecrets')) {
     throw new CommandError('add an option to change, such as --public, --private, --replication or --keep')
   }
+
   const found = await names.findWhole(what, { isChange: true })
   const before = await requestsOf(names, found, flags)
   const changed: ListedRequest[] = []
   // The newest version comes last, because its retention may remove the others.
   for (const { id } of before.toReversed()) changed.push((await client.changeRequest(id, change)).request)
+
   const labelled = changed.map((request) => ({ request, cid: request.cid, label: versionText(request) }))
   const reasons = await findStillPublic(context, flags.private === true ? labelled : [])
   for (const each of labelled) {
@@ -73,6 +75,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     noteStronger(context, { ...flags, private: false }, request, others)
   }
   await noteDomains(context, changed)
+
   const stillPublic = found.versions.filter((each) => !before.includes(each) && visibilityOf(each) === 'public')
   if (flags.private === true && stillPublic[0] !== undefined) {
     const all = commandText('pin set --private --all', context.options.owner, stillPublic[0].name)
@@ -80,6 +83,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
       `${countText(stillPublic.length, 'other version is', 'other versions are')} still public; to change that: ${all}`,
     )
   }
+
   failIfStillPublic(reasons)
   if (flags.private === true && !context.json) await noteKubos(context)
 }
@@ -90,8 +94,10 @@ async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Pr
     throw new CommandError(`${flags.all === true ? '--all' : '--keep'} needs a name, without a version`)
   }
   if (request !== undefined) return flags.all === true ? versions : [request]
+
   const own = await names.ownRequests(cid)
   if (own.length > 0) return own
+
   const hint = (await names.otherVersionHint(cid)) ?? '`pinset pin add` pins it'
   throw refusal(`${cid.toString()} is not pinned; ${hint}`)
 }
@@ -113,7 +119,9 @@ function changeText(request: ListedRequest, change: RequestChange, isStillPublic
         ? 'asks to be private'
         : 'is private: only members get it, but other nodes keep what they have fetched, and parts with a public pin of their own stay public'),
   ]
-  return `${Object.keys(change).join() === 'keep' ? request.name : versionText(request)} ${parts.filter(Boolean).join(', and ')}`
+
+  const subject = Object.keys(change).join() === 'keep' ? request.name : versionText(request)
+  return `${subject} ${parts.filter(Boolean).join(', and ')}`
 }
 
 /** The allocations are those of all pins of the content, also of other owners. */

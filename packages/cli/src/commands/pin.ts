@@ -1,4 +1,5 @@
 /** `pinset pin`, with `pin add` and `pin update`. */
+import type { ListedRequest } from '@pinset/client'
 import { parseContentAddress } from '@pinset/model'
 
 import type { Command, Flags } from '../command.ts'
@@ -89,15 +90,18 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   const { path, ...origin } = splitUrl(what, flags.origin)
   const options = await pinOptionsOf(client, { ...flags, ...origin })
   const found = await names.findContent(path)
+
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? '' } : { cid: found }
   const before = flags.expireIn === undefined ? [] : await names.requests(filters)
+
   const { owner } = context.options
   const { pin, revision, requestId } = await client.pin(
     found,
     { ...options, owner },
     { ifModifiedIndex: flags.ifModifiedIndex },
   )
+
   const after = await names.requests({ cid: pin.cid, minRevision: revision })
   const request = after.find(({ id }) => id === requestId)
   noteVainAllocations(context, flags, pin)
@@ -105,17 +109,23 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   if (request !== undefined) {
     noteNewExpiry(context, before, request)
     noteStronger(context, flags, request, after)
-    if (request.name !== '') {
-      const newestTwo = { name: request.name, owner: request.owner, limit: 2, minRevision: revision }
-      const versions = await names.requests(newestTwo)
-      if (versions.length > 1 && versions[0]?.id === request.id && context.isTerminal) {
-        context.note(`${versionText(request)} is the newest version`)
-      }
-      if (versions.length > 1) await noteDomains(context, [request])
-    }
+    await noteNewVersion(context, request, revision)
   }
+
   await checkPrivate(context, flags, [{ cid: pin.cid, label: flags.name || pin.cid.toString() }])
   await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
+}
+
+/** If the name has other versions, says whether this one is the newest, and what its domains serve. */
+async function noteNewVersion(context: Context, request: ListedRequest, minRevision: number): Promise<void> {
+  const { id, name, owner } = request
+  if (name === '') return
+
+  const [newest, previous] = await context.names.requests({ name, owner, limit: 2, minRevision })
+  if (previous === undefined) return
+
+  if (newest?.id === id && context.isTerminal) context.note(`${versionText(request)} is the newest version`)
+  await noteDomains(context, [request])
 }
 
 async function updatePin(context: Context, oldText: string, what: string, flags: UpdateFlags): Promise<void> {
@@ -125,6 +135,7 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
   const own = request === undefined ? await names.ownRequests(pinUpdate) : [request]
   const old = own.toSorted((a, b) => b.createdMs - a.createdMs).find(({ name }) => name !== '') ?? own[0]
   const name = flags.name ?? old?.name ?? ''
+
   const { path, ...origin } = splitUrl(what)
   const options = {
     ...(await pinOptionsOf(client, { ...flags, ...origin })),
@@ -137,10 +148,12 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
   const { pin, revision } = await explainingConflict(names, name, flags, () =>
     client.pin(found, options, { ifModifiedIndex: flags.ifModifiedIndex }),
   )
+
   notePrivate(context, flags, pin)
   await checkPrivate(context, flags, [{ cid: pin.cid, label: name || pin.cid.toString() }])
   await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
   if (context.json || old === undefined || pin.cid.equals(pinUpdate)) return
+
   const list = commandText('status', owner, versionText(old))
   // With retention, the cluster removes old versions by itself.
   if (old.keep === 0 || name !== old.name) context.note(`the old version is still pinned; see ${list}`)

@@ -28,10 +28,16 @@ interface KeyFlags {
   readonly force?: boolean | undefined
 }
 
+/**
+ * Publishes a name or the list of pins with IPNS, and prints where others find it.
+ *
+ * @throws {CommandError} when `--key` cannot be read or the file of `--export-key` exists; nothing is published then.
+ */
 export async function publishIpns(context: Context, what: NewPublication, flags: KeyFlags): Promise<void> {
   if (flags.exportKey !== undefined && existsSync(flags.exportKey)) {
     throw new CommandError(`cannot save the key, because ${flags.exportKey} exists; give the path of a new file`)
   }
+
   const privateKey = flags.key && (await bytesFrom(flags.key, context.io, 'key')).toString('base64')
   const { publication } = await context.client.addPublication({ ...what, privateKey })
   await context.print(PUBLICATION.write(publication), visible(publicationText({ ...publication, problem: '' })))
@@ -59,9 +65,15 @@ async function printAddress(context: Context, { isList, ipnsName }: PublicationS
   noteReach(context, gateway, 'put its address into the line above')
 }
 
+/**
+ * Ends an IPNS name, which deletes its key. The peer refuses this without `--export-key` or `--force`.
+ *
+ * @throws {CommandError} when the key cannot be saved; the name stays published then.
+ */
 export async function unpublishIpns(context: Context, text: string, flags: KeyFlags): Promise<void> {
   const publication = await findPublication(context, text)
   if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
+
   const deleteKey = flags.exportKey !== undefined || flags.force === true
   await context.client.rmPublication(publication.ipnsName, { deleteKey })
   await context.print(PUBLICATION.write(publication), `/ipns/${publication.ipnsName} is not published any more`)
@@ -69,7 +81,7 @@ export async function unpublishIpns(context: Context, text: string, flags: KeyFl
 }
 
 /**
- * Those of `--owner`, if it is given. Empty for a user who sees only one owner.
+ * Returns the IPNS names, only those of `--owner` if it is given. Empty for a user who sees only one owner.
  *
  * @param text - selects a name, or its IPNS name.
  */
@@ -85,14 +97,22 @@ export async function listPublications(
     .filter(({ name, ipnsName }) => [undefined, name, ipnsName, `/ipns/${ipnsName}`].includes(text))
 }
 
-/** @param text - a name, or its IPNS name. */
+/**
+ * Returns the publication for a name, or for its IPNS name.
+ *
+ * @throws {CommandError} when there is none, or there are several.
+ */
 export async function findPublication(context: Context, text: string): Promise<PublicationStatus> {
   const [found, other] = await listPublications(context, text)
   if (found !== undefined && other === undefined) return found
   throw new CommandError(`${text} has ${found ? 'several' : 'no'} IPNS names; give one that \`pinset publish\` lists`)
 }
 
-/** Replaces no file, because it may have another key. The key is on disk afterwards. */
+/**
+ * Writes the private key to a new file that only this user can read. The key is on disk afterwards.
+ *
+ * @throws {CommandError} when the file cannot be written, or exists. It may have another key.
+ */
 export async function saveKey(context: Context, { ipnsName }: PublicationStatus, file: string): Promise<void> {
   const key = Buffer.from(await context.client.exportKey(ipnsName), 'base64')
   await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause: unknown) => {

@@ -57,8 +57,10 @@ export const PUBLISH: Command = {
       if ((name ?? domain) !== undefined) throw new CommandError('--pinset takes no name and no domain; leave them out')
       return await publishIpns(context, { isList: true }, flags)
     }
+
     if (name === undefined) return await listPublished(context, flags)
     if (ipns === true || (key ?? exportKey) === undefined) return await publish(context, name, flags)
+
     if (exportKey === undefined || (key ?? domain) !== undefined) {
       throw new CommandError('a key is for IPNS; add --ipns')
     }
@@ -70,11 +72,13 @@ async function listPublished(context: Context, flags: PublishFlags): Promise<voi
   if ((flags.domain ?? flags.replace ?? flags.key ?? flags.exportKey) !== undefined) {
     throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
   }
+
   const { client, options } = context
   const domains = flags.ipns === true ? [] : await Array.fromAsync(client.domains({ owner: options.owner }))
   const publications = await listPublications(context)
   const documents = [...domains.map(DOMAIN.write), ...publications.map(PUBLICATION.write)]
   if (context.json) return await context.printAll(documents, (each) => each)
+
   const none = 'nothing is published; `pinset publish NAME --domain HOST` serves a name as a web site'
   if (domains.length > 0 || publications.length === 0) await context.printTable(COLUMNS, domains, none)
   for (const each of publications) await context.print(null, visible(publicationText(each)))
@@ -113,6 +117,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
   const warning = await checkWebsite(cid, client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) }))
   if (warning !== undefined) context.note(`warning: ${name} ${warning}`)
   if (context.json || hosts.length === 0) return
+
   const peers = await Array.fromAsync(client.peers())
   for (const line of nextSteps(published, peers)) context.note(line)
 }
@@ -125,11 +130,13 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
   if (first === undefined) {
     return ['No peer has a public gateway. Run `pinset config api.gateway 127.0.0.1:9098` on a peer, and restart it.']
   }
+
   const hosts = published.map(({ domain }) => domain)
   const real = hosts.filter((host) => !host.endsWith('.localhost'))
   if (real.length === 0) {
     return someOf(gateways.map(({ name, url }) => `On ${name}, open http://${hosts[0]}${url.port && `:${url.port}`}/`))
   }
+
   const isLocal = ({ url }: typeof first): boolean => isLoopback(url.hostname)
   return [
     'These peers serve it:',

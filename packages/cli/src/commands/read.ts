@@ -64,7 +64,9 @@ async function list(context: Context, what: string | undefined): Promise<void> {
       ? listStored(context, source)
       : printLinks(context, storedLinks(context, source, what)))
   }
+
   if (what === undefined) return await listNames(context)
+
   const found = await context.names.findRead(what)
   await printLinks(context, context.client.list(found.cid, { path: found.path })).catch(async (error: unknown) =>
     (await import('../files/history.ts')).rethrowWithHint(error, context, found),

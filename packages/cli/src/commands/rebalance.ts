@@ -25,6 +25,7 @@ async function rebalance(context: Context, { dryRun = false }): Promise<void> {
 function planText(plan: RebalancePlan, names: ReadonlyMap<PeerId, string>, dryRun: boolean): string {
   const { pins, copies, changes } = plan
   if (pins === 0) return 'Every pin is where it should be.'
+
   const size = copies === 0 ? '' : `, size ${sumText(plan)}`
   const first = `${countText(pins, 'pin')} ${dryRun ? 'would move' : 'will move'}: ${countText(copies, 'new copy', 'new copies')}${size}`
   const lines = changes.map((change) => {

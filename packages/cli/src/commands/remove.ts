@@ -76,8 +76,10 @@ class Remover {
   async run(wanted: readonly string[]): Promise<void> {
     const { keep } = this.#flags
     if (keep === 0) throw new CommandError('--keep all removes nothing; write a number of versions')
+
     const removals = await this.#findAll(wanted)
     const successor = await this.#findSuccessor()
+
     const removed: Removed[] = []
     for (const removal of removals) {
       try {
@@ -89,6 +91,7 @@ class Remover {
         throw error
       }
     }
+
     const staying = keep === undefined && successor === undefined ? new Set() : await this.#waitForRelease(removed)
     const requests = removed.flatMap((each) => each.requests)
     const byName = Map.groupBy(requests, nameKey)
@@ -106,6 +109,7 @@ class Remover {
         found.set(removal.kind === 'request' ? removal.request.id : labelOf(removal), removal)
       }
     }
+
     const removals = [...found.values()].filter(
       (each) => each.kind !== 'request' || found.get(each.request.cid.toString())?.kind !== 'content',
     )
@@ -120,6 +124,7 @@ class Remover {
       if (!isOneOfMany) return [{ kind: 'content', content: given, requests: [] }]
       throw new CommandError(`nothing was removed: with several pins, name the CID of ${given}, not its path`)
     }
+
     const { request, ...found } = await this.#names.find(text, FIND)
     const { cid, path, hasNumber } = found
     if (path !== '') {
@@ -131,9 +136,11 @@ class Remover {
       throw new CommandError('nothing was removed, because --keep needs a name, without a version')
     }
     if (request !== undefined) return this.#versionsOf({ ...found, request })
+
     const { owner } = this.#context.options
     const requests = await (all ? this.#names.requests({ cid, owner }) : this.#names.ownRequests(cid))
     if (requests.length > 0 || !isOneOfMany) return [{ kind: 'content', content: cid, requests }]
+
     const hint = await this.#names.otherVersionHint(cid)
     throw refusal(`${cid.toString()} is not pinned; nothing was removed${hint ? `; ${hint}` : ''}`)
   }
@@ -144,6 +151,7 @@ class Remover {
     if (this.#flags.keep !== undefined) return [{ kind: 'old', name, versions: versions.length }]
     if (hasNumber || versions.length === 1) return [{ kind: 'request', request }]
     if (this.#flags.all === true) return versions.toReversed().map((each) => ({ kind: 'request', request: each }))
+
     const list = commandText('versions', this.#context.options.owner, name)
     throw new CommandError(
       `nothing was removed, because ${name} has ${versions.length} versions; ${list} lists them. Choose with NAME@VERSION, --keep or --all`,
@@ -162,6 +170,7 @@ class Remover {
 
   async #findSuccessor(): Promise<ListedRequest | undefined> {
     if (this.#flags.successor === undefined) return undefined
+
     const { cid, request } = await this.#names.findWhole(this.#flags.successor, FIND)
     const successor = request ?? (await this.#names.ownRequests(cid))[0]
     if (successor !== undefined) return successor
@@ -174,12 +183,14 @@ class Remover {
       const { revision } = await this.#client.rmRequest(removal.request.id, { successor: successor?.id })
       return yield { pin: requestToPin(removal.request), requests: [removal.request], revision }
     }
+
     if (removal.kind === 'content') {
       // Without an owner, the call of an administrator removes the requests of all owners.
       const owner = this.#flags.all === true ? options.owner : await this.#names.owner()
       const write = { ifModifiedIndex: this.#flags.ifModifiedIndex, owner, successor: successor?.cid }
       return yield { ...(await this.#client.unpin(removal.content, write)), requests: removal.requests }
     }
+
     const old = await this.#client.prune(removal.name, { owner: options.owner, keep: this.#flags.keep })
     const left = removal.versions - old.length
     if (left > (this.#flags.keep ?? 1)) {
@@ -189,6 +200,7 @@ class Remover {
     } else if (old.length === 0) {
       this.#context.note(`${removal.name} has no older versions to remove`)
     }
+
     for (const request of old.toSorted((a, b) => a.version - b.version)) {
       yield { pin: requestToPin(request), requests: [request], revision: 0 }
     }
@@ -203,14 +215,18 @@ class Remover {
       (await this.#names.requests({ cid: pin.cid, minRevision: revision })).some(
         ({ id, successor }) => successor !== null && (requests.length === 0 || requests.some((own) => own.id === id)),
       )
-    for (; ; await sleep(RELEASE_PAUSE_MS, undefined, { signal: this.#context.signal })) {
+
+    for (;;) {
       for (const each of staying) {
         if (!(await isWaiting(each))) staying.delete(each)
       }
       if (staying.size === 0) return staying
       if (performance.now() > untilMs) break
+
       if (wait) this.#context.progress.show('waiting until the new version is verified')
+      await sleep(RELEASE_PAUSE_MS, undefined, { signal: this.#context.signal })
     }
+
     const text = `${countText(staying.size, 'old version stays', 'old versions stay')} until the new version is complete and verified; the cluster then removes ${staying.size === 1 ? 'it' : 'them'} by itself. \`pinset status\` shows the progress`
     if (wait) throw new CommandError(text, { exitCode: EXIT.timedOut })
     this.#context.note(text)
@@ -222,6 +238,7 @@ class Remover {
     const flags = this.#flags
     context.progress.remove()
     const rest = await this.#names.requests({ cid: pin.cid, minRevision: revision })
+
     // At this moment, the status still shows peers that have the pin.
     if (context.isTerminal && flags.status && (flags.wait !== true || rest.length > 0)) {
       for (const request of requests.length > 0 ? requests : [pin]) {
@@ -232,6 +249,7 @@ class Remover {
       await waitAndPrint(context, { ...flags, wait }, { pin, revision, target: 'unpinned' })
     }
     if (rest.length === 0) return
+
     const owner = await this.#names.owner()
     const others = someOf(rest.map((request) => requestText(request, owner))).join(', ')
     context.note(`the content stays, because ${others} ${rest.length === 1 ? 'wants' : 'want'} it`)

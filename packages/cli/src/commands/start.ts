@@ -42,6 +42,11 @@ export const START: Command = {
   },
 }
 
+/**
+ * Runs the peer in this process. Resolves when it has stopped after a signal or `pinset down`.
+ *
+ * @throws the error of the peer, when it cannot start or fails later.
+ */
 export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<void> {
   const { interrupt, env } = context.io
   const { createLogger } = await import('../output/logger.ts') // only this command needs the libraries for logs
@@ -62,6 +67,7 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
     stopping.abort()
     throw error
   }
+
   try {
     const { api, peerId, addresses } = running
     await context.print({ pid: process.pid, peerId, api, addresses }, `pinset ready: ${api}`)
@@ -70,6 +76,7 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
       context.note(`As an administrator: ${signInUrl(context.directory)}`)
     }
     await notifyReady(env, logger)
+
     await Promise.race([aborted(interrupt, context), stopRequested, running.failed])
     logger.info('Stopping', { signal: String(interrupt.reason ?? 'none') })
   } finally {
@@ -77,12 +84,18 @@ export async function runPeer(context: Context, bootstrap: Bootstrap): Promise<v
   }
 }
 
+/**
+ * Returns the listed machines and their secret, from the flags or the environment. Undefined if both are missing.
+ *
+ * @throws {CommandError} when only one of them is given, or the secret cannot be read.
+ */
 export async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstrap> {
   const { PINSET_PEERS, PINSET_SECRET, PINSET_SECRET_FILE } = io.env
   const peers = flags.peers ?? (PINSET_PEERS || undefined)
   const file = flags.secret ?? (PINSET_SECRET_FILE || undefined)
   const secret = file === undefined ? PINSET_SECRET || undefined : await textFrom(file, io, 'secret')
   if (peers === undefined && secret === undefined) return undefined
+
   // With `pinset up`, a forgotten list would create a second cluster.
   if (peers === undefined) {
     throw new CommandError('a prepared secret needs the list of machines; add --peers, or set PINSET_PEERS')

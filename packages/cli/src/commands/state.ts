@@ -45,14 +45,16 @@ type Report = (amount: string) => void
 
 async function exportState(context: Context, path: string | undefined, { pinsOnly = false }): Promise<void> {
   const { io, signal } = context
-  const found = path === undefined ? null : await stat(path).catch(() => null)
+  const found = path === undefined ? undefined : await stat(path).catch(() => undefined)
   if (found?.isDirectory() === true) throw new CommandError(`${path} is a folder; name a file`)
   if (path === undefined && !pinsOnly && io.stdout.isTTY === true) {
     throw new CommandError('name a file for the backup, or add --pins-only to print the pins')
   }
+
   const directory = stoppedPeer(context.options, io.env)
   const warn = (warning: string): void => context.note(warning)
   const salvaged = directory === null ? null : (await io.loadPeer()).salvageBackup({ directory, signal, warn })
+
   let amount = countText(0, 'pin')
   const report: Report = (text) => {
     amount = text
@@ -61,6 +63,7 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
   const chunks = pinsOnly
     ? joinLines(salvaged ? backupToLines(context, salvaged) : context.client.jsonLines.exportRequests(), report)
     : checkComplete(salvaged ?? context.client.backup(), report)
+
   if (path === undefined) {
     if (!pinsOnly) restrictOutput(context)
     try {
@@ -73,6 +76,7 @@ async function exportState(context: Context, path: string | undefined, { pinsOnl
   } else {
     await writeFileOnce(chunks, path, { replace: true, isBackup: !pinsOnly })
   }
+
   context.progress.remove()
   const where = path === undefined ? '' : ` to ${path}`
   const source = directory === null ? '' : `; the peer in ${directory} is stopped, so others may know newer pins`
@@ -97,6 +101,7 @@ async function* joinLines(batches: AsyncIterable<readonly string[]>, report: Rep
 async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report): AsyncGenerator<Uint8Array> {
   const gunzip = createGunzip().resume()
   const failure = finished(gunzip).catch((error: unknown) => error)
+
   let bytes = 0
   for await (const chunk of backup) {
     const compressed = chunk.subarray(Math.max(0, BACKUP_SIGNATURE.length - bytes))
@@ -105,6 +110,7 @@ async function* checkComplete(backup: AsyncIterable<Uint8Array>, report: Report)
     report(`a backup of ${bytesText(bytes)}`)
     yield chunk
   }
+
   gunzip.end()
   if (await failure) {
     throw new CommandError('the backup is incomplete; see the log of the peer, and run the command again')

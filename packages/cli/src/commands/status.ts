@@ -1,4 +1,5 @@
 /** `pinset status` and `pinset recover`. */
+import type { FoundPin } from '@pinset/client'
 import { PIN_STATUS, STATUS_FILTER } from '@pinset/endpoints'
 import { type GlobalPinInfo } from '@pinset/interface'
 import { FAILED_STATUSES, isSpare, silentNames } from '@pinset/model'
@@ -55,6 +56,7 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   const { members = [], problems = [] } = cluster ?? {}
   for (const { message } of problems) context.note(message)
   if (flags.wait === true) await waitForAll(context, flags.waitTimeout)
+
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))
   const cids = found.map(({ cid }) => cid)
@@ -62,25 +64,31 @@ async function status(context: Context, wanted: readonly string[], flags: Status
     throw new CommandError('--owner needs the name of a pin; `pinset ls --owner` lists the names')
   }
   if (cids.length > 0 && flags.filter === undefined) {
-    for (const { cid, request } of found) {
-      const info = await client.status(cid, { local, missingPaths: true })
-      // The CID may have other names too.
-      await printStatus(context, { ...info, name: request?.name ?? info.name })
-      noteUndecided(context, info)
-      const hint = request === undefined ? await names.otherVersionHint(cid) : undefined
-      if (hint !== undefined) context.note(hint)
-    }
+    for (const pin of found) await printDetails(context, pin, { local })
     return
   }
+
   const wantsList = context.json || flags.all === true || local || flags.filter !== undefined
   if (!wantsList && (await needsSummary(context))) return await printStatusSummary(context, members)
+
   const selection = { local, ...(flags.filter && { filter: flags.filter }), ...(cids.length > 0 && { cids }) }
   if (context.json) return await context.printJsonLines(client.jsonLines.statusAll(selection))
+
   const all = client.statusAll(selection)
   const isFiltered = flags.filter !== undefined
   const silent = silentNames(members.filter((member) => !isSpare(member)))
   const nothing = ['no pin has this status', ...silent.map((name) => `${name} does not answer`)].join('; ')
   await printAll(context, all, { nothing: isFiltered ? nothing : NOTHING_PINNED, removing: isFiltered, isLocal: local })
+}
+
+async function printDetails(context: Context, { cid, request }: FoundPin, { local = false }): Promise<void> {
+  const info = await context.client.status(cid, { local, missingPaths: true })
+  // The CID may have other names too.
+  await printStatus(context, { ...info, name: request?.name ?? info.name })
+  noteUndecided(context, info)
+
+  const hint = request === undefined ? await context.names.otherVersionHint(cid) : undefined
+  if (hint !== undefined) context.note(hint)
 }
 
 export const RECOVER_PINS: Command = {
@@ -118,6 +126,7 @@ async function* withVersions(context: Context, infos: AsyncIterable<GlobalPinInf
     else yield info
   }
   if (count > MAX_LISTED) return yield* first
+
   const { names } = context
   for (const [name, group] of Map.groupBy(first, (info) => info.name)) {
     const requests = name === '' || group.length === 1 ? [] : await names.requests({ name })

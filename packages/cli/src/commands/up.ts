@@ -53,8 +53,10 @@ export const DOWN: Command = {
   async run(context) {
     const { directory, options, signal } = context
     if (options.api !== undefined) throw new CommandError('run this command on the machine of the peer, without --api')
+
     const explaining = setTimeout(() => context.note(SLOW_STOP), SLOW_STOP_MS)
     const stopped = await takeDown(directory, signal).finally(() => clearTimeout(explaining))
+
     const text = stopped
       ? `The peer has stopped. Its data stays in ${directory}; \`pinset up\` starts it again.`
       : `No peer runs in ${directory}, and it has no service.`
@@ -69,6 +71,7 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
   if (bootstrap !== undefined && invitation !== undefined) {
     throw new CommandError('give an invitation or --peers, not both')
   }
+
   const { peers, secret = '' } = flags
   const startOptions = peers === undefined ? [] : ['--peers', peers, '--secret', resolve(secret)]
   const services = flags.foreground === true ? [] : listServices(directory, startOptions)
@@ -78,6 +81,7 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
     if (flags.foreground !== true) context.note('This system has no service manager, so the peer runs here.')
     return await runPeer(context, bootstrap)
   }
+
   let service = services.find(isInstalled)
   await checkServiceOptions(context, flags, service)
   if (service !== undefined && (await runsAsWanted(context, service))) {
@@ -87,6 +91,7 @@ async function up(context: Context, given: string | undefined, flags: UpFlags): 
     await prepare()
     await startService(context, service)
   }
+
   // The other listed machines may get their command only after this one has ended.
   if (bootstrap === undefined) await waitUntilReady(context, service)
   await printNextStep(context, service)
@@ -104,15 +109,18 @@ async function checkServiceOptions(
       'run this command without sudo; it asks for the right itself. For a peer of root, add --data',
     )
   }
+
   const { effectiveConfig, readConfigFile, settingVariables } = await import('@pinset/config')
   const unattended = ['PINSET_PEERS', 'PINSET_SECRET', 'PINSET_SECRET_FILE'].filter((name) => io.env[name])
   const [variable] = [...Object.keys(settingVariables(io.env)), ...unattended]
   if (variable !== undefined) {
     throw new CommandError(`a service does not get ${variable}; use an option or config.json, or add --foreground`)
   }
+
   // Wrong settings must not stop a peer that runs.
   const settings = flags.force === true ? undefined : await readConfigFile(join(directory, 'config.json'))
   if (settings !== undefined) effectiveConfig(settings, {})
+
   if (flags.secret === '-') throw new CommandError('a service reads the secret at each start; name a file')
   // The file on Windows has UTF-16.
   const definition = installed && readFileSync(installed.file, 'latin1').replaceAll('\0', '')
@@ -121,10 +129,12 @@ async function checkServiceOptions(
   }
 }
 
+/** Whether the peer runs as this service, with the present settings, so that it needs no restart. */
 async function runsAsWanted({ directory, signal }: Context, service: Service): Promise<boolean> {
   // A peer deletes this file when it has joined. Until then it may get a new invitation, which it reads only at its
   // start.
   if (findRunningPeer(directory) === null || existsSync(join(directory, 'invitation'))) return false
+
   const modifiedMs = (name: string): number => statSync(join(directory, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
   if (modifiedMs('config.json') > modifiedMs('run.json')) return false
   return readFileSync(service.file).equals(service.definition) && (await succeeds([service.isEnabled], signal))
@@ -146,6 +156,7 @@ async function preparePeer(
   if (flags.force === true && findRunningPeer(directory) !== null) {
     throw new CommandError('the old peer still runs; stop it with `pinset down` first')
   }
+
   const mode = bootstrap === undefined ? await joinOrFound(invitation, io) : ({ kind: 'list', ...bootstrap } as const)
   const { isNew } = await createPeer(context, { ...flags, mode, ifMissing: stays })
   if (isNew) context.note(`Created ${mode.kind === 'found' ? 'a new cluster' : 'a peer'} in ${directory}.`)
@@ -155,6 +166,7 @@ async function preparePeer(
 async function startService(context: Context, service: Service): Promise<void> {
   const { directory, signal } = context
   const before = isInstalled(service) ? { ...service, definition: readFileSync(service.file) } : undefined
+
   context.progress.show('starting the service')
   try {
     await takeDown(directory, signal)
@@ -167,6 +179,7 @@ async function startService(context: Context, service: Service): Promise<void> {
     // This start may fail too. The service manager then keeps trying.
     if (before !== undefined) await installService(before, cleanUp).catch(() => {})
     else await stopPeer(directory, { signal: cleanUp })
+
     const result = isInstalled(service) ? 'its earlier service stays' : 'no service is installed'
     const message = `the peer did not start, so ${result}. Solve the problem, and run the command again`
     throw new CommandError(message, { cause, details: [messageOf(cause), ...details] })
@@ -189,12 +202,14 @@ async function waitUntilReady(context: Context, service: Service): Promise<void>
 async function retry({ options, signal }: Context, check: () => Promise<void>): Promise<void> {
   let problem: unknown = new Error('the peer does not respond')
   const endMs = performance.now() + (options.timeout ?? WAIT_MS)
-  for (; !signal.aborted && performance.now() < endMs; await sleep(POLL_MS)) {
+
+  while (!signal.aborted && performance.now() < endMs) {
     try {
       return await check()
     } catch (error) {
       if (!signal.aborted) problem = error
     }
+    await sleep(POLL_MS)
   }
   throw problem
 }
@@ -208,23 +223,24 @@ async function printNextStep(context: Context, service: Service): Promise<void> 
   const client = context.connect({ data: context.directory })
   // A peer restarts its API when it has created a cluster.
   const { members = [] } = await client.cluster().catch(() => ({ members: undefined }))
-  let next = `The cluster has ${members.length} machines. Next, keep a folder on them: \`pinset add FOLDER\``
-  if (members.length === 0) {
-    next = 'Next, run the same command on the other listed machines.'
-  } else if (members.length < 3) {
-    next = 'Next, add a machine: run `pinset invite` here, and `pinset up INVITATION` there. With three, one may fail.'
-  }
-  if (members.length === 2) {
-    next +=
-      '\nIf you stay with two, run `pinset peers set NAME vote off` for the one that is off more often. Otherwise, changes need both.'
-  }
+
   const text = [
     `Pinset runs as the service ${service.name}, and starts with this machine.`,
     `Web page: ${client.url}`,
     `As an administrator: ${signInUrl(context.directory)}`,
     `Log: ${withRights(service, service.showLog).join(' ')}`,
-    withDataOption(next, context.options.data),
+    withDataOption(nextStepText(members.length), context.options.data),
   ]
   context.progress.remove()
   await context.print({ service: service.name, api: client.url, members: members.length }, text.join('\n'))
+}
+
+function nextStepText(members: number): string {
+  if (members === 0) return 'Next, run the same command on the other listed machines.'
+  if (members >= 3) return `The cluster has ${members} machines. Next, keep a folder on them: \`pinset add FOLDER\``
+
+  const invite =
+    'Next, add a machine: run `pinset invite` here, and `pinset up INVITATION` there. With three, one may fail.'
+  if (members === 1) return invite
+  return `${invite}\nIf you stay with two, run \`pinset peers set NAME vote off\` for the one that is off more often. Otherwise, changes need both.`
 }

@@ -94,6 +94,7 @@ export const USERS: Command = {
 async function listUsers(context: Context): Promise<void> {
   const users = context.client.users()
   if (context.json) return await context.printAll(users, USER.write)
+
   const none = 'there are no users; add one with `pinset users add NAME`'
   await context.printTable(COLUMNS, await Array.fromAsync(users), none)
 }
@@ -112,6 +113,7 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
   const expireAtMs = expireIn === undefined ? null : Date.now() + expireIn
   const user = { name, scope, owner, password, expireAtMs, ...quotaOf(flags) }
   const added = await context.client.addUser({ ...user, visibility: flags.public === true ? 'public' : undefined })
+
   try {
     await context.print(ADDED_USER.write(added), password === undefined ? added.token : visible(`added ${name}`))
     await context.flush()
@@ -120,12 +122,14 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
     throw error
   }
   if (context.json) return
+
   const how =
     password === undefined
       ? 'Keep the token now, because it is not shown again. On another machine, if the setting api.listen lets it in: `export PINSET_API=URL PINSET_TOKEN=TOKEN`'
       : 'Clients log in with this name and the password.'
   const until = expireAtMs === null ? '' : ` until ${dateText(expireAtMs)}`
   context.note(`${name} may ${rightsText(added.user)}${until}. ${how}`)
+
   // A removed user of the same name may have left pins.
   const usage = await tryFindUser(context, name)
   if (usage === undefined || usage.owner === '') return
@@ -145,6 +149,7 @@ async function setQuota(context: Context, name: string, flags: QuotaFlags): Prom
   if (flags.maxBytes === undefined && flags.maxPins === undefined) {
     throw new CommandError(`say what to change, for example: \`pinset users set ${quoted(name)} --max-bytes 10GB\``)
   }
+
   const user = await context.client.setQuota(name, quotaOf(flags))
   await context.print(USER.write(user), visible(ownerUsageText(user)))
   if (user.pins > (user.maxPins ?? Infinity) || user.bytes > (user.maxBytes ?? Infinity)) {
@@ -161,8 +166,10 @@ async function removeUser(context: Context, name: string): Promise<void> {
       if (other.owner === name && other.name !== name) others.push(other.name)
     }
   }
+
   await client.rmUser(name)
   await context.print({ removed: name }, visible(`removed ${name}`))
+
   if (user?.owner === name && user.pins > 0) {
     const list = `pinset ls --owner ${quoted(name)}`
     context.note(`The pins of ${name} stay, and a new user with this name gets them. \`${list}\` lists them.`)

@@ -39,6 +39,7 @@ function agreementText({ members, pins }: PinsetAgreement): string {
   const others = members.flatMap(({ pinset, ...peer }) =>
     pinset === 'same' ? [] : [`${nameOf(peer)} ${DEVIATIONS[pinset]}`],
   )
+
   const peers = `${same} of ${countText(members.length, 'peer')} ${members.length === 1 ? 'holds' : 'hold'}`
   return visible([`${peers} the same ${countText(pins, 'pin')}`, ...others].join('; '))
 }
@@ -46,10 +47,12 @@ function agreementText({ members, pins }: PinsetAgreement): string {
 async function verifyContent(context: Context, pins: readonly string[]): Promise<void> {
   const { client, names } = context
   const cids = await Promise.all(pins.map(async (pin) => (await names.findWhole(pin)).cid))
+
   context.progress.show('reading the content on all peers')
   const peers = await client.verifyContent(cids)
   context.progress.remove()
   await context.print(VERIFICATION.write(peers), resultsText(peers, contentText))
+
   if (peers.some(({ lost }) => lost.length > 0)) {
     throw refusal(
       'some content is damaged and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins',

@@ -1,4 +1,4 @@
-/** `pinset versions`, `pinset diff` and `pinset rollback`. */
+/** `pinset versions`, `pinset diff`, `pinset rollback` and `pinset rename`. */
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
@@ -30,9 +30,11 @@ async function listVersions(context: Context, text: string, flags: ReadFlags): P
   if (found.path !== '') {
     return await (await import('../files/history.ts')).listChanges(context, found, flags.blockTimeout)
   }
+
   const { request, versions } = found
   const oldestFirst = versions.toReversed()
   if (context.json) return await context.printAll(oldestFirst, LISTED_REQUEST.write)
+
   const { isTerminal } = context
   const { name, owner, keep, source, nameVisibility } = versions[0] ?? request
   const columns: readonly Column<ListedRequest>[] = [
@@ -44,6 +46,7 @@ async function listVersions(context: Context, text: string, flags: ReadFlags): P
   ]
   await context.printTable(columns, oldestFirst)
   if (!isTerminal) return
+
   const facts = [
     owner !== (await names.owner()) && `belongs to ${ownerToName(owner)}`,
     source !== '' && `comes from ${source}`,
@@ -102,16 +105,19 @@ async function rollback(
   const { client, names } = context
   const { request: found, versions, hasNumber } = await names.findVersions(text, { isChange: true })
   if (hasNumber && number !== undefined) throw new CommandError('give the version once: NAME@VERSION, or NAME VERSION')
+
   const { name } = found
   const version = hasNumber ? found.version : number
   const options = { version, owner: context.options.owner, ifNewest: ifNewestOf(flags) }
   const { request } = await explainingConflict(names, name, flags, () => client.rollback(name, options))
+
   const old = version ?? versions.find(({ cid }) => cid.equals(request.cid))?.version
   const result = versions.some(({ id }) => id === request.id)
     ? `nothing has changed: ${versionText(request)} has this content already`
     : `${versionText(request)} is the newest version, with the content of version ${old ?? request.cid.toString()}`
   const line = visibilityOf(request) === 'public' ? `${result}; it is public` : result
   await context.print(LISTED_REQUEST.write(request), visible(line))
+
   await noteDomains(context, [request])
   noteStillPublic(
     context,

@@ -26,6 +26,11 @@ export const WAIT_OPTIONS = {
 
 export type WaitFlags = Flags<typeof WAIT_OPTIONS>
 
+/**
+ * Prints the status of a changed pin, or with `--no-status` the pin. With `--wait`, first waits for the peers.
+ *
+ * @throws {CommandError} when the wait gives up; see `waitForStatus`.
+ */
 export async function waitAndPrint(
   context: Context,
   flags: WaitFlags,
@@ -37,6 +42,7 @@ export async function waitAndPrint(
   const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : -1)
   const wait = { target, limit, timeoutMs: flags.waitTimeout, minRevision: revision }
   const end = flags.wait === true ? await waitForStatus(context, pin, wait) : undefined
+
   if (!flags.status) await context.print(PIN.write(pin), pinText(pin))
   else await printStatus(context, end?.info ?? (await context.client.status(pin.cid, { minRevision: revision })))
   if (end !== undefined) context.note(end.summary)

@@ -19,6 +19,7 @@ async function watch(context: Context): Promise<void> {
   const { EventTexts } = await import('../output/event-text.ts')
   const texts = new EventTexts()
   let state: 'new' | 'connected' | 'lost' = 'new'
+
   for await (const event of watchCluster(() => context.connect(), { signal })) {
     if (event.kind === 'lost') {
       if (state === 'new') throw event.error
@@ -26,6 +27,7 @@ async function watch(context: Context): Promise<void> {
       state = 'lost'
       continue
     }
+
     if (event.kind === 'begin') {
       if (state === 'lost') context.note('connected again')
       if (state !== 'new' && !event.isResumed) {
@@ -33,6 +35,7 @@ async function watch(context: Context): Promise<void> {
       }
       state = 'connected'
     }
+
     if (context.json) {
       await context.printJson(EVENT.write(event))
     } else {

@@ -18,11 +18,17 @@ const onread = {
   },
 }
 
+/**
+ * Resolves when the headers of the response have arrived, with any status. It follows no redirect.
+ *
+ * @throws {Error} with the code `ERR_CONNECT_TIMEOUT` when there is no connection after 10 seconds.
+ */
 export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal }) => {
   const start = url.startsWith('https:') ? (await import('node:https')).request : httpRequest
   signal?.throwIfAborted()
   const options = { method, headers, timeout: CONNECT_TIMEOUT_MS, onread }
   const request = start(url, options)
+
   // With the option `signal`, an abort at the very end of a response is an uncaught error of the socket.
   const abort = (): void => void request.destroy()
   signal?.addEventListener('abort', abort)
@@ -32,6 +38,7 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
       request.destroy(Object.assign(new Error('no connection'), { code: 'ERR_CONNECT_TIMEOUT' }))
     }
   })
+
   const responded = once(request, 'response') as Promise<[IncomingMessage]>
   // The server may respond and close the connection before it has read the whole body.
   request.on('error', () => {})
@@ -43,26 +50,32 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
     )
   }
 
-  /** Throws the reason of the signal, such as a time limit, and not only an `AbortError`. */
-  const withReason = async <Value>(result: Promise<Value>): Promise<Value> =>
-    await result.catch((error: unknown) => {
-      throw signal?.aborted === true ? signal.reason : error
-    })
-  const [response] = await withReason(responded)
+  const [response] = await withAbortReason(responded, signal)
+  return toFetchResponse(response, signal)
+}
+
+/** Throws the reason of the signal, such as a time limit, and not only an `AbortError`. */
+async function withAbortReason<Value>(result: Promise<Value>, signal?: AbortSignal | null): Promise<Value> {
+  return await result.catch((error: unknown) => {
+    throw signal?.aborted === true ? signal.reason : error
+  })
+}
+
+function toFetchResponse(response: IncomingMessage, signal?: AbortSignal | null): Awaited<ReturnType<Fetch>> {
   const { statusCode: status = 0, statusMessage: statusText = '' } = response
   return {
     ok: status >= 200 && status < 300,
     status,
     statusText,
     headers: { get: (name) => response.headers[name]?.toString() ?? null },
-    text: async () => Buffer.concat(await withReason(Array.fromAsync<Buffer>(response))).toString(),
+    text: async () => Buffer.concat(await withAbortReason(Array.fromAsync<Buffer>(response), signal)).toString(),
     body: {
       getReader() {
         // The iterator of a stream would join the chunks in new buffers.
         const chunks = on(response, 'data', { close: ['end', 'close'], highWaterMark: 4, lowWaterMark: 2 })
         return {
           async read() {
-            const next = await withReason(chunks.next())
+            const next = await withAbortReason(chunks.next(), signal)
             return next.done === true
               ? { done: true, value: undefined }
               : { done: false, value: next.value[0] as Uint8Array }
@@ -77,6 +90,7 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
 async function send(body: AsyncIterable<Uint8Array>, request: ClientRequest): Promise<void> {
   const closed = new AbortController()
   request.once('close', () => closed.abort())
+
   for await (const chunk of body) {
     if (!request.write(chunk, () => release(chunk))) await once(request, 'drain', { signal: closed.signal })
   }

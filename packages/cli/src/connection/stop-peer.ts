@@ -27,16 +27,21 @@ const ACCEPT_MS = 15_000
 export async function stopPeer(directory: string, { signal }: { readonly signal: AbortSignal }): Promise<boolean> {
   const pid = findRunningPeer(directory)?.pid
   if (pid === undefined) return false
+
   const request = join(directory, `stop-${pid}`)
   const failure = (reason: string): CommandError =>
     new CommandError(`process ${pid} was not stopped: ${reason}. If it is the peer of ${directory}, end it yourself`)
+
   // Root may run this command, and must not follow a link that the owner of the directory has placed.
   await rm(request, { force: true })
     .then(() => writeFile(request, '', { flag: 'wx' }))
     .catch((error: unknown) => Promise.reject(failure(describeErrno(error))))
+
   try {
-    for (const endMs = performance.now() + ACCEPT_MS; isAlive(pid); await sleep(COMMAND_POLL_MS, null, { signal })) {
+    const endMs = performance.now() + ACCEPT_MS
+    while (isAlive(pid)) {
       if (performance.now() > endMs && existsSync(request)) throw failure('it does not respond')
+      await sleep(COMMAND_POLL_MS, undefined, { signal })
     }
     return true
   } finally {

@@ -33,6 +33,11 @@ interface TargetOptions {
   readonly api?: string
 }
 
+/**
+ * Returns the absolute path of the data directory, which may not exist.
+ *
+ * @throws {CommandError} when no directory is named, and the user has no home directory.
+ */
 export function dataDirectoryOf(options: TargetOptions, env: Environment): string {
   return resolve(options.data ?? (env['PINSET_PATH'] || join(env['HOME'] || ownHome(), '.pinset')))
 }
@@ -46,20 +51,29 @@ function ownHome(): string {
   }
 }
 
+/** Returns `--api`, or else `PINSET_API` unless `--data` is given. */
 export function namedApi(options: TargetOptions, env: Environment): string | undefined {
   return options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
 }
 
+/**
+ * Returns the URL and the token for a client. It sends no request.
+ *
+ * @throws {CommandError} when the address is malformed, or no peer runs in the data directory.
+ */
 export function targetOf(options: TargetOptions, env: Environment): ClientInit {
   const api = namedApi(options, env)
   const withToken = (url: string, token = env['PINSET_TOKEN']): ClientInit => (token ? { url, token } : { url })
   if (api) return api.includes('@') ? { url: apiUrl(api) } : withToken(apiUrl(api))
+
   const directory = dataDirectoryOf(options, env)
   const isNamed = options.data !== undefined || Boolean(env['PINSET_PATH'])
   const hasPeer = existsSync(join(directory, 'config.json'))
   if (!isNamed && !hasPeer) return withToken(USUAL_API)
+
   const url = findLocalApi(directory)
   if (url !== undefined) return { ...withToken(url, localToken(directory)), fetch: createLocalFetch(directory, url) }
+
   // Commands in the message need the option only for another directory than the usual one.
   const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`
   throw new CommandError(
@@ -113,6 +127,7 @@ export async function stoppedStore(options: TargetOptions, env: Environment): Pr
   return findRunningPeer(directory) === null ? await findStore(directory) : null
 }
 
+/** Returns the folder with the packs in or below this directory, or null if there is none. */
 export async function findStore(directory: string): Promise<StoppedStore | null> {
   for (const blocks of [join(directory, 'ipfs', 'blocks'), join(directory, 'blocks'), directory]) {
     const names: string[] = await readdir(blocks).catch(() => [])
@@ -124,6 +139,8 @@ export async function findStore(directory: string): Promise<StoppedStore | null>
 export const NOT_JOINED = 'this peer is not in a cluster yet; its log shows why'
 
 /**
+ * Returns the status of the cluster, as this peer sees it.
+ *
  * @throws {CommandError} when this peer is not in a cluster, or not any more. Its lists of members and pins would be
  *   wrong.
  */
@@ -140,6 +157,7 @@ function apiUrl(text: string): string {
     /^\/(?:ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)(?:\/(https?))?\/?$/u.exec(text) ?? []
   let url = /^https?:\/\//u.test(text) ? text : `http://${text}`
   if (host !== undefined) url = `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`
+
   if (!URL.canParse(url)) {
     throw new CommandError(`${JSON.stringify(text)} is not the address of an API; write it like http://127.0.0.1:9094`)
   }
@@ -162,6 +180,7 @@ function readRunFile(directory: string): RunFile | null {
   const path = join(directory, 'run.json')
   const text = tryReadFileSync(path)
   if (text === undefined) return null
+
   const run = attempt(() => JSON.parse(text) as RunFile | null)
   if (!run || !Number.isSafeInteger(run.pid) || run.pid <= 0 || typeof run.api !== 'string') {
     throw new CommandError(`${path} is damaged; if no peer runs there, delete it`)
@@ -174,6 +193,7 @@ function localToken(directory: string): string | undefined {
   return attempt(() => readFileSync(join(directory, 'local.token'), 'utf8').trim())
 }
 
+/** Whether a process with this id exists, also if it belongs to another user. */
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0)

@@ -27,7 +27,11 @@ export interface StoppedSource extends ContentSource {
   roots(): AsyncIterable<Block>
 }
 
-/** @param waitMs - how long the peer waits for blocks from other nodes. */
+/**
+ * Returns a source that reads through the API. Disposing of it ends its requests.
+ *
+ * @param waitMs - how long the peer waits for blocks from other nodes.
+ */
 export function runningSource(client: PinsetClient, waitMs: number): ContentSource {
   const done = new AbortController()
   const { signal } = done
@@ -50,11 +54,13 @@ export function runningSource(client: PinsetClient, waitMs: number): ContentSour
   }
 }
 
+/** Returns a source that only reads the disk. It loads the pinset when a name is first needed. */
 export async function stoppedSource(context: Context, { directory, blocks }: StoppedStore): Promise<StoppedSource> {
   const { signal } = context
   const peer = await context.io.loadPeer()
   const store = await peer.salvageBlocks({ directory: blocks, signal })
   context.note(`no peer is running in ${directory}, so this reads only its disk`)
+
   const warn = (warning: string): void => context.note(warning)
   let loading: Promise<readonly ListedRequest[] | null> | undefined
   const allRequests = (): Promise<readonly ListedRequest[] | null> => {
@@ -64,6 +70,7 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
     })
     return loading
   }
+
   const requests: PinFinder['requests'] = async function* ({ name, owner } = {}) {
     const all = await allRequests()
     if (all === null) {
@@ -71,6 +78,7 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
     }
     yield* all.filter((each) => (name ?? each.name) === each.name && (owner ?? each.owner) === each.owner)
   }
+
   return {
     advice: 'Run the command again with another peer or disk, and the same target. It fetches only what is missing',
     maxLosses: Infinity,

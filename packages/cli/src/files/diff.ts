@@ -9,11 +9,17 @@ import { PinNames } from '../options/pin-names.ts'
 import { versionText, visible } from '../output/format.ts'
 import { openContent, type ReadFlags, withSource } from './download.ts'
 
+/**
+ * Prints each entry that differs, and then a summary.
+ *
+ * @throws {CommandError} when there is nothing to compare with, or a block cannot be read.
+ */
 export async function diff(context: Context, old: string, next: string | undefined, flags: ReadFlags): Promise<void> {
   await withSource(context, flags, async (source) => {
     const names = new PinNames(context, source)
     const first = await names.find(old)
     const [before, after] = next === undefined ? versionsToCompare(first) : [first, await names.find(next)]
+
     const counts = { added: 0, removed: 0, changed: 0, attributes: 0 }
     const root = after.path || (after.request?.name ?? after.cid.toString())
     for await (const found of diffTrees(await openContent(source, before), await openContent(source, after))) {
@@ -23,6 +29,7 @@ export async function diff(context: Context, old: string, next: string | undefin
       await context.print({ change: found.kind, type: found.type, path: found.path }, lineOf(found, root))
     }
     if (context.json) return
+
     const { attributes, ...changes } = counts
     const parts = Object.entries(changes).flatMap(([kind, count]) =>
       count === 0 ? [] : `${numberText(count)} ${kind}`,
@@ -38,6 +45,7 @@ export async function diff(context: Context, old: string, next: string | undefin
 function versionsToCompare(found: FoundPin): readonly [FoundPin, FoundPin] {
   const [newest, previous] = found.versions
   if (newest === undefined) throw new CommandError('a CID has no versions; name a second CID or pin to compare it with')
+
   const after = { ...found, cid: newest.cid, request: newest }
   if (found.hasNumber) return [found, after]
   if (previous !== undefined) return [{ ...found, cid: previous.cid, request: previous }, after]

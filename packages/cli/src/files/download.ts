@@ -50,32 +50,26 @@ interface Content {
   readonly getBlock: GetBlock
 }
 
+/** Where `get` writes: below a folder with the name of each content, or to exactly one path. */
+interface Destination {
+  readonly kind: 'folder' | 'path'
+  readonly path: string
+}
+
+/**
+ * Writes each content to disk. It saves all that can be read, and names the rest.
+ *
+ * @throws {CommandError} before the first write when a name or a target is wrong, and at the end when some entries
+ *   were not saved.
+ */
 export async function get(context: Context, wanted: readonly string[], flags: GetFlags): Promise<void> {
-  const { output = '', format } = flags
-  const isFolder = output === '' || output.endsWith('/') || output.endsWith(sep)
-  if (wanted.length > 1 && !isFolder) {
-    throw new CommandError(`to write all of them into one folder, add a slash: -o ${quoted(`${output}/`)}`)
-  }
-  if (output === '-') throw new CommandError('`pinset get` writes files; to print one, use `pinset cat`')
+  const destination = outputToDestination(flags.output || './', wanted.length)
+
   await withSource(context, flags, async (source) => {
-    const found = new Map<string, Content>()
-    // People who know `cp` may write the target as the last argument.
-    const hint = wanted.length > 1 ? '`pinset ls` lists the names. Write the target after -o' : undefined
-    for (const what of wanted) {
-      const content = await findContent(context, source, what, hint)
-      if (isFolder && checkName(Buffer.from(content.name)) !== undefined) {
-        throw new CommandError(`${JSON.stringify(what)} is no name for a file; give a name with -o`)
-      }
-      const target = isFolder ? join(output, format === 'car' ? `${content.name}.car` : content.name) : output
-      if (found.has(target)) {
-        throw new CommandError(
-          `two of them would be written to ${target}; get each of them alone, with its own --output`,
-        )
-      }
-      found.set(target, content)
-    }
+    const found = await findTargets(context, source, wanted, { ...destination, format: flags.format })
     // If this fails, the download says why.
-    if (isFolder && output !== '') await mkdir(output).catch(() => {})
+    if (destination.kind === 'folder') await mkdir(destination.path).catch(() => {})
+
     let failures = 0
     let advice = ''
     const onFailure = (path: string, error: Error): void => {
@@ -86,10 +80,48 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
     for (const [target, content] of found) {
       await download(context, content, target, { ...flags, maxLosses: source.maxLosses, onFailure })
     }
+
     if (failures > 0) {
       throw new CommandError(`${failures === 1 ? '1 entry was' : `${failures} entries were`} not saved${advice}`)
     }
   })
+}
+
+function outputToDestination(path: string, contents: number): Destination {
+  if (path.endsWith('/') || path.endsWith(sep)) return { kind: 'folder', path }
+
+  if (contents > 1) {
+    throw new CommandError(`to write all of them into one folder, add a slash: -o ${quoted(`${path}/`)}`)
+  }
+  if (path === '-') throw new CommandError('`pinset get` writes files; to print one, use `pinset cat`')
+  return { kind: 'path', path }
+}
+
+/** Returns the contents by the paths that they will get. */
+async function findTargets(
+  context: Context,
+  source: ContentSource,
+  wanted: readonly string[],
+  { kind, path, format }: Destination & Pick<GetFlags, 'format'>,
+): Promise<ReadonlyMap<string, Content>> {
+  const found = new Map<string, Content>()
+  // People who know `cp` may write the target as the last argument.
+  const hint = wanted.length > 1 ? '`pinset ls` lists the names. Write the target after -o' : undefined
+
+  for (const what of wanted) {
+    const content = await findContent(context, source, what, hint)
+    if (kind === 'folder' && checkName(Buffer.from(content.name)) !== undefined) {
+      throw new CommandError(`${JSON.stringify(what)} is no name for a file; give a name with -o`)
+    }
+
+    const fileName = format === 'car' ? `${content.name}.car` : content.name
+    const target = kind === 'folder' ? join(path, fileName) : path
+    if (found.has(target)) {
+      throw new CommandError(`two of them would be written to ${target}; get each of them alone, with its own --output`)
+    }
+    found.set(target, content)
+  }
+  return found
 }
 
 async function download(
@@ -103,9 +135,11 @@ async function download(
   const isCar = flags.format === 'car'
   const onProgress = transferReporter(context, 'getting')
   context.progress.show(`looking for ${name}`)
+
   const onInterrupt = (): void =>
     context.note(isCar ? `stopped; nothing was written to ${target}` : 'stopped; run the same command to continue')
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
+
   const writeCar = async (): Promise<Unpacked> => {
     let bytes = 0
     const onBytes = (more: number): void => {
@@ -120,11 +154,17 @@ async function download(
     : await unpack(getBlock, cid, target, { replace, isLimited, maxLosses, signal, onProgress, onFailure })
   context.io.interrupt.removeEventListener('abort', onInterrupt)
   context.progress.remove()
+
   const before = present === 0 ? '' : `; ${present} ${present === 1 ? 'was' : 'were'} there already`
   const text = `wrote ${target}: ${files === 1 ? '1 file' : `${files} files`}, ${bytesText(bytes)}${before}`
   await context.print({ path: target, files, bytes }, visible(text))
 }
 
+/**
+ * Writes a file to standard output.
+ *
+ * @throws {CommandError} when it is a directory or a link, or a block cannot be read.
+ */
 export async function cat(context: Context, what: string, flags: ReadFlags): Promise<void> {
   await withSource(context, flags, async (source) => {
     const { cid, getBlock } = await findContent(context, source, what)
@@ -133,6 +173,7 @@ export async function cat(context: Context, what: string, flags: ReadFlags): Pro
     if (node.kind === 'symlink') {
       throw new CommandError(`this is a symbolic link to ${node.target.toString()}; give the path of a file`)
     }
+
     for await (const chunk of readFile(getBlock, node)) await context.write(chunk, () => release(chunk))
   })
 }
@@ -143,6 +184,7 @@ export async function* storedLinks(context: Context, source: ContentSource, what
   const node = await readNode(getBlock, cid)
   const groups =
     node.kind === 'directory' ? readEntries(getBlock, { cid, node }) : [[{ name: Buffer.from(name), cid, dagBytes: 0 }]]
+
   const describe = createDescriber(getBlock)
   for await (const links of groups) {
     for (const link of links) {
@@ -161,6 +203,7 @@ export async function listStored(context: Context, source: StoppedSource): Promi
     for await (const root of source.roots()) rows.push(rowOf(root))
     context.note(`found ${countText(rows.length, 'root')}; some may be removed pins, or parts of damaged ones`)
   }
+
   if (!context.json) await context.printTable(STORED_COLUMNS, rows)
   else if (pins !== null) await context.printAll(pins, LISTED_REQUEST.write)
   else await context.printAll(rows, ([cid, , content]) => ({ cid, content }))
@@ -179,7 +222,11 @@ function rowOf({ cid, bytes }: Block): string[] {
   }
 }
 
-/** Reads from the peer, or from its disk if it does not run. */
+/**
+ * Lets `work` read from the peer, or from its disk if it does not run.
+ *
+ * @throws {CommandError} with advice, when `work` fails because a block is missing or damaged.
+ */
 export async function withSource(
   context: Context,
   flags: ReadFlags,
@@ -205,7 +252,11 @@ async function findContent(context: Context, source: ContentSource, what: string
   return { ...content, name: `${found.name}${number}` }
 }
 
-/** Follows the path. */
+/**
+ * Follows the path, and returns the CID at its end with a reader for its blocks.
+ *
+ * @throws {NotFoundError} when the path does not exist.
+ */
 export async function openContent(source: ContentSource, { cid, path }: FoundPin): Promise<Omit<Content, 'name'>> {
   const getBlock = source.reader(cid)
   const missing = (entry: string): Error =>

@@ -31,13 +31,18 @@ const COLUMNS: readonly Column<Change>[] = [
   { title: 'SIZE', least: 8, cell: ({ bytes }) => (bytes === undefined ? '' : bytesText(bytes)) },
 ]
 
-/** The work of `pinset versions NAME/PATH`. */
+/**
+ * Prints the versions that have added, changed or removed a path, for `pinset versions NAME/PATH`.
+ *
+ * @throws {CommandError} when no version has the path, and after the list when some versions cannot be read.
+ */
 export async function listChanges(context: Context, found: FoundPin, blockTimeoutMs: number): Promise<void> {
   using source = runningSource(context.client, blockTimeoutMs)
   const changes = await Array.fromAsync(readChanges(source, found))
   if (changes.length === 0) {
     throw new CommandError(`no version has ${JSON.stringify(found.path)}; \`pinset ls NAME\` lists the files`)
   }
+
   if (context.json) {
     await context.printAll(changes, ({ version: { version, createdMs }, ...rest }) => ({
       version,
@@ -47,16 +52,18 @@ export async function listChanges(context: Context, found: FoundPin, blockTimeou
   } else {
     await context.printTable(COLUMNS, changes)
   }
+
   if (changes.some(({ change }) => change === 'unreadable')) {
     throw new CommandError(`some versions cannot be read. ${source.advice}`)
   }
+
   const last = changes.findLast(({ cid }) => cid !== undefined)?.version
   if (last !== undefined && context.isTerminal) {
     context.note(`to get a version: ${commandText('get', context.options.owner, `${versionText(last)}/${found.path}`)}`)
   }
 }
 
-/** If the error says that the path is missing, adds the newest version that has it. */
+/** Throws the error again. If it says that the path is missing, adds the newest version that has the path. */
 export async function rethrowWithHint(
   failure: unknown,
   context: Context,
@@ -64,6 +71,7 @@ export async function rethrowWithHint(
   source?: ContentSource,
 ): Promise<never> {
   if (!(failure instanceof NotFoundError) || found.path === '') throw failure
+
   using own = source === undefined ? runningSource(context.client, HINT_MS) : undefined
   failure.message += await findHint(context, found, (source ?? own) as ContentSource)
   throw failure
@@ -74,6 +82,7 @@ async function findHint(context: Context, { versions, path }: FoundPin, source: 
   for (const version of versions) {
     const list = commandText('versions', context.options.owner, `${version.name}/${path}`)
     if (performance.now() > endMs) return `; ${list} searches all versions`
+
     const entry = await findEntry(source, version, path).catch(() => undefined)
     if (entry !== undefined) return `. ${versionText(version)} has it; ${list} lists its changes`
   }

@@ -22,6 +22,11 @@ interface OldDisk extends Required<Pick<Source, 'title' | 'getBlock'>>, Disposab
   readonly advice: string
 }
 
+/**
+ * Copies the missing blocks of all pins from a directory or a Kubo, and says how its pins differ from the pinset.
+ *
+ * @throws {CommandError} when the source has no blocks, the cluster has no pins, or some content is still missing.
+ */
 export async function importBlocks(context: Context, from: string): Promise<void> {
   using disk = /^https?:\/\//u.test(from) ? await openServer(context, from) : await openDirectory(context, from)
   const pins = await Array.fromAsync(context.client.pins(), ({ cid, mode, visibility }) => ({ cid, mode, visibility }))

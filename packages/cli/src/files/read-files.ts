@@ -1,6 +1,7 @@
 /** Explains why a file cannot be read. */
 import { CommandError } from '../command-error.ts'
 
+/** Returns an error that names the file, and explains the usual error codes in words. */
 export function cannotRead(source: string, error: unknown): CommandError {
   const { code, message } = error as NodeJS.ErrnoException
   const reasons: Readonly<Record<string, string>> = {

@@ -45,6 +45,7 @@ export class TargetFile {
     return bytes <= MAX_BLOCK_BYTES && start + bytes <= this.#oldBytes
   }
 
+  /** Returns fewer bytes if the file ends earlier. */
   read(start: number, length: number): Buffer {
     const bytes = Buffer.allocUnsafe(length)
     return length === 0 ? bytes : bytes.subarray(0, fs.readSync(this.#open(), bytes, 0, length, start))
@@ -54,17 +55,24 @@ export class TargetFile {
     if (bytes.byteLength > 0) writeAll(this.#open(), bytes, start)
   }
 
-  /** Gives the complete file its name, date and permissions. */
+  /**
+   * Gives the complete file its name, date and permissions.
+   *
+   * @throws {Error} with the code `EEXIST`, when another entry has taken its name or its hidden name.
+   */
   finish(): void {
     if (this.use === 'compare') return
+
     const path = this.#openPath
     const descriptor = this.#open()
     const { size, mode, ino } = fs.fstatSync(descriptor)
     // An entry may have replaced the hidden file. To move a folder would free its checked path for a link.
     if (fs.lstatSync(path, { throwIfNoEntry: false })?.ino !== ino) throw nameIsTaken()
+
     if (size > this.node.bytes) fs.ftruncateSync(descriptor, this.node.bytes)
     if ((mode & 0o777 & ~modeOf(this.node)) !== 0) fs.fchmodSync(descriptor, mode & modeOf(this.node))
     setDate(descriptor, this.node)
+
     if (this.use === 'create' && fs.lstatSync(this.path, { throwIfNoEntry: false }) !== undefined) {
       fs.unlinkSync(path)
       throw nameIsTaken()
@@ -79,8 +87,10 @@ export class TargetFile {
 
   #open(): number {
     if (this.#descriptor !== undefined) return this.#descriptor
+
     // Windows has no O_NOFOLLOW.
     if (!O_NOFOLLOW && fs.lstatSync(this.#openPath, { throwIfNoEntry: false })?.isSymbolicLink()) throw nameIsTaken()
+
     const flags = this.use === 'compare' ? O_RDONLY : O_RDWR | O_CREAT
     this.#descriptor = fs.openSync(this.#openPath, flags | O_NOFOLLOW, modeOf(this.node) | 0o200)
     return this.#descriptor
@@ -93,6 +103,7 @@ function hiddenPath(path: Buffer): Buffer {
   return Buffer.concat([path.subarray(0, start), Buffer.from(name)])
 }
 
+/** Returns an error with the code that the disk gives to an existing name. */
 export function nameIsTaken(): Error {
   return Object.assign(new Error('the name is taken'), { code: 'EEXIST' })
 }
@@ -126,5 +137,8 @@ function setDate(descriptor: number, node: FileNode): void {
 }
 
 function writeAll(descriptor: number, bytes: Uint8Array, start: number): void {
-  for (let at = 0; at < bytes.byteLength;) at += fs.writeSync(descriptor, bytes, at, bytes.byteLength - at, start + at)
+  let written = 0
+  while (written < bytes.byteLength) {
+    written += fs.writeSync(descriptor, bytes, written, bytes.byteLength - written, start + written)
+  }
 }

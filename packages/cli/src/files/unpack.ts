@@ -40,7 +40,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 
 import { CommandError } from '../command-error.ts'
 import { nameIsTaken, TargetFile, timeOf, writeSmallFile } from './target-file.ts'
-import { checkParent, explained } from './write-file.ts'
+import { checkParent, explainWriteError } from './write-file.ts'
 
 const BATCH_BLOCKS = 128
 const BATCH_BYTES = 4 << 20
@@ -120,6 +120,8 @@ interface Task {
 }
 
 /**
+ * Writes the content of `root` to the path `target`, and returns how much of it is on disk now.
+ *
  * @throws {CommandError} when the disk is full, or at the `ExpansionLimit`. Errors of the source are thrown unchanged.
  */
 export async function unpack(getBlock: GetBlock, root: CID, target: string, options: UnpackOptions): Promise<Unpacked> {
@@ -127,7 +129,7 @@ export async function unpack(getBlock: GetBlock, root: CID, target: string, opti
     checkParent(target)
     return await new Unpacker(getBlock, options).run(root, target)
   } catch (error) {
-    throw explained(error, target)
+    throw explainWriteError(error, target)
   }
 }
 
@@ -135,6 +137,7 @@ export async function unpack(getBlock: GetBlock, root: CID, target: string, opti
 export function checkName(name: Buffer): string | undefined {
   const danger = dangerOf(name)
   if (danger !== undefined || process.platform !== 'win32') return danger
+
   // Windows would report a missing folder.
   if (name.toString().length > 255) return ENTRY_ERRORS['ENAMETOOLONG']
   return NOT_ON_WINDOWS.test(name.toString()) ? 'Windows does not allow its name' : undefined
@@ -185,12 +188,14 @@ class Unpacker {
           }
           this.#options.signal.throwIfAborted()
         }
+
         await nextTurn() // for signals and the progress line
         this.#options.signal.throwIfAborted()
       }
     } finally {
       for (const file of this.#open.values()) file.close()
     }
+
     // Each new file has changed the date of its folder.
     for (const { path, time } of this.#dates) this.#try({ path }, () => lutimesSync(path, time, time))
     return this.#result
@@ -201,8 +206,10 @@ class Unpacker {
     for (let bytes = 0; batch.length < BATCH_BLOCKS && bytes < BATCH_BYTES;) {
       const task = this.#stack.pop()
       if (task === undefined) break
+
       bytes += task.bytes
       if (this.#try(task, () => task.trySkip?.() ?? false) !== false) continue
+
       const block = this.#getBlock(task.cid)
       block.catch(() => {}) // handled when it is the turn of this task
       batch.push({ task, block })
@@ -214,10 +221,12 @@ class Unpacker {
     const run = (block: Uint8Array): void => {
       const node = decodeNode(cid, block)
       this.#totalBytes ??= node.dagBytes
+
       // On Windows, even an exclusive open follows a link, which an entry with the same name may have made.
       const isFree = place.isNew && process.platform !== 'win32'
       const found = isFree ? undefined : lstatSync(place.path, { throwIfNoEntry: false })
       if (found !== undefined) claimName(place)
+
       if (node.kind === 'directory') this.#makeDirectory(place.path, cid, node, found)
       else if (found?.isDirectory() === true) throw new EntryError('a folder is in its place; move the folder away')
       else if (node.kind === 'symlink') this.#makeSymlink(place.path, node, found)
@@ -225,6 +234,7 @@ class Unpacker {
       else if (found.isFile() && found.size === node.bytes) this.#begin(new TargetFile(place.path, node, 'compare'))
       else this.#replaceFile(place.path, node)
     }
+
     this.#stack.push({ path: place.path, cid, bytes: Math.min(dagBytes, USUAL_BLOCK_BYTES), run })
   }
 
@@ -232,6 +242,7 @@ class Unpacker {
     const isNew = found?.isDirectory() !== true
     if (isNew && found !== undefined) this.#remove(path)
     if (isNew) mkdirSync(path, ((node.mode ?? 0o755) & 0o777) | 0o700)
+
     const time = timeOf(node)
     if (time !== undefined) this.#dates.push({ path, time })
     this.#addEntries({ path, isNew, unclaimed: new Set(isNew ? [] : readdirSync(path, 'latin1')) }, cid, node)
@@ -243,10 +254,12 @@ class Unpacker {
         'stopped, because a few blocks repeat the same folders very often, which can fill a disk. If you trust this content, run the command again with --no-limit',
       )
     }
+
     for (const shard of node.shards) {
       const run = (block: Uint8Array): void => this.#addEntries(folder, shard.cid, decodeShard(shard.cid, block))
       this.#stack.push({ path: folder.path, cid: shard.cid, bytes: 0, run })
     }
+
     for (const link of node.entries.toReversed()) {
       const path = Buffer.concat([folder.path, SLASH, link.name])
       const danger = checkName(link.name)
@@ -262,12 +275,15 @@ class Unpacker {
     if (process.platform === 'win32' && /^[\\/][\\/?]/u.test(target.toString())) {
       throw new EntryError('it is a link to another machine or to a device')
     }
-    if (found?.isSymbolicLink() === true && readlinkSync(path, 'buffer').equals(target)) return this.#count(0, true)
+
+    if (found?.isSymbolicLink() === true && readlinkSync(path, 'buffer').equals(target))
+      return this.#count(0, 'present')
+
     if (found !== undefined) this.#remove(path)
     symlinkSync(target, path)
     const time = timeOf(node)
     if (time !== undefined) lutimesSync(path, time, time)
-    this.#count(0, false)
+    this.#count(0, 'written')
   }
 
   #remove(path: Buffer): void {
@@ -285,9 +301,10 @@ class Unpacker {
     // On Windows, the write would follow a link that another entry makes before the part arrives.
     if (part?.bytes === node.bytes && process.platform !== 'win32') return this.#addOnlyPart(path, node, part)
     if (node.parts.length > 0) return this.#begin(new TargetFile(path, node, 'create'))
+
     writeSmallFile(path, node)
     this.#advance(node.bytes)
-    this.#count(node.bytes, false)
+    this.#count(node.bytes, 'written')
   }
 
   /** A small file with its date in a separate block needs no hidden file. */
@@ -302,6 +319,7 @@ class Unpacker {
   #begin(file: TargetFile): void {
     // Two entries with one name would mix their content in one hidden file.
     if (this.#open.has(file.key)) throw nameIsTaken()
+
     this.#open.set(file.key, file)
     try {
       this.#fill(file, file.node, 0)
@@ -319,6 +337,7 @@ class Unpacker {
       this.#close(file)
       return this.#replaceFile(file.path, file.node)
     }
+
     for (const part of partsOf(node, start).toReversed()) this.#addPart(file, part)
     this.#finishPart(file, node.data.byteLength)
   }
@@ -331,12 +350,14 @@ class Unpacker {
       else this.#close(file)
       return isFirst || !(error instanceof UnreadableError)
     }
+
     const trySkip = (): boolean => {
       if (!this.#isOpen(file)) return true
       const isThere = file.mayHave(part) && isContentOf(part, file.read(part.start, part.bytes))
       if (isThere) this.#finishPart(file, part.bytes)
       return isThere
     }
+
     const run = (block: Uint8Array): void => {
       if (this.#isOpen(file)) this.#fill(file, decodePart(part, block), part.start)
     }
@@ -347,9 +368,10 @@ class Unpacker {
     this.#advance(bytes)
     file.missingBytes -= bytes
     if (file.missingBytes > 0) return
+
     if (file.losses === 0) {
       file.finish()
-      this.#count(file.node.bytes, file.use === 'compare')
+      this.#count(file.node.bytes, file.use === 'compare' ? 'present' : 'written')
     }
     this.#close(file)
   }
@@ -368,10 +390,10 @@ class Unpacker {
     this.#options.onProgress(this.#doneBytes, this.#totalBytes ?? 0)
   }
 
-  #count(bytes: number, isPresent: boolean): void {
+  #count(bytes: number, outcome: 'present' | 'written'): void {
     this.#result.files += 1
     this.#result.bytes += bytes
-    if (isPresent) this.#result.present += 1
+    if (outcome === 'present') this.#result.present += 1
   }
 
   #try<Result>(task: Pick<Task, 'path' | 'giveUp'>, work: () => Result): Result | undefined {
@@ -388,6 +410,7 @@ class Unpacker {
     const reason = ENTRY_ERRORS[(error as NodeJS.ErrnoException).code ?? '']
     const isKnown = error instanceof EntryError || error instanceof UnixfsError || error instanceof UnreadableError
     if (!isKnown && reason === undefined) throw error
+
     if (giveUp?.(error) !== false) this.#options.onFailure(path.toString(), isKnown ? error : new Error(reason))
   }
 }

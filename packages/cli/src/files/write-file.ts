@@ -15,7 +15,11 @@ export interface WriteOptions {
   readonly onBytes?: (bytes: number) => void
 }
 
-/** Until the file is complete, the data is in a hidden folder next to it. */
+/**
+ * Writes the chunks to `target`. Until the file is complete, the data is in a hidden folder next to it.
+ *
+ * @throws {CommandError} when the target may not be replaced, its folder is missing, or the disk refuses the write.
+ */
 export async function writeFileOnce(
   chunks: AsyncIterable<Uint8Array>,
   target: string,
@@ -28,9 +32,11 @@ export async function writeFileOnce(
       release(chunk)
     }
   }
+
   try {
     checkParent(target)
     checkTarget(target, replace)
+
     const directory = await mkdtemp(join(dirname(target), '.pinset-'))
     try {
       await writeFile(join(directory, 'new'), counted(), isBackup ? { mode: 0o600, flush: true } : {})
@@ -40,7 +46,7 @@ export async function writeFileOnce(
       await rm(directory, { recursive: true, force: true })
     }
   } catch (error) {
-    throw explained(error, target)
+    throw explainWriteError(error, target)
   }
 }
 
@@ -54,12 +60,13 @@ export function checkParent(target: string): void {
 function checkTarget(target: string, replace: boolean): void {
   const found = lstatSync(target, { throwIfNoEntry: false })
   if (found === undefined || (replace && !found.isDirectory())) return
+
   const force = found.isDirectory() ? '' : ', or --force to replace it'
   throw new CommandError(`${target} exists already; use -o to write to another place${force}`)
 }
 
-/** Gives a message for people to an error of the disk. */
-export function explained(error: unknown, target: string): unknown {
+/** Returns a `CommandError` for a usual error of the disk, and any other error unchanged. */
+export function explainWriteError(error: unknown, target: string): unknown {
   const reasons: Readonly<Record<string, string>> = {
     ENOSPC: DISK_FULL,
     EDQUOT: 'you may not use more of this disk; free some space, then run the command again',

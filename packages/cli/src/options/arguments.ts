@@ -1,4 +1,7 @@
-/** Parses arguments and options. */
+/**
+ * Parses arguments and options. For a wrong text, a parser throws an `InvalidArgumentError`, and commander adds the
+ * name of the option.
+ */
 import { splitPath } from '@pinset/client'
 import type { PinsetClient } from '@pinset/client'
 import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
@@ -38,12 +41,13 @@ export const duration = parsing((text) => {
  */
 export function lifetime(text: string): number {
   if (/^\d+(?:\.\d+)?$/u.test(text)) throw new InvalidArgumentError(`it needs a unit, such as ${text}d or ${text}h`)
+
   const milliseconds = duration(text)
   if (milliseconds < 1000) throw new InvalidArgumentError('it must be at least 1s')
   return milliseconds
 }
 
-/** What to pin: a CID, a path or a URL. `findPath` reads it, because a path may begin with the name of a pin. */
+/** What to pin: a CID, a path or a URL. `PinNames` reads it, because a path may begin with the name of a pin. */
 export const content = parsing((text) => {
   if (/^https?:\/\//u.test(text)) {
     const path = parseContentAddress(text)?.path
@@ -74,23 +78,24 @@ export function integer(text: string): number {
 /**
  * A number of peers.
  *
- * @returns −1 for `all`, and null for a wrong text.
+ * @returns −1 for `all`, and undefined for a wrong text.
  */
-function parseFactor(text: string): number | null {
+function parseFactor(text: string): number | undefined {
   const factor = text === 'all' ? -1 : Number(text)
-  return /^(?:all|-?\d{1,9})$/u.test(text) && factor >= -1 ? factor : null
+  return /^(?:all|-?\d{1,9})$/u.test(text) && factor >= -1 ? factor : undefined
 }
 
 function replicationFactor(text: string): number {
   const factor = parseFactor(text)
-  if (factor === null) throw new InvalidArgumentError('write a number of peers such as 2, or all')
+  if (factor === undefined) throw new InvalidArgumentError('write a number of peers such as 2, or all')
   return factor
 }
 
-/** `2`, `2..3` or `all`. */
+/** Reads `2`, `2..3` or `all`. For `all`, both factors are −1. */
 export function replicationFactors(text: string): ReplicationFactors {
   const [min = '', max = min, ...rest] = text.split('..')
   const factors = { min: parseFactor(min) ?? 0, max: parseFactor(max) ?? 0 }
+
   const isOrdered = factors.min <= factors.max && (factors.min === -1) === (factors.max === -1)
   if (rest.length === 0 && factors.min !== 0 && isOrdered) return factors
   throw new InvalidArgumentError('write a number of peers such as 2, a range such as 2..3, or all')
@@ -197,11 +202,16 @@ export type PinFlags = Flags<typeof CHANGEABLE_OPTIONS & typeof NAME_OPTION & ty
   readonly origin?: readonly string[]
 }
 
-/** Asks the peer for the ids of peers that the user has named. */
+/**
+ * Returns only the options that the user has given. Asks the peer for the ids of the peers in `--allocations`.
+ *
+ * @throws {CommandError} when such a peer is unknown, or `--metadata` is not `key=value`.
+ */
 export async function pinOptionsOf(client: PinsetClient, flags: PinFlags): Promise<Partial<PinOptions>> {
   const preferred = flags.allocations?.split(',').filter((peer) => peer !== '')
   const userAllocations: PeerId[] = []
   for (const peer of preferred ?? []) userAllocations.push(await findPeer(client, peer))
+
   const min = flags.replicationMin ?? flags.replication?.min
   const max = flags.replicationMax ?? flags.replication?.max
   return {

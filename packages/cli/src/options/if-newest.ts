@@ -22,12 +22,16 @@ export const IF_NEWEST_OPTION = {
 
 export type IfNewestFlags = Flags<typeof IF_NEWEST_OPTION>
 
-/** The option for the client. */
+/** Returns the condition for the client: a CID, null for "no version yet", or undefined without the flag. */
 export function ifNewestOf({ ifNewest }: IfNewestFlags): CID | null | undefined {
   return ifNewest === 'none' ? null : ifNewest
 }
 
-/** Runs a write that has the condition, and explains a conflict. */
+/**
+ * Runs a write that may have the condition, and returns its result.
+ *
+ * @throws {CommandError} when the name has another newest version. The message says who has added it.
+ */
 export async function explainingConflict<Value>(
   names: PinNames,
   name: string,
@@ -39,9 +43,11 @@ export async function explainingConflict<Value>(
   } catch (error) {
     const isConflict = (error as { readonly code?: string }).code === 'ERR_CONFLICT'
     if (!isConflict || flags.ifNewest === undefined) throw error
+
     const [newest] = await names.requests({ name, owner: await names.owner(), limit: 1 })
     const present = newest?.cid.toString() ?? 'none'
     if (present === flags.ifNewest.toString()) throw error
+
     const reason = newest === undefined ? `${name} has no version` : movedText(newest)
     throw new CommandError(`no version was added, because ${reason}. To go on from there, use --if-newest ${present}`, {
       cause: error,

@@ -13,20 +13,26 @@ const IPNS_PATH = /^(?:ipns:\/\/|\/ipns\/)(.+)$/u
 /**
  * Reads a CID, or a path such as `CID/album`, `/ipfs/CID/album` or `/ipns/NAME`.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the text begins with neither a CID nor an IPNS name.
  */
 export function parseContent(text: string): CID | IpfsPath {
   const name = IPNS_PATH.exec(text)?.[1]
   if (name !== undefined) return `/ipns/${name}`
+
   const { pin, path } = splitPath(text)
   const cid = cidFromText(pin)
   return path === '' ? cid : `/ipfs/${cid.toString()}/${path}`
 }
 
-/** Returns a peer id unchanged. Otherwise finds the member with this name. */
+/**
+ * Returns a peer id unchanged. Otherwise returns the id of the member with this name.
+ *
+ * @throws {CommandError} when no member has this name, or several have it.
+ */
 export async function findPeer(client: PinsetClient, text: string): Promise<PeerId> {
   const peerId = attempt(() => peerIdFromText(text))
   if (peerId !== undefined) return peerId
+
   const { members } = await client.cluster()
   const names = members.map(({ name }) => name).sort()
   const named = members.filter(({ name }) => name === text && text !== '')
@@ -37,6 +43,7 @@ export async function findPeer(client: PinsetClient, text: string): Promise<Peer
     )
   }
   if (others.length === 0) return first.peerId
+
   throw new CommandError(`${named.length} peers match ${JSON.stringify(text)}; use the peer id instead`, {
     details: someOf(
       named.map((peer) => `${peer.peerId}  ${peer.reachable ? (peer.addresses[0] ?? '') : 'does not answer'}`),

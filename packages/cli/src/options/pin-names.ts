@@ -62,7 +62,12 @@ export class PinNames {
     return await Array.fromAsync(this.#finder.requests(filters))
   }
 
-  /** Returns a CID without asking the peer. Also accepts the beginning of a CID, because tables shorten CIDs. */
+  /**
+   * Returns the pin for `NAME`, `NAME@VERSION` or a CID, with an optional path. A whole CID need not be pinned. Also
+   * accepts the beginning of a CID, because tables shorten CIDs.
+   *
+   * @throws {CommandError} when there is no such name or version, the name needs `--owner`, or several CIDs match.
+   */
   async find(text: string, options: FindOptions = {}): Promise<FoundPin> {
     const { owner } = this.#context.options
     const { isChange = false } = options
@@ -70,10 +75,12 @@ export class PinNames {
       requests: (filters) => this.#finder.requests(filters),
       me: async () => ({ owner: await this.owner() }),
     }
+
     try {
       return await findPin(source, text, { owner, isChange })
     } catch (error) {
       if (!(error instanceof UnknownNameError)) throw error
+
       const { problem } = error
       const { name } = problem
       if (problem.kind === 'owner') throw ownedByOthers(JSON.stringify(name), problem.requests, isChange)
@@ -81,6 +88,7 @@ export class PinNames {
       if (problem.kind === 'version') {
         throw new CommandError(`${name} has no version ${problem.version}; ${list} lists its versions`)
       }
+
       const cid = await this.#findBeginning(name)
       if (cid === undefined) throw notFound(name, options)
       return { ...(await findPin(source, cid)), path: splitPath(text).path }
@@ -98,6 +106,7 @@ export class PinNames {
   async findVersions(text: string, options: FindOptions = {}): Promise<FoundName> {
     const { request, ...found } = await this.findWhole(text, options)
     if (request !== undefined) return { ...found, request }
+
     const details = commandText('pin ls', undefined, found.cid.toString())
     throw new CommandError(`only names have versions; ${details} shows the names of this CID`)
   }
@@ -120,6 +129,7 @@ export class PinNames {
   async findContent(text: string): Promise<CID | IpfsPath> {
     const given = attempt(() => parseContent(text))
     if (given !== undefined) return given
+
     const { cid, path } = await this.find(text, { hint: `${LIST_HINT}, and \`pinset add\` adds files and folders` })
     return path === '' ? cid : `/ipfs/${cid.toString()}/${path}`
   }
@@ -146,11 +156,13 @@ export class PinNames {
   async #findBeginning(text: string): Promise<CID | undefined> {
     const start = text.replace(/…$/u, '')
     if (start.length < LEAST_CID_CHARACTERS || !/^\w+$/u.test(start)) return undefined
+
     const found = new Map<string, CID>()
     for await (const { cid } of this.#finder.pins({ cidPrefix: start })) {
       if (cid.toString().startsWith(start)) found.set(cid.toString(), cid)
     }
     if (found.size <= 1) return [...found.values()][0]
+
     throw new CommandError(`${found.size} CIDs begin with ${start}; use the whole CID`, {
       details: someOf([...found.keys()]),
     })

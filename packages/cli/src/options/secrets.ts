@@ -13,7 +13,10 @@ export const TOKEN_FILE_OPTION = {
 } as const
 
 /**
- * Other users of this machine can read a command line. So the invitation may also come from a file or standard input.
+ * Returns the invitation in a text, in a file, or for `-` in standard input. The last two hide it from other users of
+ * this machine, who can read a command line.
+ *
+ * @throws {CommandError} when the text is neither an invitation nor a readable file.
  */
 export async function invitationFrom(text: string, io: Io): Promise<string> {
   if (!isInvitationThere(text)) {
@@ -34,12 +37,17 @@ export function restrictOutput(context: { readonly io: Io; note(text: string): v
   }
 }
 
-/** People delete the file after they have joined. */
+/** Whether `invitationFrom` has something to read. People delete the file after they have joined. */
 export function isInvitationThere(text: string): boolean {
   return text.trim().startsWith('pinset1') || text === '-' || existsSync(text)
 }
 
-/** The error does not name the file, because people give the token itself by mistake. */
+/**
+ * Returns the token in the file, or undefined if no file is given.
+ *
+ * @throws {CommandError} when the file is missing. The error does not name it, because people give the token itself by
+ *   mistake.
+ */
 export async function tokenFrom(file: string | undefined, io: Io): Promise<string | undefined> {
   if (file !== undefined && file !== '-' && !existsSync(file)) {
     throw new CommandError('there is no such --token-file; give the path of a file that contains the token')
@@ -47,7 +55,11 @@ export async function tokenFrom(file: string | undefined, io: Io): Promise<strin
   return file && (await textFrom(file, io, 'token'))
 }
 
-/** Reads standard input. A password may begin or end with a space, so this removes only the final line break. */
+/**
+ * Returns standard input without its final line break. A password may begin or end with a space.
+ *
+ * @throws {CommandError} when standard input is a terminal.
+ */
 export async function passwordFrom(io: Io): Promise<string> {
   if (io.stdin.isTTY === true) {
     throw new CommandError(
@@ -57,10 +69,17 @@ export async function passwordFrom(io: Io): Promise<string> {
   return (await bytesFrom('-', io, 'password')).toString().replace(/\r?\n$/u, '')
 }
 
+/** Returns the result of `bytesFrom` as text, without white space around it. */
 export async function textFrom(file: string, io: Io, what: string): Promise<string> {
   return (await bytesFrom(file, io, what)).toString().trim()
 }
 
+/**
+ * Returns the content of a small file, or for `-` of standard input.
+ *
+ * @param what - names the content in errors, such as `key`.
+ * @throws {CommandError} when the file cannot be read, or has more than 64 KiB.
+ */
 export async function bytesFrom(file: string, io: Io, what: string): Promise<Buffer> {
   const chunks: Uint8Array[] = []
   let bytes = 0
@@ -72,8 +91,9 @@ export async function bytesFrom(file: string, io: Io, what: string): Promise<Buf
     }
   } catch (error) {
     if (error instanceof CommandError) throw error
-    const { code, message } = error as NodeJS.ErrnoException
-    const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a directory' : message
+
+    const { code = '', message } = error as NodeJS.ErrnoException
+    const reason = { ENOENT: 'there is no such file', EISDIR: 'it is a directory' }[code] ?? message
     throw new CommandError(`cannot read the ${what} from ${file}: ${reason}`, { cause: error })
   }
   return Buffer.concat(chunks)

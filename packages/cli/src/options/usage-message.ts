@@ -55,6 +55,7 @@ export function usageMessage(text: string, program: Command, argv: readonly stri
     return `to pin it, use ${commandText('pin add', undefined, unknown)}`
   }
   if (/^unknown option '-[^-'].+'$/u.test(message)) return `${message}; if this is a name, write -- before it`
+
   const needsHelp =
     /^(?:unknown|missing|too many)|argument missing$/u.test(message) && !message.includes('(Did you mean')
   return needsHelp ? `${message}; see \`${path} --help\`` : message

@@ -63,6 +63,7 @@ export class EventTexts {
       remote: `${peer} has removed ${pin}`,
       unpin_error: `${peer} cannot remove ${pin}: ${error}`,
     }[status as string]
+
     const key = `${peerId} ${cid.toString()}`
     if (text === undefined || this.#last.get(key) === text) return []
     this.#last.set(key, text)
@@ -75,26 +76,28 @@ export class EventTexts {
     if (before.size === 0) {
       return members.filter(({ reachable }) => !reachable).map((member) => `${nameOf(member)} does not answer`)
     }
+
     const left = [...before.values()].filter(({ peerId }) => !this.#members.has(peerId))
     return [
       ...left.map((member) => `${nameOf(member)} was removed from the cluster`),
-      ...members.flatMap((member) => {
-        const known = before.get(member.peerId)
-        if (known === undefined) return `${nameOf(member)} has joined`
-        if (member.obstacle !== undefined) {
-          return known.obstacle?.kind === member.obstacle.kind ? [] : obstacleText(member, member.obstacle)
-        }
-        if (known.reachable !== member.reachable) {
-          return `${nameOf(member)} ${member.reachable ? 'answers again' : 'does not answer'}`
-        }
-        return known.obstacle === undefined ? [] : `${nameOf(member)} keeps up again`
-      }),
+      ...members.flatMap((member) => changeText(before.get(member.peerId), member) ?? []),
     ]
   }
 
   #nameOf(peerId: PeerId): string {
     return nameOf(this.#members.get(peerId) ?? { name: '', peerId })
   }
+}
+
+/** Returns undefined if the member is as it was. */
+function changeText(before: MemberStatus | undefined, member: MemberStatus): string | undefined {
+  if (before === undefined) return `${nameOf(member)} has joined`
+
+  const { obstacle, reachable } = member
+  if (obstacle !== undefined)
+    return before.obstacle?.kind === obstacle.kind ? undefined : obstacleText(member, obstacle)
+  if (before.reachable !== reachable) return `${nameOf(member)} ${reachable ? 'answers again' : 'does not answer'}`
+  return before.obstacle === undefined ? undefined : `${nameOf(member)} keeps up again`
 }
 
 /** `photos (bafybeigdyrzt5s…)`. A CID without a name is complete, so that it can be copied. */

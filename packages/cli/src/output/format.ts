@@ -45,6 +45,7 @@ export function visibleJsonLines(texts: readonly string[]): string {
   const joined = texts.join('\n')
   // This test takes half the time of the search below.
   if (!/[^\n -~]/u.test(joined)) return joined
+
   return joined.replaceAll(
     // oxlint-disable-next-line no-control-regex -- all control characters except the line break
     /[\0-\t\v-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
@@ -57,8 +58,10 @@ function lines(...texts: readonly string[]): string {
   return texts.map(visible).join('\n')
 }
 
+/** Describes a peer in several lines, like `ipfs-cluster-ctl id`. */
 export function peerText(peer: PeerInfo): string {
   if (peer.error !== '') return visible(`${peer.id} | ERROR: ${peer.error}`)
+
   const ipfs =
     peer.ipfs === null
       ? [`  > IPFS ERROR: ${peer.ipfsError}`]
@@ -91,6 +94,7 @@ export function tagsText(tags: PeerInfo['tags']): string {
     .join(', ')
 }
 
+/** Returns a multiaddr up to its first `/p2p/` part. */
 export function withoutPeerId(address: string): string {
   return address.replace(/\/p2p\/.*$/u, '')
 }
@@ -99,6 +103,7 @@ function addressLines(addresses: readonly string[]): string[] {
   return [...addresses].sort().map((address) => `    - ${address}`)
 }
 
+/** Returns a title, and a line for each peer, like `ipfs-cluster-ctl status`. */
 export function statusText(info: GlobalPinInfo): string {
   const peers = [...info.peers].sort((a, b) => byName({ name: a.peerName }, { name: b.peerName }))
   return lines(
@@ -118,6 +123,7 @@ export function statusText(info: GlobalPinInfo): string {
   )
 }
 
+/** Describes a pin in one line, like `ipfs-cluster-ctl pin ls`. */
 export function pinText(pin: Pin): string {
   const everywhere = pin.replicationFactorMin === -1 && pin.replicationFactorMax === -1
   return [
@@ -169,11 +175,13 @@ export function withDataOption(message: string, data: string | undefined): strin
 
 export const PUBLIC_BY_DEFAULT = 'added content is public, unless `pinset add` has --private'
 
+/** Returns the output of `pinset cluster status` for a pipe. The first word of a line is its subject. */
 export function clusterText(status: ClusterStatus): string {
   const { quorum } = status
   const voters = status.members.filter((member) => member.suffrage === 'voter').length
   const leader = status.members.find((member) => member.peerId === status.leader)
   const pending = status.pending ? ' (a change of the members is not committed yet)' : ''
+
   return lines(
     `cluster ${status.clusterId ?? 'none yet'} | epoch ${status.epoch}`,
     `peer    ${status.peerId} | ${status.relation} | ${status.role}${status.haltedReason === null ? '' : `: ${status.haltedReason}`}`,
@@ -203,7 +211,8 @@ export function clusterText(status: ClusterStatus): string {
  * away`.
  */
 export function voteText({ suffrage, wanted, vote, mayBeAway }: MemberStatus): string {
-  const role = suffrage === 'voter' ? 'voter' : wanted === 'voter' ? 'catching up' : 'no vote'
+  const learnerRole = wanted === 'voter' ? 'catching up' : 'no vote'
+  const role = suffrage === 'voter' ? 'voter' : learnerRole
   return `${role}${vote === 'auto' ? '' : ' (forced)'}${mayBeAway ? ', may be away' : ''}`
 }
 
@@ -228,13 +237,13 @@ export function stuckTexts({ members, peerId, quorum }: ClusterStatus): readonly
 export function quorumText({ members, quorum }: ClusterStatus): string {
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const ready = `${quorum.reachable} of ${voters.length} voters ready, ${quorum.size} needed`
+  const needed = quorum.size - quorum.reachable
+  if (needed <= 0) return `${ready}: ${quorum.tolerates || 'no'} more may fail`
+
   const missing = voters.flatMap((voter) => (isWorking(voter) ? [] : nameOf(voter))).sort()
   const verb = voters.some(({ obstacle }) => obstacle !== undefined) ? 'advance' : 'answer'
-  const needed = quorum.size - quorum.reachable
   const who = needed === 1 ? `${missing.join(' or ')} ${verb}s` : `${needed} of ${missing.join(', ')} ${verb}`
-  return needed > 0
-    ? `${ready}: nothing can be written until ${who}`
-    : `${ready}: ${quorum.tolerates === 0 ? 'no more may fail' : `${quorum.tolerates} more may fail`}`
+  return `${ready}: nothing can be written until ${who}`
 }
 
 /** `1.2 GB of 4.0 GB` */
@@ -250,6 +259,7 @@ export function pinCountsText(counts: PinCounts): string {
   const { unpinning = 0, unpin_queued: leaving = 0, unpin_error: stuck = 0 } = byStatus
   const soFar =
     bytes === 0 ? '' : ` (${arrivedText({ bytes, totalBytes })}${totalBytes === undefined ? ' so far' : ''})`
+
   const parts: readonly (readonly [number, string])[] = [
     [pinning, `fetching${soFar}`],
     [queued, 'waiting'],
@@ -305,9 +315,11 @@ export function untilText(timeMs: number, nowMs: number): string {
 
 /** For example `2 to 3 peers`, `1 peer` or `all peers`. */
 export function replicationText({ min, max }: ReplicationFactors): string {
-  return max === -1 ? 'all peers' : min === max ? countText(min, 'peer') : `${min} to ${countText(max, 'peer')}`
+  if (max === -1) return 'all peers'
+  return min === max ? countText(min, 'peer') : `${min} to ${countText(max, 'peer')}`
 }
 
+/** Returns a time in UTC, such as `2026-05-01 12:00:00`. */
 export function dateText(milliseconds: number): string {
   return new Date(milliseconds).toISOString().slice(0, 19).replace('T', ' ')
 }
@@ -316,6 +328,7 @@ function short(hex: string): string {
   return hex.length > 16 ? `${hex.slice(0, 16)}…` : hex
 }
 
+/** Returns the message, with the time of the last success if there was one. */
 export function featureProblemText({ message, lastSuccessMs }: FeatureProblem): string {
   return lastSuccessMs === null ? message : `${message} (last success: ${dateText(lastSuccessMs)})`
 }

@@ -23,12 +23,17 @@ const LEVELS = ['debug', 'info', 'warn', 'error', 'silent']
 /** systemd reads them at the beginning of a line, so that `journalctl --priority warning` works. */
 const SYSLOG_PRIORITIES: Readonly<Record<string, string>> = { DEBUG: '<7>', INFO: '<6>', WARN: '<4>', ERROR: '<3>' }
 
-/** @throws {CommandError} when `PINSET_LOG` is not a log level. */
+/**
+ * Returns a logger with the level in `PINSET_LOG`, or `info`.
+ *
+ * @throws {CommandError} when `PINSET_LOG` is not a log level.
+ */
 export function createLogger(io: Io): Logger {
   const level = io.env['PINSET_LOG'] || 'info'
   if (!LEVELS.includes(level)) {
     throw new CommandError(`PINSET_LOG=${level} is not a log level; use ${LEVELS.join(', ')}`)
   }
+
   const stream = streamFor(io)
   /**
    * Text from others, such as the name of a peer, must not control the terminal, and must not look like another entry.
@@ -45,6 +50,7 @@ export function createLogger(io: Io): Logger {
       return { ...stdSerializers.err(error), message: shown(error.message), stack }
     },
   }
+
   const journal = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime, serializers }, stream)
   const at =
     (name: 'debug' | 'info' | 'warn' | 'error') =>
@@ -67,6 +73,7 @@ function streamFor({ stderr, env }: Io): DestinationStream {
         : { hideObject: true, messageFormat: (entry, key) => indented(shortEntry(entry, key), stderr) }),
     })
   }
+
   if (!isJournal({ stderr, env })) return stderr
   return PinoPretty({
     destination: stderr,
@@ -97,6 +104,7 @@ function shortEntry(entry: Entry, messageKey: string): string {
     .map((detail) => (typeof detail === 'object' ? (detail as { readonly message?: unknown }).message : detail))
     .filter((detail) => typeof detail === 'string')
     .map((detail) => detail.replace(PEER_ID, ''))
+
   const message = String(entry[messageKey])
   const { waitsFor } = entry
   const waits = Array.isArray(waitsFor) ? waitsFor.map((each) => `- ${String(each)}`) : []

@@ -13,12 +13,13 @@ const CLEAR = '\r\u001b[K'
 
 export class ProgressLine {
   readonly #terminal: Io['stderr']
-  #text = ''
+  #text: string | undefined
 
   constructor(terminal: Io['stderr']) {
     this.#terminal = terminal
   }
 
+  /** Whether the output is a terminal. Otherwise `show` does nothing. */
   get isShown(): boolean {
     return this.#terminal.isTTY === true
   }
@@ -31,7 +32,7 @@ export class ProgressLine {
 
   remove(): void {
     this.#clear()
-    this.#text = ''
+    this.#text = undefined
   }
 
   /** Prints something above the line. */
@@ -43,11 +44,12 @@ export class ProgressLine {
   }
 
   #clear(): void {
-    if (this.#text !== '') this.#terminal.write(CLEAR)
+    if (this.#text !== undefined) this.#terminal.write(CLEAR)
   }
 
   #draw(): void {
-    if (this.#text === '') return
+    if (this.#text === undefined) return
+
     const text = cut(visible(this.#text), (this.#terminal.columns || 80) - 1)
     this.#terminal.write(`${CLEAR}${text}\r`)
   }

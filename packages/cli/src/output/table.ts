@@ -20,6 +20,7 @@ const GAP = '  '
 /** Cuts a text that is too wide, and adds `…`. */
 export function cut(text: string, width: number): string {
   if (stringWidth(text) <= width) return text
+
   let kept = ''
   let keptWidth = 0
   for (const { segment } of new Intl.Segmenter().segment(text)) {
@@ -36,12 +37,14 @@ export function cut(text: string, width: number): string {
  */
 export function wrapped(text: string, { isTTY, columns }: Window): string {
   if (isTTY !== true) return text
+
   const windowWidth = columns || 80
   let column = 0
   return text.replaceAll(/(\s*)((?:`[^`\n]*`|\S)+)/gu, (all, space: string, word: string) => {
     const start = space.includes('\n') ? 0 : column
     const width = stringWidth(word)
     const end = start + space.length - space.lastIndexOf('\n') - 1 + width
+
     // Do not leave a line nearly empty because of a long word, such as an address.
     const breaks = start > windowWidth / 4 && end > windowWidth && width <= windowWidth
     column = (((breaks ? width : end) - 1) % windowWidth) + 1
@@ -57,19 +60,28 @@ export function tableLines<Row>(possible: readonly Column<Row>[], rows: readonly
   const columns = possible.filter(({ cell, usual }) => usual === undefined || rows.some((row) => cell(row) !== usual))
   const texts = rows.map((row) => columns.map(({ cell }) => visible(cell(row))))
   if (output.isTTY !== true) return texts.map((row) => row.join('\t'))
+
   const windowWidth = output.columns || 80
   const all = [columns.map(({ title }) => title), ...texts]
-  const widths = columns.map((_, at) => all.reduce((widest, row) => Math.max(widest, stringWidth(row[at] ?? '')), 0))
-  let excess = widths.reduce((sum, width) => sum + width, (columns.length - 1) * GAP.length) - windowWidth
-  for (const [at, { least }] of [...columns.entries()].toReversed()) {
-    const taken = Math.min(Math.max(0, excess), Math.max(0, (widths[at] ?? 0) - least))
-    widths[at] = (widths[at] ?? 0) - taken
-    excess -= taken
-  }
+  const widths = fitWidths(columns, all, windowWidth)
   return all.map((row) => {
     const cells = row.map((text, at) => padded(cut(text, widths[at] ?? 0), widths[at] ?? 0))
     return cut(cells.join(GAP).trimEnd(), windowWidth)
   })
+}
+
+/** Each column gets the width of its widest cell. Then the columns shrink from the right, until the table fits. */
+function fitWidths<Row>(columns: readonly Column<Row>[], rows: readonly string[][], windowWidth: number): number[] {
+  const widths = columns.map((_, at) => rows.reduce((widest, row) => Math.max(widest, stringWidth(row[at] ?? '')), 0))
+  let excess = widths.reduce((sum, width) => sum + width, (columns.length - 1) * GAP.length) - windowWidth
+
+  for (const [at, { least }] of [...columns.entries()].toReversed()) {
+    const width = widths[at] ?? 0
+    const taken = Math.max(0, Math.min(excess, width - least))
+    widths[at] = width - taken
+    excess -= taken
+  }
+  return widths
 }
 
 function padded(text: string, width: number): string {

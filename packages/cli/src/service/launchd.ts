@@ -1,9 +1,11 @@
 /** The service on macOS. It is a daemon, because an agent runs only while its user is logged in. */
 import { escapeXml, type Service, type ServiceInit, withRights } from './service.ts'
 
+/** Describes the daemon, and installs nothing. */
 export function launchdService({ name, user, home, program }: ServiceInit): Service {
   const file = `/Library/LaunchDaemons/${name}.plist`
   const log = `${home}/Library/Logs/${name}.log`
+
   const text = (value: string): string => `<string>${escapeXml(value)}</string>`
   const plist = `<?xml version="1.0" encoding="UTF-8"?>
 <plist version="1.0"><dict>
@@ -17,6 +19,7 @@ export function launchdService({ name, user, home, program }: ServiceInit): Serv
   <key>StandardErrorPath</key>${text(log)}
 </dict></plist>
 `
+
   return {
     name,
     file,

@@ -39,7 +39,11 @@ export interface Service {
   readonly showLog: CommandLine
 }
 
-/** Also starts the service. After an error, call `removeService`. */
+/**
+ * Writes the file of the service, and starts it. After an error, call `removeService`.
+ *
+ * @throws {CommandError} when a command of the service manager fails.
+ */
 export async function installService(service: Service, signal: AbortSignal): Promise<void> {
   const { file, definition, needsRoot } = service
   if (needsRoot) {
@@ -54,25 +58,33 @@ export async function installService(service: Service, signal: AbortSignal): Pro
     await mkdir(dirname(file), { recursive: true })
     await writeFile(file, definition)
   }
+
   for (const line of service.enable) await execute(withRights(service, line), signal)
 }
 
-/** Also removes a service whose installation was interrupted. */
+/**
+ * Disables the service, and deletes its file. Also works if its installation was interrupted.
+ *
+ * @throws {CommandError} when the service stays enabled.
+ */
 export async function removeService(service: Service, signal: AbortSignal): Promise<void> {
   try {
     await execute(withRights(service, service.disable), signal)
   } catch (error) {
     if (await succeeds([service.isEnabled], signal)) throw error
   }
+
   if (service.needsRoot) await execute(withRights(service, ['rm', '-f', service.file]), signal)
   else await rm(service.file, { force: true })
   if (service.forget !== undefined) await succeeds([withRights(service, service.forget)], signal)
 }
 
+/** Returns the line, with `sudo` before it if the service needs root and this user is not root. */
 export function withRights({ needsRoot }: Pick<Service, 'needsRoot'>, line: CommandLine): CommandLine {
   return needsRoot && userInfo().uid !== 0 ? ['sudo', ...line] : line
 }
 
+/** Runs the lines until one fails, and returns whether all have succeeded. Throws only after an abort. */
 export async function succeeds(lines: readonly CommandLine[], signal: AbortSignal): Promise<boolean> {
   try {
     for (const line of lines) await execute(line, signal)
@@ -83,7 +95,11 @@ export async function succeeds(lines: readonly CommandLine[], signal: AbortSigna
   }
 }
 
-/** @returns the output. `sudo` asks for a password on the terminal itself. */
+/**
+ * Runs a program, and returns its output. `sudo` asks for a password on the terminal itself.
+ *
+ * @throws {CommandError} when the program is missing, or ends with another code than 0.
+ */
 export async function execute([file = '', ...args]: CommandLine, signal: AbortSignal): Promise<string> {
   // `systemctl --user` needs this variable, which `su` may not set.
   const env = { XDG_RUNTIME_DIR: `/run/user/${userInfo().uid}`, ...process.env }

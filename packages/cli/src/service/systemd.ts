@@ -26,19 +26,22 @@ SystemCallFilter=@system-service`
 
 /** The best service first. The last one asks for a password, which sudo does even if the user may not use sudo. */
 export function systemdServices(init: ServiceInit): readonly Service[] {
-  const system = createService(init, true)
+  const system = createService(init, 'system')
+  if (init.user === 'root') return [system]
+
   const linger = existsSync(`/var/lib/systemd/linger/${init.user}`)
     ? []
     : [['loginctl', '--no-ask-password', 'enable-linger', init.user]]
-  const user = { ...createService(init, false), checkRights: [['systemctl', '--user', 'show-environment'], ...linger] }
-  if (init.user === 'root') return [system]
+  const user = { ...createService(init, 'user'), checkRights: [['systemctl', '--user', 'show-environment'], ...linger] }
   return [{ ...system, checkRights: [['sudo', '-n', 'true']] }, user, system]
 }
 
-function createService(init: ServiceInit, needsRoot: boolean): Service {
+function createService(init: ServiceInit, scope: 'system' | 'user'): Service {
+  const needsRoot = scope === 'system'
   const { name, home } = init
   const unit = `${name}.service`
   const systemctl = (...words: string[]): string[] => ['systemctl', ...(needsRoot ? [] : ['--user']), ...words, unit]
+
   return {
     name,
     file: `${needsRoot ? '/etc/systemd/system' : `${home}/.config/systemd/user`}/${unit}`,

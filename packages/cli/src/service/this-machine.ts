@@ -18,11 +18,13 @@ import { windowsService } from './windows.ts'
 export function listServices(directory: string, startOptions: readonly string[] = []): readonly Service[] {
   const { platform, execPath, argv } = process
   if (platform !== 'darwin' && platform !== 'win32' && !existsSync('/run/systemd/system')) return []
+
   const { username: user, homedir: home } = userInfo()
   const isUsual = directory === join(home, '.pinset') && /^[\w.-]+$/u.test(user)
   const name = `pinset-${isUsual ? user : createHash('sha256').update(directory).digest('hex').slice(0, 8)}`
   const program = [toStablePath(execPath), realpathSync(argv[1] ?? ''), 'start', '--data', directory, ...startOptions]
   const init = { name, user, home, program }
+
   if (platform === 'darwin') return [launchdService(init)]
   if (platform === 'win32') return [windowsService(init)]
   const all = systemdServices(init)
@@ -39,11 +41,16 @@ export function isInstalled({ file }: Service): boolean {
   return existsSync(file)
 }
 
-/** The first service that this user may install or remove. */
+/**
+ * Returns the first service that this user may install or remove.
+ *
+ * @throws {CommandError} when the user has the rights for none.
+ */
 export async function chooseService(services: readonly Service[], signal: AbortSignal): Promise<Service> {
   for (const service of services) {
     if (await succeeds(service.checkRights, signal)) return service
   }
+
   const isNew = !services.some(isInstalled)
   const details = [
     process.platform === 'win32'
@@ -61,6 +68,7 @@ export async function chooseService(services: readonly Service[], signal: AbortS
  * Removes the service, and stops the peer.
  *
  * @returns false if there was neither.
+ * @throws {CommandError} when the user lacks the rights, or the peer does not stop.
  */
 export async function takeDown(directory: string, signal: AbortSignal): Promise<boolean> {
   const installed = listServices(directory).filter(isInstalled)

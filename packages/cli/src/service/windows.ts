@@ -3,11 +3,13 @@ import { win32 } from 'node:path'
 
 import { escapeXml, type Service, type ServiceInit } from './service.ts'
 
+/** Describes the task, and installs nothing. */
 export function windowsService({ name, user, home, program }: ServiceInit): Service {
   const base = win32.join(home, 'AppData', 'Local', 'pinset', name)
   // A final backslash, as in D:\, would escape the quote.
   const words = program.map((word) => `"${word.replace(/\\$/u, '\\\\')}"`)
   const line = `/d /s /c "${words.join(' ')} 2>>"${base}.log""`
+
   // S4U runs without a login, a window or a stored password. The repetition starts the peer again after a crash.
   const task = `<?xml version="1.0" encoding="UTF-16"?>
 <Task version="1.2" xmlns="http://schemas.microsoft.com/windows/2004/02/mit/task">
@@ -26,6 +28,7 @@ export function windowsService({ name, user, home, program }: ServiceInit): Serv
   <Actions Context="User"><Exec><Command>cmd.exe</Command><Arguments>${escapeXml(line)}</Arguments></Exec></Actions>
 </Task>
 `
+
   return {
     name,
     file: `${base}.xml`,

@@ -11,14 +11,14 @@ import { commandText, dateText, replicationText, requestText, versionText } from
 /** A CID may have the requests of thousands of owners. */
 const MOST_NOTES = 3
 
-/** If all peers keep the pin, there is nothing to choose. */
+/** Says that `--allocations` has no effect, if all peers keep the pin. */
 export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pin | ListedRequest): void {
   if (flags.allocations !== undefined && pin.allocations.length === 0 && !isSharded(pin)) {
     context.note('all peers keep this pin, so --allocations has no effect; to choose some peers, add --replication')
   }
 }
 
-/** Users expect that a pin by CID is public. */
+/** Says that a pin has become private without `--private`. Users expect that a pin by CID is public. */
 export function notePrivate(context: Context, flags: PinFlags, { visibility }: Pin): void {
   if (visibility !== 'private' || flags.private === true || !context.isTerminal) return
   context.note('this content may be private, so the pin is private')
@@ -38,11 +38,15 @@ export function noteUndecided(context: Context, { visibility }: Pick<Pin, 'visib
   )
 }
 
-/** @param before - includes the request as it was, unless it is new. */
+/**
+ * Warns if a permanent pin now expires, and says how to undo that.
+ *
+ * @param before - includes the request as it was, unless it is new.
+ */
 export function noteNewExpiry(context: Context, before: readonly ListedRequest[], request: ListedRequest): void {
-  if (request.expireAtMs === null || !before.some(({ id, expireAtMs }) => id === request.id && expireAtMs === null)) {
-    return
-  }
+  const wasPermanent = before.some(({ id, expireAtMs }) => id === request.id && expireAtMs === null)
+  if (request.expireAtMs === null || !wasPermanent) return
+
   const undo = commandText('pin set --expire-in never', context.options.owner, versionText(request))
   context.note(
     `${versionText(request)} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`,
@@ -73,6 +77,7 @@ function strongerEffects(flags: PinFlags, request: ListedRequest, other: ListedR
   const hasFactors = (flags.replication ?? flags.replicationMin ?? flags.replicationMax) !== undefined
   const hasMoreCopies = max !== -1 && (wanted.max === -1 || wanted.max > max || wanted.min > min)
   const staysLonger = flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity)
+
   return [
     hasFactors && hasMoreCopies && `it is kept on ${replicationText(wanted)}`,
     staysLonger &&
@@ -85,10 +90,12 @@ function strongerEffects(flags: PinFlags, request: ListedRequest, other: ListedR
 /** Says what the visitors of these names get now. It never fails, because the command has done its work. */
 export async function noteDomains(context: Context, names: readonly OwnedName[]): Promise<void> {
   if (context.json) return
+
   for (const { owner, name } of new Map(names.map((each) => [`${each.owner}\0${each.name}`, each])).values()) {
     if (name === '') continue
-    const domains = await Array.fromAsync(context.client.domains({ owner, name })).catch(() => null)
-    if (domains === null) return
+    const domains = await Array.fromAsync(context.client.domains({ owner, name })).catch(() => undefined)
+    if (domains === undefined) return
+
     for (const [first, ...others] of Map.groupBy(domains, ({ problem }) => problem).values()) {
       if (first !== undefined) context.note(domainsText(first, others))
     }

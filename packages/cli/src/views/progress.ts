@@ -6,10 +6,12 @@ import type { Context } from '../context.ts'
 const REDRAW_MS = 100
 const BAR_CELLS = 20
 
+/** Returns a function that shows a text, unless it is the same as the last one. */
 export function lineReporter(context: Context): (text: string) => void {
-  let last = ''
+  let last: string | undefined
   return (text) => {
     if (text === last) return
+
     last = text
     if (context.progress.isShown) context.progress.show(text)
     else context.note(text)
@@ -23,12 +25,15 @@ export function transferReporter(
 ): (doneBytes: number, totalBytes?: number) => void {
   let drawnMs = Number.NEGATIVE_INFINITY
   let knownTotal: number | undefined
+
   return (doneBytes, totalBytes = knownTotal) => {
     knownTotal = totalBytes
     const isRecent = performance.now() - drawnMs < REDRAW_MS && doneBytes !== totalBytes
     if (!context.progress.isShown || isRecent) return
+
     drawnMs = performance.now()
     if (totalBytes === undefined) return context.progress.show(`${doing} ${bytesText(doneBytes)}`)
+
     const share = Math.min(1, doneBytes / totalBytes)
     const bar = '='.repeat(Math.round(share * BAR_CELLS)).padEnd(BAR_CELLS)
     context.progress.show(

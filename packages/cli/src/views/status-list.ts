@@ -71,6 +71,7 @@ export async function printStatusList(
 ): Promise<void> {
   const rows = await Array.fromAsync(infos, statusToRow)
   if (rows.length === 0) return context.note(nothing)
+
   await printStatusRows(context, rows, removing)
   context.note(summary(rows, isLocal))
 }
@@ -88,6 +89,7 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
 
   const { shards } = info
   if (shards === undefined || context.json) return
+
   context.note(`sharded, so each peer keeps only parts: ${shardsText(shards)}`)
   if (!context.isTerminal) context.note('the peers above show the shard with the fewest copies')
   for (const path of shards.missingPaths ?? []) context.note(visible(`missing, wholly or in part: ${path}`))
@@ -104,6 +106,7 @@ async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<vo
     peers: all,
     allocations: holders?.map(({ peerId }) => peerId) ?? info.allocations,
   })
+
   const heldText = ({ peerId, status }: PinInfo): string => {
     const held = holders?.find((holder) => holder.peerId === peerId)
     return held === undefined || status === 'cluster_error' ? '' : heldShardsText(held)
@@ -115,10 +118,12 @@ async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<vo
   const title = info.name === '' ? cid : `${visible(info.name)} (${cid})`
   const visibility = shownVisibility(info)
   await context.write(visibility === 'private' ? `${title}\n` : `${title}, ${visibility}\n`)
+
   const rows = concerned.toSorted(byPeerName)
   if (rows.length > 0) await context.printTable(columns, rows)
   const others = all.filter((peer) => !concerned.includes(peer)).map(nameOf)
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
+
   // Usually all peers have the same problem.
   for (const [error, peers] of Map.groupBy(rows, (peer) => (peer.status === 'cluster_error' ? '' : peer.error))) {
     if (error !== '') context.note(`${peers.map(nameOf).join(', ')}: ${error}`)
@@ -178,14 +183,16 @@ export function publicText({ visibility = 'public' }: Pick<GlobalPinInfo, 'visib
   return { public: 'yes', private: 'no', undecided: 'undecided' }[visibility]
 }
 
+/** Condenses the statuses of all peers into one row for `printStatusRows`. */
 export function statusToRow(info: GlobalPinInfo): Row {
   const { name, cid, peers } = info
   const copies = countCopies(info)
   const { complete, wanted } = copies
+
   const problems = problemsOf(info)
   const silent = concernedPeers(info).filter(({ status }) => status === 'cluster_error')
-  const hasFailed = peers.some(({ status }) => FAILED_STATUSES.includes(status))
   const isRemoving = peers.every(({ status }) => REMOVING.has(status)) && silent.length < peers.length
+
   return {
     name,
     cid: cid.toString(),
@@ -199,11 +206,17 @@ export function statusToRow(info: GlobalPinInfo): Row {
       .filter(Boolean)
       .join('; '),
     visibility: shownVisibility(info),
-    state: hasFailed ? 'failed' : isRemoving ? 'being removed' : complete >= wanted ? 'complete' : 'incomplete',
+    state: stateOf(peers, copies, isRemoving),
     hasCopy: isRemoving || copies.isReachable,
     isOnOneDisk: copies.onlyOn.length > 0,
     silent: silent.map(nameOf),
   }
+}
+
+function stateOf(peers: readonly PinInfo[], { complete, wanted }: PinCopies, isRemoving: boolean): Row['state'] {
+  if (peers.some(({ status }) => FAILED_STATUSES.includes(status))) return 'failed'
+  if (isRemoving) return 'being removed'
+  return complete >= wanted ? 'complete' : 'incomplete'
 }
 
 /** The part of a pin that peers have fetched so far. */
@@ -264,6 +277,7 @@ function summary(rows: readonly Row[], isLocal: boolean): string {
   const silent = [...new Set(rows.flatMap((row) => row.silent))]
   const lacking = rows.filter(({ hasCopy }) => !hasCopy).length
   const undecided = rows.filter(({ visibility }) => visibility === 'undecided').length
+
   return [
     `${rows.length === 1 ? '1 pin' : `${rows.length} pins`}: ${counts.join(', ')}`,
     // With --local, the other peers were not asked.
@@ -275,6 +289,7 @@ function summary(rows: readonly Row[], isLocal: boolean): string {
   ].join('; ')
 }
 
+/** Returns a warning for a summary, or an empty list for 0 pins. */
 export function oneDiskText(pins: number): readonly string[] {
   return pins === 0 ? [] : [`${countText(pins, 'pin is', 'pins are')} on only one disk`]
 }

@@ -9,12 +9,16 @@ import { oneDiskText, printStatusRows, statusToRow } from './status-list.ts'
 /** Nobody reads a longer list. */
 export const MAX_LISTED = 100
 
-/** The counters are those of all owners. So a user who sees only one owner gets the whole list. */
+/**
+ * Whether the pinset is too large for a list. Always false for a user who sees only one owner, because the counters are
+ * those of all owners.
+ */
 export async function needsSummary({ client }: Context): Promise<boolean> {
   const pins = await Array.fromAsync(client.pins({ limit: MAX_LISTED + 1 }))
   return pins.length > MAX_LISTED && (await client.me()).seesAllOwners
 }
 
+/** Prints at most `MAX_LISTED` pins with problems, and then the counters. */
 export async function printStatusSummary(context: Context, members: readonly MemberStatus[]): Promise<void> {
   const { client } = context
   const [counts, problems] = await Promise.all([client.copies(), findProblemPins(client, FAILED_STATUSES, MAX_LISTED)])
@@ -23,7 +27,8 @@ export async function printStatusSummary(context: Context, members: readonly Mem
 }
 
 /**
- * Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins.
+ * Returns at most `limit` pins: first those with a `failed` status, then those that are still fetched.
+ * Pins that only lack the copy of a silent peer are left out, because these may be all pins.
  */
 export async function findProblemPins(
   client: PinsetClient,

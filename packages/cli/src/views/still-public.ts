@@ -14,7 +14,7 @@ interface Labelled {
 }
 
 /**
- * Call this after the write.
+ * Asks the cluster whether other pins publish this content. Call this after the write.
  *
  * @returns a sentence for each of these pins whose content is public.
  */
@@ -37,13 +37,17 @@ export async function findStillPublic<Pin extends Labelled>(
   return reasons
 }
 
-/** @throws {CommandError} if there is a reason. */
+/** @throws {CommandError} when `findStillPublic` has found a reason. */
 export function failIfStillPublic(reasons: ReadonlyMap<unknown, string>): void {
   const [first, ...details] = reasons.values()
   if (first !== undefined) throw refusal(first, details)
 }
 
-/** Both steps for a command with this flag. */
+/**
+ * Checks after a write that `--private` has had its effect. Does nothing without this flag.
+ *
+ * @throws {CommandError} when another pin keeps some of the content public.
+ */
 export async function checkPrivate(
   context: Context,
   flags: { readonly private?: boolean },
@@ -57,8 +61,10 @@ async function reasonText(context: Context, found: ContentVisibility): Promise<s
   const { reason, publicPin } = found
   const requests = publicPin === undefined ? [] : await names.requests({ cid: publicPin })
   const other = requests.find((request) => visibilityOf(request) === 'public')
+
   const relation = reason === 'parent' ? 'contains it' : 'has the same content'
   if (other === undefined) return `a public pin of another owner ${relation}; ask an administrator to make it private`
+
   const reader = await names.owner()
   const owner = other.owner === reader ? context.options.owner : other.owner
   const change = commandText('pin set --private', owner, versionText(other))
