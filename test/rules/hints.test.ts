@@ -42,7 +42,7 @@ describe('`publish`', () => {
     const { stdout, stderr } = await home.run(['publish', '--pinset'], { isOutputTerminal: true })
     expect(stderr).toMatch(/only on this machine.*api\.gateway/su)
     const [line = ''] = /(?<=pinset )follow .*/u.exec(stdout) ?? []
-    await volunteer.must(line.split(' '))
+    await until(async () => (await volunteer.run(line.split(' '))).code === 0)
     await until(async () => (await Array.fromAsync(volunteer.admin.requests())).length > 0)
   })
 

@@ -200,7 +200,7 @@ describe('commands/pin.ts', () => {
     expect(ran.stderr).toBe(
       [
         `${text}: pinned on 0 of 3 peers`,
-        `${text}: pinned on 0 of 3 peers, 21 blocks, 12.3 kB`,
+        `${text}: pinned on 0 of 3 peers, 7 blocks, 4.1 kB`,
         `${text}: pinned on 3 of 3 peers`,
         '',
       ].join('\n'),

@@ -58,7 +58,7 @@ async function printAddress(context: Context, { isList, ipnsName }: PublicationS
   if (gateway !== undefined) {
     await context.write(
       isList
-        ? `Volunteers run this:\n  ${volunteerCommand({ ipnsName }, gateway)}\n`
+        ? `In a few seconds, volunteers can run this:\n  ${volunteerCommand({ ipnsName }, gateway)}\n`
         : `In a few seconds, visitors can open this:\n  ${gateway}/ipns/${ipnsName}/\n`,
     )
   }
