@@ -179,6 +179,20 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     await until(() => peer.cluster.collectGarbage().then(() => bytesOnDisk(...pool.peers) < 1000))
   })
 
+  it('keeps its shards when the same content comes again with another size of shards', async () => {
+    await using peer = await startPeer()
+    const files = randomFiles(3, 3 * MB)
+    const { '': root } = await peer.add('root', 'replication=1&shard=true&shard-size=1200000', files)
+    const listShards = async (): Promise<string[] | undefined> =>
+      (await peer.cluster.find([CID.parse(root)])).records[0]?.pin.shards?.map(String)
+    const before = await listShards()
+
+    await peer.add('alice', 'replication=1&shard=true&shard-size=4000000', files)
+
+    expect(before?.length).toBeGreaterThan(4)
+    expect(await listShards()).toEqual(before)
+  })
+
   it('is complete again after an upload, also if the lists of its shards are lost', async () => {
     await using peer = await startPeer()
     const files = randomFiles(5, MB)

@@ -2,7 +2,7 @@
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
-import { findShards, randomFiles, startPool } from '../peers/pool.ts'
+import { findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
 
 const MB = 1e6
 
@@ -23,16 +23,17 @@ describe('the room for a pin @long', { timeout: 120_000 }, () => {
     expect((await peer.cluster.rollback({ owner: '', name: 'data' })).outcome.kind).toBe('pinned')
   })
 
-  it('limits the copies of a whole pin, and then of its shards', async () => {
+  it('is found by sharding a whole pin that gets more copies, until all disks are too small', async () => {
     await using pool = await startPool([20, 5, 5])
     const [peer] = pool.peers
     const files = randomFiles(6, MB)
     const setCopies = (copies: string): Promise<string> => peer.must(['pin', 'set', 'data', '--replication', copies])
     const { '': root } = await peer.add('root', 'replication=1&name=data', files)
 
-    await expect(setCopies('2')).rejects.toThrow(/1 of 3 can hold all of it.*shard=true/su)
-    await peer.add('root', 'replication=2&name=data&shard=true', files)
+    await setCopies('2')
     await peer.untilPinned(root)
+    await peer.cluster.collectGarbage()
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
 
     await expect(setCopies('3')).rejects.toThrow(`3 copies of ${root} cannot fit: each has 6`)
     const shards = await findShards(peer, root)

@@ -6,10 +6,12 @@ import {
   type ClusterPins,
   type ClusterVersions,
   type Consensus,
+  IncompleteDagError,
   InvalidRequestError,
   type Member,
   type PinRequest,
   type PinWriteOptions,
+  type Placement,
   QUOTA_REFUSALS,
   QuotaExceededError,
   RefusedError,
@@ -139,7 +141,7 @@ function createWrites(
       const isMeasuredHere = valid !== checked && valid.cid.multihash.code !== IDENTITY
       const isHere = options.isUpload === true ? options.shards === undefined : isMeasuredHere
       const writing = isHere ? { ...options, holder: options.holder ?? init.peerId } : options
-      const written = await counters.write(gate.logPin(valid, writing))
+      const written = await counters.write(logWholeOrSharded(components, valid, writing))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written
     },
@@ -195,6 +197,28 @@ function createWrites(
       return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
     createImportStream: (entries, options) => components.pool.importEntries(entries, options),
+  }
+}
+
+/** Writes a request. If its further copies fit only as shards, this cuts the stored content and writes again. */
+async function logWholeOrSharded(
+  { gate, pool }: ClusterComponents,
+  request: PinRequest,
+  options: PinWriteOptions,
+): ReturnType<Consensus['logPin']> {
+  try {
+    return await gate.logPin(request, options)
+  } catch (refusal) {
+    if (!(refusal instanceof RefusedError) || options.shards !== undefined) throw refusal
+    if (!(await pool.needsShards(request, options).catch(() => false))) throw refusal
+
+    const wish = { copies: request.replicationFactorMin, userAllocations: [] }
+    const write = ({ shards, ...placed }: Placement): ReturnType<Consensus['logPin']> =>
+      gate.logPin({ ...request, ...placed }, { ...options, holder: undefined, shards })
+
+    return await pool.withPlacement(request.cid, wish, write, options).catch((err: unknown) => {
+      throw err instanceof IncompleteDagError ? refusal : err
+    })
   }
 }
 

@@ -34,9 +34,10 @@ const MAX_UNSAMPLED_PINS = 100
 const PAGE_MS = 2_000
 /** A repair moves a version of up to this size alone, because copying it costs less than finding its group. */
 const MIN_GROUPED_BYTES = 64 << 10
-/** A repair that has waited this long in all asks for no more samples. */
+/** A repair that has waited this long in all asks for no more samples, and groups only large versions. */
 const SAMPLING_MS = 30_000
-/** In a repair, a name with so many pins counts as a label. */
+const LARGE_VERSION_BYTES = 16 << 20
+/** A repair does not group a name with this many pins. */
 const MAX_VERSIONS = 10_000
 const PAGE_PINS = 1_000
 
@@ -119,8 +120,10 @@ export class VersionGroups {
     let waitedMs = 0
 
     return async (records) => {
+      const hasTime = waitedMs < SAMPLING_MS
+      const minBytes = hasTime ? MIN_GROUPED_BYTES : LARGE_VERSION_BYTES
       const unknown = records
-        .flatMap(({ pin, requests }) => ((pin.bytes ?? 0) > MIN_GROUPED_BYTES ? requests : []))
+        .flatMap(({ pin, requests }) => ((pin.bytes ?? 0) > minBytes ? requests : []))
         .filter((request) => isVersion(request) && !names.has(nameKey(request)))
       if (unknown.length === 0) return groupOf
 
@@ -130,7 +133,7 @@ export class VersionGroups {
       const cancel = clock.setTimer(PAGE_MS, () => late.abort())
       try {
         const summaries = await this.#readNames(unknown, names, inTime)
-        const found = await this.#group(summaries, { members: waitedMs < SAMPLING_MS ? members : [], signal: inTime })
+        const found = await this.#group(summaries, { members: hasTime ? members : [], signal: inTime })
         for (const [key, group] of found) groups.set(key, group)
       } finally {
         cancel()

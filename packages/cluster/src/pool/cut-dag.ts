@@ -1,5 +1,14 @@
 /** Cuts a DAG at its links into _pieces_, and the _top_ above them. See docs/decisions/shards.md. */
-import { type Block, CidSet, DAG_PB, dagKey, declaredSizes, type GetBlock, storedLinks } from '@pinset/dag'
+import {
+  type Block,
+  CidSet,
+  DAG_PB,
+  dagKey,
+  declaredSizes,
+  type GetBlock,
+  multihashKey,
+  storedLinks,
+} from '@pinset/dag'
 import { MAX_CIDS_ASKED, type PeerId, RefusedError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import { pause } from '@pinset/resources'
@@ -21,14 +30,21 @@ export interface Cut {
   readonly pieces: readonly Piece[]
 }
 
+/** The cut of the previous version. Its pieces stay whole, and its top stays in the top, so that its shards can stay. */
+export interface EarlierCut {
+  /** By `dagKey`. */
+  readonly pieces: ReadonlyMap<string, unknown>
+  /** By `multihashKey`. */
+  readonly top: ReadonlySet<string>
+}
+
 export interface CutOptions {
   /** For each CID: its piece, if a member has it. */
   readonly locate: (cids: readonly CID[]) => Promise<readonly (Piece | undefined)[]>
   readonly getBlock: GetBlock
   /** A single block is never cut. */
   readonly maxPieceBytes: number
-  /** By `dagKey`: the pieces of the previous version. They stay whole. */
-  readonly earlier?: ReadonlyMap<string, unknown> | undefined
+  readonly earlier: EarlierCut
   /** The size of a sub-DAG that no member has. Without this function, the members must have each block. */
   readonly measureOutside?: ((link: Link, maxBytes: number) => Promise<number>) | undefined
 }
@@ -76,7 +92,7 @@ export async function cutDag(root: CID, options: CutOptions): Promise<Cut> {
 
     const next: Undivided[] = []
     for await (const { cid, piece } of findPieces(links, options)) {
-      const isEarlier = options.earlier?.has(dagKey(cid)) === true
+      const isEarlier = options.earlier.pieces.has(dagKey(cid))
       if (piece !== undefined && (isEarlier || piece.bytes <= options.maxPieceBytes)) pieces.push(piece)
       else next.push({ cid, piece })
     }
@@ -105,13 +121,18 @@ async function* readBlocks(
 
 async function* findPieces(
   links: readonly Link[],
-  { locate, maxPieceBytes, measureOutside }: CutOptions,
+  { earlier, locate, maxPieceBytes, measureOutside }: CutOptions,
 ): AsyncGenerator<Undivided> {
   for (const group of splitList(links, MAX_CIDS_ASKED)) {
     const located = await locate(group.map(({ cid }) => cid))
 
     for (const [at, link] of group.entries()) {
       const { cid } = link
+      if (earlier.top.has(multihashKey(cid.multihash))) {
+        yield { cid }
+        continue
+      }
+
       const piece =
         located[at] ?? (measureOutside && { cid, bytes: await measureOutside(link, maxPieceBytes), holders: [] })
       yield { cid, piece }

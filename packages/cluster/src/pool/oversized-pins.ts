@@ -39,7 +39,7 @@ export class OversizedPins implements Startable {
   readonly #context: PoolContext
   readonly #worker: Worker
   readonly #waiting = new Map<string, CID>()
-  /** A walk of all blocks is repeated only if the limit that has ended it has grown. By CID. */
+  /** By CID: the size at which the last cut stopped. The next cut waits until room and quota allow this size. */
   readonly #exceededBytes = new Map<string, number>()
 
   constructor(context: PoolContext) {
@@ -141,7 +141,8 @@ export class OversizedPins implements Startable {
     let totalBytes = 0
     const measureOutside = async ({ cid, declaredBytes }: Link, maxBytes: number): Promise<number> => {
       const bytes = (quotaBytes === Infinity ? declaredBytes : undefined) ?? (await measure(cid, getBlock, maxBytes))
-      if (bytes <= maxBytes) totalBytes += bytes
+      // A piece of the previous version needs no new room, also while it is on its way or its holders are off.
+      if (bytes <= maxBytes && !earlier.pieces.has(dagKey(cid))) totalBytes += bytes
       this.#exceededBytes.set(key, totalBytes)
 
       if (totalBytes > quotaBytes) throw new QuotaExceededError(`${pin.cid.toString()}: ${OVER_QUOTA}`)
@@ -194,7 +195,7 @@ export class OversizedPins implements Startable {
 }
 
 /** A pin for all peers gains nothing from shards, and a sharded pin has no allocations. */
-function canBeSharded({ allocations, mode, userAllocations, visibility }: Pin): boolean {
+export function canBeSharded({ allocations, mode, userAllocations, visibility }: Pin): boolean {
   const isMovable = allocations.length > 0 && userAllocations.length === 0
   return isMovable && mode === 'recursive' && visibility !== 'undecided'
 }
@@ -205,7 +206,10 @@ function isRecursive({ mode }: StoredRequest): boolean {
 
 /** The stored pieces of the previous version have their room already. */
 function sumNewBytes(cut: Cut, earlier: EarlierShards): number {
-  return sizeOf(cut) - sumBytes(cut.pieces.filter(({ cid, holders }) => holders.length > 0 && earlier.has(dagKey(cid))))
+  return (
+    sizeOf(cut) -
+    sumBytes(cut.pieces.filter(({ cid, holders }) => holders.length > 0 && earlier.pieces.has(dagKey(cid))))
+  )
 }
 
 /** Undefined unless the content is a file or a folder. */

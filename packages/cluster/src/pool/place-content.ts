@@ -1,5 +1,5 @@
 /** Prepares the pin of content whose blocks are on any members: as a whole if it fits, and otherwise as shards. */
-import { dagKey, type GetBlock } from '@pinset/dag'
+import { dagKey, type GetBlock, multihashKey } from '@pinset/dag'
 import { IncompleteDagError, NotStoredError, type PeerId, type Pin, type Placement } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -79,8 +79,8 @@ export async function placeContent(
 
 /** @param askedBytes - 0 or undefined: choose it by the size of the machines. */
 export function chooseShardBytes(rooms: readonly Room[], askedBytes = 0): number {
-  const fittingBytes = sum(rooms, ({ capacityBytes }) => capacityBytes) / Math.max(1, rooms.length) / SHARDS_PER_MEMBER
-  return Math.max(SHARD_BYTES.min, Math.min(askedBytes || SHARD_BYTES.max, fittingBytes))
+  const averageBytes = rooms.length === 0 ? Infinity : sum(rooms, ({ capacityBytes }) => capacityBytes) / rooms.length
+  return Math.max(SHARD_BYTES.min, Math.min(askedBytes || SHARD_BYTES.max, averageBytes / SHARDS_PER_MEMBER))
 }
 
 /** Stores each list on a member that has its pieces, and the top on the member with the most room. */
@@ -89,9 +89,9 @@ export async function keepShards(
   cut: Cut,
   {
     maxPieceBytes,
-    earlier = new Map(),
+    earlier,
     rooms,
-  }: Pick<CutOptions, 'maxPieceBytes'> & Pick<Plan, 'rooms'> & { readonly earlier?: EarlierShards },
+  }: Pick<CutOptions, 'maxPieceBytes'> & Pick<Plan, 'rooms'> & { readonly earlier: EarlierShards },
   options: UploadOptions,
 ): Promise<Placement> {
   const below = packShards(cut.pieces, maxPieceBytes, earlier)
@@ -133,10 +133,14 @@ async function keepWhole(
 
 /** Leaves out a shard whose list is lost. Its pieces get new shards. */
 export async function readEarlierShards(pin: Pin | undefined, getBlock: GetBlock): Promise<EarlierShards> {
-  const lists = await Promise.all(
-    (pin?.shards ?? []).slice(1).map((cid) => readShardList(cid, getBlock).catch(() => [])),
+  const [top, ...lists] = await Promise.all(
+    (pin?.shards ?? []).map((cid) => readShardList(cid, getBlock).catch(() => undefined)),
   )
-  return new Map(lists.flat().flatMap((list) => list.pieces.map((cid) => [dagKey(cid), list])))
+
+  return {
+    pieces: new Map(lists.flatMap((list) => list?.pieces.map((cid) => [dagKey(cid), list]) ?? [])),
+    top: new Set(top?.pieces.map(({ multihash }) => multihashKey(multihash))),
+  }
 }
 
 function explainMissing(cause: unknown): never {

@@ -5,6 +5,7 @@ import type {
   AddSource,
   ImportOptions,
   PeerId,
+  PinRequest,
   Placement,
   Startable,
 } from '@pinset/interface'
@@ -12,7 +13,7 @@ import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { importEntries } from '../pins/import-entries.ts'
-import { OversizedPins } from './oversized-pins.ts'
+import { canBeSharded, OversizedPins } from './oversized-pins.ts'
 import { placeContent, type PoolContext, type Wish } from './place-content.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
@@ -44,6 +45,22 @@ export class Pool implements Startable {
   importEntries(entries: AddSource, options: ImportOptions = {}): AsyncGenerator<AddedEntry> {
     const route = options.pin && new PooledUpload(this.#context, options)
     return importEntries(this.#context, entries, options, route)
+  }
+
+  /** Whether an owner wants more copies of a whole pin than there are members with room for all of it. */
+  async needsShards(request: PinRequest, { signal }: AbortOptions): Promise<boolean> {
+    const { consensus, members } = this.#context
+    const { cid, owner = '', replicationFactorMin: copies, userAllocations } = request
+    const [record] = (await consensus.find([cid], { signal })).records
+    const isOwner = record?.requests.some((each) => each.owner === owner) === true
+    if (!isOwner || !canBeSharded(record.pin) || userAllocations.length > 0) return false
+
+    const { bytes, allocations: related } = record.pin
+    if (bytes === undefined || copies <= related.length) return false
+
+    const { holders, rooms } = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
+    // With only one member for each copy, each of them would need all shards.
+    return holders.length === 0 && rooms.length > copies
   }
 
   /**

@@ -9,7 +9,7 @@ import { MAX_SHARDS, type PeerId, type Shard } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
 import { splitList } from '../rpc/methods.ts'
-import type { Cut, Piece } from './cut-dag.ts'
+import type { Cut, EarlierCut, Piece } from './cut-dag.ts'
 import { sum } from './plan-runs.ts'
 
 /** The first block of a list has the CID of its shard. */
@@ -23,8 +23,11 @@ export interface PackedShard extends Shard {
   readonly blocks: readonly Block[]
 }
 
-/** The shard that has each piece of the previous version, by `dagKey`. */
-export type EarlierShards = ReadonlyMap<string, ShardList>
+/** The shards of the previous version. */
+export interface EarlierShards extends EarlierCut {
+  /** The shard that has each piece, in the order of `Pin.shards`. */
+  readonly pieces: ReadonlyMap<string, ShardList>
+}
 
 /** So many of the longest CIDs stay below 1 MiB. */
 const LINKS_PER_BLOCK = 4096
@@ -40,7 +43,10 @@ export function packShards(
 
   const kept: PackedShard[] = []
   const rest: Piece[][] = []
-  for (const [list, group] of Map.groupBy(pieces, ({ cid }) => earlier.get(dagKey(cid)))) {
+  const groups = Map.groupBy(pieces, ({ cid }) => earlier.pieces.get(dagKey(cid)))
+  // With the earlier order, the same content gets the same top.
+  for (const list of [...new Set(earlier.pieces.values()), undefined]) {
+    const group = groups.get(list) ?? []
     const shard = list && hasAllPieces(list, group) ? toShard(list.blocks, group) : undefined
     if (shard !== undefined && shard.holders.length > 0) kept.push(shard)
     else rest.push(group)

@@ -43,7 +43,7 @@ export async function allocateShards(
   const isPlaced = (at: number): boolean => (rows[at]?.allocations.length ?? 0) >= min
 
   const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0) }
-  // The room for a new root was checked before its cut.
+  // More copies of a sharded pin need room. A new root was checked when it was cut.
   const needsRoom = record?.pin.shards === undefined ? undefined : true
 
   // All first copies get their space before any second copy, so that no shard has to leave the peer that has it.

@@ -32,7 +32,7 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly holder?: PeerId | undefined
   /** False: any peer may have the blocks, so a lack of room refuses nothing. Default: true if `present` is empty. */
   readonly needsRoom?: boolean | undefined
-  /** Shards that are allocated in one turn with the same object are refused together, and then reserve no space. */
+  /** Pass the same object for all shards of a pin. If one shard is refused, all their reservations end. */
   readonly root?: { readonly cid: CID; readonly bytes: number } | undefined
 }
 

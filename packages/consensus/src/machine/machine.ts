@@ -123,8 +123,8 @@ function prepareCommand(
   const checked = denied ? { ...command, denied } : command
   const allocateWhole: Allocate = (asked) => {
     if (command.shards !== undefined) return []
-    // A pin by CID may be a part of any other pin.
-    return allocate({ ...asked, holder: command.holder, needsRoom: command.isUpload && asked.needsRoom })
+    // Only an upload needs room here. A pin by CID may share its blocks with stored pins.
+    return allocate({ ...asked, holder: command.holder, needsRoom: command.isUpload ? asked.needsRoom : false })
   }
 
   return completePins<PinsetCommand>(given, context, allocateWhole, (pins, find) => {

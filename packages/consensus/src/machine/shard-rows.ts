@@ -31,10 +31,7 @@ interface RootChange {
   readonly isUpload: boolean
 }
 
-/**
- * A root keeps its shards, unless an upload brings others. Members have those whole, while the lists of the present
- * shards may be lost.
- */
+/** An upload replaces the shards, because the lists of the present shards may be lost. Other writes keep them. */
 export function chooseShards(
   present: readonly CID[] | undefined,
   given: readonly LoggedRequest[] | undefined,
