@@ -48,11 +48,16 @@ describe('commands/config.ts', () => {
     const hidden = 'http://anna:***@127.0.0.1:5001'
     expect((await config(['ipfs.api', url])).stdout).toBe(`ipfs.api is ${hidden}\n`)
     expect(await readFile(path, 'utf8')).toContain(url)
-    for (const argv of [[], ['ipfs.api'], ['ipfs', '--json'], ['ipfs.routing', `${url},${url}`]]) {
+    for (const argv of [[], ['ipfs.api'], ['ipfs', '--json']]) {
       expect(JSON.stringify(await config(argv))).toSatisfy(
         (all: string) => all.includes(hidden) && !all.includes('sesame'),
       )
     }
+    expect(await config(['ipfs.routing', url])).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr: expect.not.stringContaining('sesame'),
+    })
     const wrong = await config([], { env: { PINSET_IPFS_API: 'htp://anna:sesame@127.0.0.1:5001' } })
     expect(wrong.stderr).toContain('"htp://anna:***@127.0.0.1:5001"')
   })
@@ -85,7 +90,8 @@ describe('commands/config.ts', () => {
     const env = { PINSET_API_LISTEN: '0.0.0.0:9094' }
     expect((await config(['api.listen', '127.0.0.1:1'], { env })).stderr).toContain('PINSET_API_LISTEN wins')
     expect((await config(['api.tls.cert', 'cert.pem'])).stderr).toContain('api.tls.cert needs api.tls.key')
-    await config(['api.tls.key', 'key.pem'])
+    expect((await config(['api.tls.key', 'key.pem'])).stderr).toContain('api.tls.key has no effect')
+    await config(['api.listen', '0.0.0.0:9094'])
     await writeFile(join(directory, 'run.json'), JSON.stringify({ pid: process.pid, api: 'http://127.0.0.1:1' }))
     expect((await config(['name', 'bob'])).stderr).toMatch(/^Restart the peer .* `pinset up --data /u)
   })

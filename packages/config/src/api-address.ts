@@ -1,4 +1,7 @@
 import { InvalidRequestError } from '@pinset/interface'
+import { isLoopback } from '@pinset/model'
+
+import { OFF } from './setting.ts'
 
 const MAX_PORT = 65_535
 
@@ -16,4 +19,9 @@ export function apiAddress(text: string): { readonly host: string; readonly port
     )
   }
   return { host: match[1] ?? match[2] ?? '', port }
+}
+
+/** Whether other machines can reach an API with this setting. */
+export function isOpenAddress(address: string): boolean {
+  return address !== OFF && !isLoopback(apiAddress(address).host)
 }

@@ -40,7 +40,8 @@ export function effectiveConfig(file: ConfigFile, env: Environment): Config {
   throw new InvalidRequestError(`${file.path}: ${problem}; \`pinset config\` shows where each value comes from`)
 }
 
-function toConfig(values: readonly SettingValue[]): Config {
+/** Does not check whether the values fit together. */
+export function toConfig(values: readonly SettingValue[]): Config {
   const config: Record<string, unknown> = {}
   for (const { setting, value } of values) {
     let group = config

@@ -1,5 +1,6 @@
 /** The settings of a peer: the table of all settings, `config.json`, and environment variables. */
-export { apiAddress } from './api-address.ts'
+export { isPeerAddress } from './addresses.ts'
+export { apiAddress, isOpenAddress } from './api-address.ts'
 export {
   type ConfigFile,
   newConfigFile,
@@ -14,3 +15,4 @@ export { type Environment, OTHER_VARIABLES, settingVariables, unknownVariables }
 export { OFF, valueToText } from './setting.ts'
 export { ALL_SETTINGS, type Config, DEFAULT_GATEWAY, type NamedSetting } from './settings.ts'
 export { describeErrno, tryReadFile, tryReadFileSync } from './read-file.ts'
+export { describeUnusedSettings } from './unused-settings.ts'

@@ -9,6 +9,7 @@ import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import * as z from 'zod/mini'
 
+import { isListenAddress, isNodeAddress, isPeerAddress } from './addresses.ts'
 import { apiAddress } from './api-address.ts'
 import { type Description, group, type Kind, OFF, setting, SETTINGS, valueFromText } from './setting.ts'
 
@@ -37,8 +38,14 @@ function list(maxItems: number, items: string, check: z.core.$ZodCheck<string>):
   return { values: `a list of at most ${maxItems} ${items}`, schema }
 }
 
+/** The peer adds a path to each URL, so it could not keep a query. */
 function isUrl(value: string): boolean {
-  return /^https?:\/\//u.test(value) && URL.canParse(value)
+  return /^https?:\/\/[^?#]+$/u.test(value) && URL.canParse(value)
+}
+
+/** An origin is compared with the header `Origin` as a text. */
+function isWebOrigin(value: string): boolean {
+  return isUrl(value) && new URL(value).origin === value && !value.includes('*')
 }
 
 const FLAG = { values: 'true or false', schema: z.boolean() }
@@ -53,14 +60,34 @@ const durationOrOff = (least: string): Kind<string> =>
     `a duration from ${least} to 3650d, or ${OFF}`,
     (value) => value === OFF || duration(least, '3650d').schema.safeParse(value).success,
   )
-const IPFS_API = text('a URL, or the path of a Unix socket', (value) =>
+const IPFS_API = text('a URL without a query, or the path of a Unix socket', (value) =>
   value.startsWith('/') ? !/^\/(?:ip[46]|dns[46]?)\//u.test(value) : isUrl(value),
 )
-const ADDRESSES = list(32, 'addresses', z.regex(/^\/[^\s,]+$/u))
-const ORIGINS = list(32, 'origins without a path or a final slash', z.regex(/^https?:\/\/[^/\s]+$/u))
-const HOST_NAMES = list(32, 'host names', z.regex(/^[^\s/]{1,253}$/u))
-const DNS_NAMES = list(32, 'host names without a port', z.regex(/^[\w.-]{1,253}$/u))
-const WEB_SERVERS = list(8, 'URLs', z.refine(isUrl))
+const LISTEN_ADDRESSES = list(32, 'TCP addresses', z.refine(isListenAddress))
+const IPFS_LISTEN_ADDRESSES = list(
+  32,
+  'TCP addresses, without WebSockets or QUIC (browsers use the public gateway)',
+  z.refine((value) => isListenAddress(value) || /^\/unix\/[^\s,/]+$/u.test(value)),
+)
+const PEER_ADDRESSES = list(32, 'TCP addresses, without 0.0.0.0 or port 0', z.refine(isPeerAddress))
+const NODE_ADDRESSES = list(32, 'TCP, WebSocket or QUIC addresses that end with /p2p/ID', z.refine(isNodeAddress))
+const ORIGINS = list(
+  32,
+  'origins without a path or a final slash (no wildcard, default port or capital letter)',
+  z.refine(isWebOrigin),
+)
+const DNS_NAME = /^[\w.-]{1,253}$/u
+const HOST_NAMES = list(
+  32,
+  'host names without a port',
+  z.refine((value) => DNS_NAME.test(value) || isIP(value) !== 0),
+)
+const DNS_NAMES = list(32, 'host names without a port', z.regex(DNS_NAME))
+const WEB_SERVERS = list(
+  8,
+  'URLs without a password or a query',
+  z.refine((value) => isUrl(value) && !/^\w+:\/\/[^/]*@/u.test(value)),
+)
 const TAG_PART = z.string().check(
   z.regex(/^[^=\p{Cc}\p{Cs}]+$/u),
   z.refine((value) => Buffer.byteLength(value) <= 64),
@@ -88,13 +115,13 @@ export const CONFIG = z.strictObject({
     example: 'site=berlin,rack=2',
   }),
   cluster: group({
-    listen: setting(ADDRESSES, {
+    listen: setting(LISTEN_ADDRESSES, {
       about:
         'Where the other peers reach this peer. For port 0, the system chooses a free port, and the peer keeps it.',
       default: ['/ip4/0.0.0.0/tcp/9096'],
       example: '/ip4/0.0.0.0/tcp/9096,/ip6/::/tcp/9096',
     }),
-    announce: setting(ADDRESSES, {
+    announce: setting(PEER_ADDRESSES, {
       about: 'Addresses to tell the other peers instead. Needed behind a router that translates addresses.',
       default: [],
       example: '/ip4/203.0.113.7/tcp/9096',
@@ -157,7 +184,7 @@ export const CONFIG = z.strictObject({
       default: [],
       example: 'files.example.org',
     }),
-    linkUrl: setting(text('a URL', isUrl), {
+    linkUrl: setting(text('a URL without a query', isUrl), {
       about: 'Links begin with this URL. Set it if people reach the public gateway through a proxy or a router.',
       default: undefined,
       example: 'https://files.example.org',
@@ -213,7 +240,7 @@ export const CONFIG = z.strictObject({
       default: undefined,
       example: '/etc/pinset/kubo-secret',
     }),
-    listen: setting(ADDRESSES, {
+    listen: setting(IPFS_LISTEN_ADDRESSES, {
       about: 'Where IPFS nodes outside of the cluster reach the IPFS node of this peer. Members do not need it.',
       default: ['/ip4/0.0.0.0/tcp/4001'],
       example: '/ip4/0.0.0.0/tcp/4001',
@@ -224,8 +251,8 @@ export const CONFIG = z.strictObject({
       default: ['https://cid.contact', 'https://delegated-ipfs.dev'],
       example: 'https://routing.example.org',
     }),
-    dht: setting(ADDRESSES, {
-      about: 'Nodes through which to search the DHT of the IPFS network. Each address ends with `/p2p/ID`.',
+    dht: setting(NODE_ADDRESSES, {
+      about: 'Nodes through which to search the DHT of the IPFS network.',
       default: [],
       example: '/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ',
     }),

@@ -11,7 +11,7 @@ import type { kadDHT } from '@libp2p/kad-dht'
 import { ping } from '@libp2p/ping'
 import { isPrivate as isPrivateAddress } from '@libp2p/utils'
 import type { Logger } from '@pinset/interface'
-import { createNode, type Endpoint, textToMultiaddr } from '@pinset/libp2p'
+import { createNode, type Endpoint, findFailedIpv6, textToMultiaddr } from '@pinset/libp2p'
 import { FairQueue, type RateLimit } from '@pinset/resources'
 import { readFileSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -142,6 +142,9 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     await dagTransfer.start()
     closers.push(() => dagTransfer.stop(new Error('the IPFS node is stopping')))
     await Promise.resolve(libp2p.start()).catch(explainListenError)
+    for (const address of findFailedIpv6(libp2p, listen)) {
+      logger.warn('The IPFS node cannot listen on IPv6; check this address and its port', { address })
+    }
     for (const { id, address } of bootstrap) peering.add(id, [address])
     const origins = new Origins({ libp2p, bitswap })
     const pins: Pins = new Pins(

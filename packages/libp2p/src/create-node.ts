@@ -182,3 +182,9 @@ function abortWhenIdle(connection: MultiaddrConnection, timeoutMs: number): void
 function withoutPeerId(address: Multiaddr): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, '')
 }
+
+/** The addresses that a started node does not use. libp2p reports no error if only its IPv6 addresses have failed. */
+export function findFailedIpv6(node: Pick<Node, 'getMultiaddrs'>, listen: readonly string[]): readonly string[] {
+  const isIpv6 = (address: string): boolean => address.startsWith('/ip6/')
+  return node.getMultiaddrs().map(String).some(isIpv6) ? [] : listen.filter(isIpv6)
+}

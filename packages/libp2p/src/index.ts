@@ -1,5 +1,12 @@
 /** The one way to create a libp2p node, and all patches of libraries. */
-export { type Components, createNode, type Node, type NodeInit, type TransportFactory } from './create-node.ts'
+export {
+  type Components,
+  createNode,
+  findFailedIpv6,
+  type Node,
+  type NodeInit,
+  type TransportFactory,
+} from './create-node.ts'
 export { type Endpoint, multiaddrToEndpoint } from './endpoint.ts'
 export { textToMultiaddr, textToPeerId } from './parsers.ts'
 export { privateKeyOf } from './patches/private-key.ts'

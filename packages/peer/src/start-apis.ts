@@ -10,7 +10,7 @@ import {
   createPinningService,
   createWaitingApi,
 } from '@pinset/api'
-import { apiAddress, type Config, DEFAULT_GATEWAY, OFF } from '@pinset/config'
+import { apiAddress, type Config, DEFAULT_GATEWAY, isOpenAddress, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
 import { isLoopback } from '@pinset/model'
 import type { Owned } from '@pinset/replica/internal'
@@ -109,8 +109,7 @@ function findTlsFiles({ directory, config }: ListenOptions, host: string): { cer
  * The public gateway does not count, because it has no users.
  */
 function requiresLogin({ requireLogin, listen, ipfsProxy, pinningService }: Config['api']): boolean {
-  const isOpen = (address: string): boolean => address !== OFF && !isLoopback(apiAddress(address).host)
-  return requireLogin || [listen, ipfsProxy, pinningService].some(isOpen)
+  return requireLogin || [listen, ipfsProxy, pinningService].some(isOpenAddress)
 }
 
 /** @returns the URL for programs on this machine. */

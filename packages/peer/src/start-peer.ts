@@ -1,5 +1,5 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
-import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
+import { describeUnusedSettings, type Environment, settingVariables, unknownVariables } from '@pinset/config'
 import type { Admit } from '@pinset/consensus'
 import { OPERATION_VERSION } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
@@ -124,7 +124,7 @@ export async function startPeerWith(
     }
 
     const { file, config } = await readConfig(directory, env)
-    for (const problem of unknownVariables(env)) logger.warn(problem)
+    for (const problem of [...unknownVariables(env), ...describeUnusedSettings(file, env)]) logger.warn(problem)
 
     const lock = await lockForVersion(directory.path, OPERATION_VERSION)
     owned.push(() => lock.release())

@@ -105,7 +105,7 @@ describe('the list of peers', () => {
       '/ip4/10.0.0.1/tcp/9096',
       '/ip6/::1/tcp/2',
     ])
-    for (const wrong of [[], ['http://alice'], ['/dnsaddr/example.org'], ['alice:99999']]) {
+    for (const wrong of [['0.0.0.0'], ['alice:0'], [], ['http://alice'], ['/dnsaddr/example.org'], ['alice:99999']]) {
       expect(() => parsePeerList(wrong), wrong.join()).toThrow(/list 1 to|address/u)
     }
   })

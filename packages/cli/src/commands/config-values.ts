@@ -2,6 +2,7 @@
 import {
   ALL_SETTINGS,
   type ConfigFile,
+  describeUnusedSettings,
   effectiveConfig,
   type Environment,
   type NamedSetting,
@@ -71,6 +72,7 @@ export async function config(context: Context, name: string | undefined, text: s
   if (name !== undefined && shown.length === 0) throw new CommandError(unknownSetting(name))
   await (context.json ? context.printAll(shown, toJson) : context.printTable(COLUMNS, shown))
   for (const problem of unknownVariables(env)) context.note(problem)
+  noteUnused(context, file, env)
 }
 
 /** The values without passwords, because people paste this output into bug reports. */
@@ -112,9 +114,15 @@ async function change(
   } catch (error) {
     return context.note(`The peer cannot start with these settings yet: ${messageOf(error)}`)
   }
+
+  noteUnused(context, changed, env)
   if (isRunning) {
     context.note(
       withDataOption('Restart the peer to use the new value; for a service, run `pinset up`.', context.options.data),
     )
   }
+}
+
+function noteUnused(context: Context, file: ConfigFile, env: Environment): void {
+  for (const text of describeUnusedSettings(file, env)) context.note(withDataOption(text, context.options.data))
 }

@@ -1,4 +1,5 @@
 /** The list of `pinset start --peers`. */
+import { isPeerAddress } from '@pinset/config'
 import { InvalidRequestError, type MultiaddrText } from '@pinset/interface'
 import { parseMultiaddr } from '@pinset/transport'
 import { isIPv4 } from 'node:net'
@@ -15,6 +16,11 @@ export function parsePeerList(entries: readonly string[]): readonly MultiaddrTex
   const peers = [...new Set(entries.map((entry) => parseEntry(entry.trim())))].sort()
   if (peers.length === 0 || peers.length > MAX_LISTED_PEERS) {
     throw new InvalidRequestError(`list 1 to ${MAX_LISTED_PEERS} peers, such as alice,bob,carol`)
+  }
+
+  const wrong = peers.find((address) => !isPeerAddress(address))
+  if (wrong !== undefined) {
+    throw new InvalidRequestError(`no peer can dial ${wrong}; list the real address and port of each machine`)
   }
   return peers
 }

@@ -28,7 +28,7 @@ import {
   restoreBackup,
 } from '@pinset/replica/internal'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
-import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
+import { generateSecret, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm } from 'node:fs/promises'
@@ -216,7 +216,6 @@ function prepare(options: InitPeerOptions, mode: InitMode, prepared: ConfigFile 
       : withInitSettings(prepared, options)
   const config = effectiveConfig(file, options.env ?? {})
   const settings = { file, isInPlace: file === prepared, config }
-  for (const address of config.cluster.listen) parseMultiaddr(address)
   if (mode.kind === 'list') return { ...settings, secret: parseBootstrap(mode).secret, invitation: null }
   if (mode.kind !== 'join') {
     return { ...settings, secret: mode.kind === 'wait' ? parseSecret(mode.secret) : generateSecret(), invitation: null }

@@ -7,7 +7,7 @@ import type { Connection as RawConnection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Advise, Logger, MultiaddrText, PeerId, Signer } from '@pinset/interface'
-import { createNode, type Node, textToMultiaddr } from '@pinset/libp2p'
+import { createNode, findFailedIpv6, type Node, textToMultiaddr } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
 import type { TransportLimits } from '../limits.ts'
@@ -85,7 +85,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
       ),
   })
 
-  const network: Libp2pNetwork = new Libp2pNetwork(node, await created.promise, init)
+  const network: Libp2pNetwork = new Libp2pNetwork(node, await created.promise, init, logger)
   return network
 }
 
@@ -98,17 +98,19 @@ class Libp2pNetwork implements Network {
   readonly #node: Node
   readonly #components: RelayComponents
   readonly #init: Libp2pNetworkInit
+  readonly #logger: Logger
   readonly #connections = new WeakMap<RawConnection, Libp2pConnection>()
   readonly #relay: CircuitRelay
   #endDiscovery: (() => Promise<void>) | null = null
   #ownAddresses: readonly MultiaddrText[] = []
 
-  constructor(node: Node, components: RelayComponents, init: Libp2pNetworkInit) {
+  constructor(node: Node, components: RelayComponents, init: Libp2pNetworkInit, logger: Logger) {
     this.localPeer = peerIdOf(init.privateKey)
     this.signer = createSigner(init.privateKey)
     this.#node = node
     this.#components = components
     this.#init = init
+    this.#logger = logger
 
     this.#relay = new CircuitRelay(components, {
       isMember: (peer) => this.handler?.members?.isMember(peer) ?? false,
@@ -138,6 +140,10 @@ class Libp2pNetwork implements Network {
     } catch (err) {
       await this.#node.stop()
       throw listenFailure(err, this.#init.advise)
+    }
+
+    for (const address of findFailedIpv6(this.#node, this.#init.listen)) {
+      this.#logger.warn('This peer cannot listen on IPv6; check this address and its port', { address })
     }
   }
 
