@@ -43,7 +43,7 @@ async function startAndKillWhileReceiving(peer: TestPeer, start: () => Promise<u
   }
 }
 
-const hasSnapshot = (log: string): boolean => log.includes('The state was replaced by a snapshot')
+const hasSnapshot = (log: string): boolean => log.includes('the state was replaced by a snapshot')
 
 describe('snapshots (N=3, a small log)', () => {
   it('a returning peer and a new peer get every pin, even after kill -9 during the transfer', async () => {

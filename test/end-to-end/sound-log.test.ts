@@ -102,7 +102,7 @@ describe('fault: the state is damaged', () => {
 
     const { length } = cluster.peer(2).log
     await damageWhileRunning(cluster.peer(2), cids)
-    expect(cluster.peer(2).log.slice(length)).toContain('The state was replaced by a snapshot')
+    expect(cluster.peer(2).log.slice(length)).toContain('the state was replaced by a snapshot')
     await cluster.agree()
     expectSameDatabases(cluster)
   })

@@ -11,6 +11,7 @@ import { createTransport, type Transport, type UploadLimit } from '@pinset/trans
 
 import { EXTENSIONS } from './extensions.ts'
 import { planJoining } from './joining.ts'
+import { withMemberNames } from './journal.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { VERSION } from './version.ts'
@@ -63,7 +64,7 @@ export async function createCore(
   const joining = await planJoining(storage, options)
 
   const transport = await createTransport(
-    { logger },
+    { logger: withMemberNames(logger, () => consensus.peers().membership.members) },
     {
       privateKey: identity.privateKey,
       secrets: [joining.secret],

@@ -1,7 +1,7 @@
 /** Logs changes of leader and membership, so that an operator can later see what happened. */
 import { advise } from '@pinset/endpoints'
-import type { Consensus, Logger, PeerId } from '@pinset/interface'
-import { absenceText } from '@pinset/model'
+import type { Consensus, LogFields, Logger, Member, PeerId } from '@pinset/interface'
+import { absenceText, attempt } from '@pinset/model'
 
 type Observed = Pick<Consensus, 'events' | 'status'>
 
@@ -19,7 +19,6 @@ export function journalChanges(consensus: Observed, self: PeerId, logger: Logger
     known = members.join()
   })
   journalRemoval(consensus, logger)
-  events.on('snapshot:install', ({ revision }) => logger.info('The state was replaced by a snapshot', { revision }))
   return endLeaders
 }
 
@@ -62,4 +61,20 @@ export function journalRemoval({ events }: Pick<Consensus, 'events'>, logger: Lo
     if (text !== '' && text !== told) logger.warn(text)
     told = text
   })
+}
+
+/** The transport knows only the ids of peers. This logger adds the name of the member to each entry about a peer. */
+export function withMemberNames(logger: Logger, listMembers: () => readonly Pick<Member, 'peerId' | 'name'>[]): Logger {
+  const addName = (fields: LogFields = {}): LogFields => {
+    // A peer that is starting may have no membership yet.
+    const member = attempt(listMembers)?.find(({ peerId }) => peerId === fields['peer'])?.name
+    return member === undefined ? fields : { member, ...fields }
+  }
+
+  return {
+    debug: (message, fields) => logger.debug(message, fields),
+    info: (message, fields) => logger.info(message, addName(fields)),
+    warn: (message, fields) => logger.warn(message, addName(fields)),
+    error: (message, fields) => logger.error(message, addName(fields)),
+  }
 }

@@ -15,7 +15,7 @@ import { wrapped } from './table.ts'
 type Entry = Readonly<Record<string, unknown>>
 
 /** Details that help a person. */
-const DETAILS = ['address', 'members', 'reason', 'error', 'problem', 'err', 'method', 'path']
+const DETAILS = ['member', 'address', 'members', 'reason', 'error', 'problem', 'err', 'method', 'path']
 /** At the end of each member and address. */
 const PEER_ID = /(?: |\/p2p\/)12D3KooW\w+$/u
 

@@ -255,7 +255,7 @@ export class ConnectionManager {
       if (connection.relay !== null) {
         logger.info('A peer has no direct connection, so a member relays', { peer, relay: connection.relay })
       } else if (said.some((topic) => topic.startsWith(NOT_REACHED))) {
-        logger.info('A peer can be reached again', { peer, address: connection.remoteAddress })
+        logger.info('A peer can be reached again', { peer })
       }
 
       for (const resolve of this.#waiting.get(peer) ?? []) resolve(connection)
