@@ -32,6 +32,11 @@ const FOREIGN_WORDS = [
     words: /\b(?:un)?pin(?:s|ned|ning)?\b|\bthe pinset\b|replication ?factor|visibility|allocatedPins/iu,
     remedy: 'pins belong to packages/consensus',
   },
+  {
+    packages: ['dag', 'ipfs-connector', 'ipfs-node'],
+    words: /`pinset (?:pin|recover|status|verify)\b|--origin|--public|CHECK_THE_CID/u,
+    remedy: 'give a code and facts, and choose the advice in packages/cluster/src/status/pin-advice.ts',
+  },
   { packages: [...RAFT_LIBRARY, 'consensus'], words: /ipns/iu, remedy: 'IPNS names belong to packages/sharing' },
 ]
 /** Code that only one file may have. */

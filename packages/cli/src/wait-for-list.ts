@@ -96,7 +96,7 @@ export async function waitForList(
 
   if (wait.missing.size === 0) return
   throw new CommandError(
-    `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command, perhaps with another --origin`,
+    `stopped waiting for ${countText(wait.missing.size, 'pin')}; keep the old copies. The peers go on; to check again, run the same command`,
     { exitCode: EXIT.timedOut },
   )
 }
@@ -220,7 +220,7 @@ class ListWait {
     const mayFitLater = info.allocations.length > 0 && lacking.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
     const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== ''))
 
-    const errors = new Set(lacking.map(({ error }) => error.replace(CHECK_THE_CID, '').trim()))
+    const errors = new Set(lacking.map(({ error }) => error.replace(CHECK_THE_CID, 'Name a source with --origin')))
     // Without any copy, all peers usually have the same problem.
     const problems = copies === 0 ? [...errors].filter(Boolean).sort() : problemsOf(info)
     const reason = isRemoved ? 'the pin was removed' : problems.join('; ') || 'the peers still fetch it'

@@ -82,7 +82,7 @@ describe('PinTracker: reports', () => {
     expect(await tracker.complete([cidOf('a')])).toEqual([])
   })
 
-  it('says what to do if no data arrives for a while, even if the other lines are empty', async () => {
+  it('says that no data arrives for a while, even if the other lines are empty', async () => {
     ipfs.immediate = false
     await startTracker({ silentMs: 50 })
     const pin = pinOf('a')
@@ -90,7 +90,8 @@ describe('PinTracker: reports', () => {
     await eventually(async () =>
       expect(await responseFor(pin)).toMatchObject({
         status: 'pinning',
-        error: expect.stringContaining('no data has come yet; maybe no IPFS node that can be reached has the content'),
+        error: 'no data has come yet.',
+        errorCode: 'ERR_NOT_ARRIVED',
       }),
     )
   })

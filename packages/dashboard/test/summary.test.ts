@@ -237,6 +237,11 @@ describe('the sentence at the top', () => {
     expect(said({ nas: failed, attic: failed, office: failed }, { withoutCopy: 1 })).toEqual(expected)
   })
 
+  it('does not look for the content of a pin that has no room', () => {
+    const failed = { pins: { pinned: 11, pin_error: 1 } }
+    expect(said({ nas: failed }, { withoutCopy: 1, lacksRoom: true })[1]).toBe('nas cannot get 1 pin')
+  })
+
   it('warns before the first pin if two machines cannot exchange content', () => {
     const ipfsDisconnections = [{ peerIds: [], message: 'the IPFS nodes of nas and attic cannot connect' }]
     expect(said({ nas: { pins: {} }, attic: { pins: {} } }, {}, { ipfsDisconnections })).toEqual([

@@ -221,5 +221,6 @@ export const COPY_COUNTS: Json<CopyCounts> = message('CopyCounts', {
   withoutCopy: integer,
   unreachable: integer,
   onOneDisk: optional(integer),
+  lacksRoom: optional(z.boolean()),
   isExact: z.boolean(),
 })

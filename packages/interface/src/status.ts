@@ -104,6 +104,8 @@ export interface CopyCounts {
    * the members that respond have several nodes, or if there are too many pins to look at.
    */
   readonly onOneDisk?: number | undefined
+  /** True if a pin has no copy because it exceeds a quota or the space of a peer. Otherwise missing. */
+  readonly lacksRoom?: boolean | undefined
   /**
    * False if there were too many pins to look at, or if a member is behind. Then all numbers except `total` may be too
    * low.

@@ -1,8 +1,8 @@
-/** The errors and advice that both adapters give. */
-import { CHECK_THE_CID, IncompleteDagError, IpfsError, isErrorCode, StoppedError } from '@pinset/interface'
+/** The errors that both adapters give. */
+import { IncompleteDagError, IpfsError, isErrorCode, StoppedError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 
-export const NOT_FOUND = `Maybe no IPFS node that can be reached has it. ${CHECK_THE_CID}`
+export const NOT_FOUND = 'Check the CID, and whether a node that has the content is running.'
 
 /** undici has the last three codes for a response that was cut off. */
 const ENDED_CODES = new Set([

@@ -110,7 +110,7 @@ describe('Pins.addMany', () => {
     const node = await openTestNode()
     const [result] = await node.pins.addMany([{ ...toPin(one), origins: ['nonsense'] }], { signal, stallMs: 10 })
     expect(result).toBeInstanceOf(NotArrivedError)
-    expect((result as Error).message).toMatch(/No block of bafk\w+ came for 0.01 s\. Maybe no .*"nonsense"/u)
+    expect((result as Error).message).toMatch(/No block of bafk\w+ came for 0.01 s; .*"nonsense"/u)
   })
 
   it('pins the small pins beside one that does not fit', async ({ signal }) => {

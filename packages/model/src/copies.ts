@@ -127,3 +127,8 @@ export function countStatuses({ byStatus }: Pick<PinCounts, 'byStatus'>, statuse
 function nodeKey({ peerId, ipfsPeerId }: PeerOnNode): string {
   return ipfsPeerId || peerId
 }
+
+/** Whether the pin exceeds a quota, or the space of this peer. */
+export function lacksRoom({ errorCode }: Pick<PinInfo, 'errorCode'>): boolean {
+  return errorCode === 'ERR_QUOTA_EXCEEDED' || errorCode === 'ERR_NO_SPACE'
+}

@@ -20,6 +20,7 @@ import {
   FETCHING_STATUSES,
   inBatches,
   isAllocatedTo,
+  lacksRoom,
   ownedBy,
   UNFINISHED_STATUSES,
   withOwnShards,
@@ -45,7 +46,9 @@ interface OwnCounts {
 }
 
 interface Tally {
-  readonly copies: Record<Exclude<keyof CopyCounts, 'silentPeers' | 'isExact'>, number>
+  readonly copies: Record<Exclude<keyof CopyCounts, 'silentPeers' | 'isExact' | 'lacksRoom'>, number> & {
+    lacksRoom?: true
+  }
   readonly silentPeers: Set<PeerId>
   readonly byPeer: Map<PeerId, PinCounts>
 }
@@ -241,6 +244,7 @@ function addPin(
   if (onlyOn.length > 0) copies.onOneDisk += pins
   if (!isReachable) {
     copies.withoutCopy += pins
+    if (peers.some(lacksRoom)) copies.lacksRoom = true
     if (silent.length === holders.length) copies.unreachable += pins
   }
 

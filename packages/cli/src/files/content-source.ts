@@ -37,7 +37,7 @@ export function runningSource(client: PinsetClient, waitMs: number): ContentSour
   const { signal } = done
   return {
     advice:
-      'Check `pinset status`, and start the peers that have a copy. On a slow network, raise --block-timeout. Then run the command again',
+      'Check `pinset status`, and start the peers that have a copy. While content may be private, only members are asked for it. On a slow network, raise --block-timeout. Then run the command again',
     // Each loss costs a wait.
     maxLosses: 32,
     pins: (filters) => client.pins(filters),
@@ -47,7 +47,7 @@ export function runningSource(client: PinsetClient, waitMs: number): ContentSour
       createBlockReader({
         request: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, signal })),
         requestUnchecked: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, unchecked: true, signal })),
-        unreadable,
+        unreadable: (cid) => new UnreadableError(`the peer could not get block ${cid.toString()}`),
         broken: () => new CommandError('the download broke off; run the command again'),
       }),
     [Symbol.dispose]: () => done.abort(),
@@ -89,7 +89,7 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
     me: async () => ({ owner: '' }),
     reader: () => async (cid) => {
       const block = cid.multihash.code === IDENTITY ? cid.multihash.digest : await store.get(cid)
-      if (block === undefined) throw unreadable(cid)
+      if (block === undefined) throw new UnreadableError(`this disk has no readable copy of block ${cid.toString()}`)
       return block
     },
     [Symbol.dispose]: () => store[Symbol.dispose](),
@@ -106,8 +106,4 @@ function numbered(requests: readonly ExportedRequest[]): ListedRequest[] {
       return toListedRequest({ request, record }, request.name === '' ? 0 : (numbers[at] ?? 0))
     })
   })
-}
-
-function unreadable(cid: CID): Error {
-  return new UnreadableError(`block ${cid.toString()} is missing or damaged`)
 }

@@ -201,7 +201,7 @@ export async function listStored(context: Context, source: StoppedSource): Promi
   if (pins === null) {
     context.note('this disk has no names of pins; reading all blocks to find the files and folders')
     for await (const root of source.roots()) rows.push(rowOf(root))
-    context.note(`found ${countText(rows.length, 'root')}; some may be removed pins, or parts of damaged ones`)
+    context.note(`found ${countText(rows.length, 'root')}; some may be removed pins, or parts of incomplete pins`)
   }
 
   if (!context.json) await context.printTable(STORED_COLUMNS, rows)

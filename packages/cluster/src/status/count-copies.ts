@@ -13,6 +13,7 @@ import {
   FETCHING_STATUSES,
   isAllocatedTo,
   isShard,
+  lacksRoom,
   visibleCidsOf,
 } from '@pinset/model'
 
@@ -77,6 +78,7 @@ export async function summarizeCopies(
       if (!isCounted) counts.incomplete += 1
       if (peers.some(({ status }) => status === 'pin_error')) counts.failed += 1
       if (!isReachable) uncopied.add(cidKey(info.cid))
+      if (!isReachable && peers.some(lacksRoom)) counts.lacksRoom = true
     } else if (allocations.length > 0 && allocations.every(isSilent) && isReachable) {
       // The pin has moved to silent peers, and a former peer still has its copy.
       if (counts.unreachable === 0) continue

@@ -27,7 +27,6 @@ import {
   countStatuses,
   isAllocatedTo,
   isShard,
-  nameOf,
   rootsOfShard,
   UNFINISHED_STATUSES,
   UNPINNING_STATUSES,
@@ -47,6 +46,7 @@ import {
   UNFINISHED,
 } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
+import { withAdvice } from './pin-advice.ts'
 import { withWeakestShard } from './shard-status.ts'
 
 /** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */
@@ -160,7 +160,7 @@ class Listing {
         if (hasStatus(info, statuses) || shards.some((shard) => hasStatus(shard, unfinished))) infos.push(info)
       }
     }
-    return infos.map(withSilentHolders)
+    return infos.map((info) => withAdvice(info, { isLocal }))
   }
 
   async *#pages(): AsyncGenerator<Page> {
@@ -310,21 +310,6 @@ class Listing {
 
 function hasStatus({ peers }: GlobalPinInfo, statuses: StatusFilter['statuses']): boolean {
   return statuses === undefined || peers.some(({ status }) => statuses.includes(status))
-}
-
-/** A node only knows that nobody has sent private content. The likely reason is a member that is off. */
-function withSilentHolders(info: GlobalPinInfo): GlobalPinInfo {
-  const { visibility, bytes, peers, away = [] } = info
-  // A pin with a size has had a complete copy.
-  if (visibility !== 'private' || bytes === undefined || peers.some(({ status }) => status === 'pinned')) return info
-
-  const silent = new Set([...peers.filter(({ status }) => status === 'cluster_error'), ...away].map(nameOf))
-  if (silent.size === 0) return info
-
-  const error = `no peer that responds has this private content; start ${[...silent].join(', ')}, which may have it`
-  const waitsForFirstCopy = ({ errorCode, copy }: PinInfo): boolean =>
-    errorCode === 'ERR_NOT_ARRIVED' && copy?.state !== 'damaged' && copy?.state !== 'missing'
-  return { ...info, peers: peers.map((peer) => (waitsForFirstCopy(peer) ? { ...peer, error } : peer)) }
 }
 
 /** Undefined if the pin is not complete on the member, or if the member may not have known it yet. */

@@ -297,7 +297,7 @@ export class Attempts {
     const { bytes = Infinity } = pin
     const neededBytes = row.neededBytes < bytes ? Math.min(grownBytes, bytes) : grownBytes
 
-    const message = `${DOES_NOT_FIT} ${error.message} \`pinset recover\` tries again at once.`
+    const message = `${DOES_NOT_FIT} ${error.message}`
     return { ...jobs.fail(row, message, error.code), queue: 'found', neededBytes }
   }
 

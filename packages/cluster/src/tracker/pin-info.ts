@@ -1,12 +1,5 @@
 /** Turns what the tracker knows about a CID into its status and the state of its copy. */
-import {
-  CHECK_THE_CID,
-  type CompleteCopy,
-  type Copy,
-  type Pin,
-  type PinErrorCode,
-  type PinProgress,
-} from '@pinset/interface'
+import type { CompleteCopy, Copy, Pin, PinErrorCode, PinProgress } from '@pinset/interface'
 
 import type { PinInfoResponse } from '../rpc/methods.ts'
 import type { Row } from './copy-row.ts'
@@ -39,10 +32,9 @@ export interface StatusContext {
 }
 
 const DAMAGE_TEXTS = {
-  damaged: 'the copy is damaged; this peer gets the damaged blocks from other peers. Check its disk',
+  damaged: 'some blocks of the copy are damaged or lost; this peer gets them from other peers. Check its disk',
   missing: 'the copy is missing on the IPFS node; this peer fetches it again. Check its disk',
 }
-const NO_SOURCE = 'No peer has sent the content yet; if none has it, add the same files again with `pinset add`'
 
 export function describePin(facts: Facts, context: StatusContext): PinInfoResponse {
   const { row, attempt, pin, isWanted, isNew } = facts
@@ -90,7 +82,7 @@ export function withoutCopy(
 
 /** @param searched - see `Attempt`. */
 export function nothingCame(searched: string): string {
-  return `no data has come yet; ${searched === '' ? 'maybe no IPFS node that can be reached has the content' : searched}.`
+  return searched === '' ? 'no data has come yet.' : `no data has come yet; ${searched}.`
 }
 
 function complete({ mode, bytes, checkedMs }: Row): Copy {
@@ -117,10 +109,7 @@ function describeError(
     const isSilent = errorCode === null && Date.now() - sinceMs >= silentMs
     if (attempt.searched !== '' || isSilent) [error, errorCode] = [nothingCame(attempt.searched), 'ERR_NOT_ARRIVED']
   }
-  // If this peer cannot reach the content of a member, that is a more likely reason than a wrong CID.
-  if (errorCode === 'ERR_NOT_ARRIVED') {
-    error = disconnection ?? (damage === 'none' ? `${error} ${CHECK_THE_CID}` : NO_SOURCE)
-  }
-  if (queue !== 'unpin' && damage !== 'none') error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('. ')
+  if (errorCode === 'ERR_NOT_ARRIVED') error = disconnection ?? error
+  if (queue !== 'unpin' && damage !== 'none') error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('; ')
   return { error, ...(errorCode !== null && { errorCode }) }
 }

@@ -288,7 +288,7 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
   const count = Math.max(copies.unfinished, ...waiting.map(({ missing }) => missing))
   const pins = countText(count, 'pin')
   // The machines search for a long time, fail and search again. For a person, this is one state.
-  if (bytes === 0 && copies.withoutCopy > 0) {
+  if (bytes === 0 && copies.withoutCopy > 0 && copies.lacksRoom !== true) {
     const isOne = copies.withoutCopy === 1
     const away = silentNames(members)
     return {

@@ -422,7 +422,7 @@ export const MAX_GARBAGE_LISTED = 1000
 /** The limit for the ids that `IpfsConnector.neighbours` returns. */
 export const MAX_NEIGHBOURS_LISTED = 1000
 
-/** The advice in the error of a pin whose content does not arrive. */
+/** The advice for a public pin without origins, whose content no member has ever had. */
 export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
 
 /** The error of a pin begins with this text if the peer has no space for it. */

@@ -57,7 +57,7 @@ export interface FetchOptions extends AbortOptions {
   readonly onProgress?: (progress: PinProgress) => void
   /**
    * Called with a sentence for people about the search for nodes that have the content. With Kubo, it tells only why
-   * gateways have failed.
+   * origins have failed. An empty text takes the last sentence back.
    */
   readonly onSearch?: (found: string) => void
 }

@@ -125,8 +125,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       shardOf: pin.shardOf,
     }))
     let reportedBlocks = 0
-    const report: CallOptions['onProgress'] = ({ searched, blocks = 0, bytes = 0, ...total }) => {
-      if (searched !== undefined) onSearch?.(searched)
+    let reportedSearch = ''
+    const report: CallOptions['onProgress'] = ({ searched = '', blocks = 0, bytes = 0, ...total }) => {
+      if (searched !== reportedSearch) onSearch?.(searched)
+      reportedSearch = searched
       if (blocks !== reportedBlocks) onProgress?.({ blocks, bytes, ...total })
       reportedBlocks = blocks
     }

@@ -37,7 +37,7 @@ type ReadOptions = BlocksOptions & OpenOptions & Pick<SourceOptions, 'onDamaged'
 
 /** How long the node may look for a block of a path after the gateways have failed. */
 const FALLBACK_MS = 5_000
-const UNREADABLE = new Error('the block is missing or damaged')
+const UNREADABLE = new Error('the node has not sent the block')
 
 /** The base of both adapters. */
 export abstract class NodeContent {
@@ -147,7 +147,7 @@ export abstract class NodeContent {
       const block = cid.toString()
       if (damaged.has(multihashKey(cid.multihash))) {
         return new IpfsError(
-          `Block ${block} is damaged in the IPFS node of this peer. Use another peer, and run \`pinset verify --content\` to repair it.`,
+          `Block ${block} is damaged in the IPFS node of this peer. Use another peer, and check the disk of this peer.`,
         )
       }
       if (offline) return new NotStoredError(`this peer does not store block ${block}; ask a peer that has a copy`)

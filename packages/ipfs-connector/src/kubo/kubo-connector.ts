@@ -288,7 +288,14 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const { cid, mode, name, origins = [] } = pin
     const { pins } = this.#parts
     signal.throwIfAborted()
-    const originErrors = this.#swarm.dialOrigins(origins)
+
+    const originErrors: string[] = []
+    const onFailure = (reason: string): void => {
+      originErrors.push(reason)
+      onSearch?.(originErrors.join('; '))
+    }
+    this.#swarm.dialOrigins(origins, onFailure)
+
     const pinStored = async (as: PinMode): Promise<unknown> =>
       (await this.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
     let before: NamedPin | undefined
@@ -298,8 +305,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         // Each member has the first block of a shard, so this says nothing about its other blocks.
         const isAtMember = sources.length > 0 && pin.shardOf === undefined
         const failures = isAtMember ? [] : await importFromGateways(this.#parts, this.gateways, pin, fetching)
-        if (failures.length > 0) onSearch?.(failures.join('; '))
-        originErrors.push(...failures.map((failure) => `${failure}.`))
+        for (const failure of failures) onFailure(failure)
         return await this.#copies.fetch(pin, fetching)
       },
       isPinned: async () => {

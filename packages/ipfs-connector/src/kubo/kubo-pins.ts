@@ -213,8 +213,8 @@ export class KuboPins {
         sinceMs = performance.now()
         onProgress?.({ blocks, bytes: Bytes })
       } else if (performance.now() - sinceMs > this.#init.stallMs) {
-        const stall = `No block of ${cid.toString()} came for ${this.#init.stallMs / 1000} s.`
-        throw new NotArrivedError([stall, 'Maybe no IPFS node that can be reached has it.', ...originErrors].join(' '))
+        const stall = `No block of ${cid.toString()} came for ${this.#init.stallMs / 1000} s`
+        throw new NotArrivedError(`${[stall, ...originErrors].join('; ')}.`)
       } else {
         await this.#supplyWanted(signal)
       }

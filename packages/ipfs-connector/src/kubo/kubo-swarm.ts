@@ -39,18 +39,16 @@ export class KuboSwarm {
   /**
    * Does not wait for the connections.
    *
-   * @returns a list that receives their errors later.
+   * @param onFailure - called later, for each node that cannot be reached.
    */
-  dialOrigins(origins: readonly MultiaddrText[]): string[] {
-    const errors: string[] = []
+  dialOrigins(origins: readonly MultiaddrText[], onFailure?: (reason: string) => void): void {
     for (const origin of origins.filter((each) => parseGateway(each) === undefined)) {
       if (!this.#dials.has(origin) && this.#dials.size < MAX_DIALS) {
         const dial = this.#connect([origin], {}).finally(() => this.#dials.delete(origin))
         this.#dials.set(origin, dial)
       }
-      this.#dials.get(origin)?.catch((error: unknown) => errors.push(messageOf(error)))
+      this.#dials.get(origin)?.catch((error: unknown) => onFailure?.(messageOf(error).replaceAll(/\s+/gu, ' ')))
     }
-    return errors
   }
 
   /** Kubo cannot ask one node. So it fetches the first blocks, from whichever node has them. */

@@ -375,7 +375,7 @@ export function describeContent(kind: NodeKind): void {
     it('says what to do if no node has the content, or an address is wrong', async () => {
       const nobody = '/ip4/127.0.0.1/tcp/1/p2p/12D3KooWQrX56nG3yLbNk1xxrCc8XcUxgCVXT1GsGGYrRdTt5pCA'
       await expect(fetchPin(impatient, MISSING, { origins: [nobody] })).rejects.toThrow(NotArrivedError)
-      await expect(read(impatient, MISSING)).rejects.toThrow(/name a node that has the content/)
+      await expect(read(impatient, MISSING)).rejects.toThrow(/whether a node that has the content is running/)
       expect(await ipfs.findPins([MISSING])).toEqual([undefined])
       expect(await ipfs.askOrigins([{ cid: MISSING, origins: [nobody] }])).toEqual([false])
     })

@@ -25,7 +25,7 @@ export const builtInNode: NodeKind = {
   isShared: false,
   guardsLostPins: true,
   callsOnDamage: false,
-  damageError: /name a node that has the content/u,
+  damageError: /whether a node that has the content is running/u,
   async start() {
     const nodes = new TestNodes()
     const directory = await nodes.directory()

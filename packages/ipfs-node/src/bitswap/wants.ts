@@ -38,6 +38,8 @@ export class Session {
   searched = ''
   /** The gateways that the pin names, by URL, each with the reason why it has failed. Empty: it has not failed. */
   readonly gateways = new Map<string, string>()
+  /** Why the nodes that the pin names cannot be reached. */
+  readonly dialFailures: string[] = []
   /** Called when a peer says that it has a block. Returns true if the caller fetches the block in another way. */
   takeOver: ((peer: string) => boolean) | undefined
   /** Undefined for a download. `upload`: the blocks have no pin yet, so only members are asked. */
@@ -52,7 +54,7 @@ export class Session {
 
   /** Why no block comes, for people. Empty if no reason is known. */
   get problem(): string {
-    return [...this.gateways.values(), this.searched].filter(Boolean).join('; ')
+    return [...this.gateways.values(), ...this.dialFailures, this.searched].filter(Boolean).join('; ')
   }
 }
 
@@ -85,7 +87,8 @@ export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 
 export type WantsAccess = Pick<Access, 'addUndecided' | 'isMember' | 'mayAskOutsiders'>
 
-const ONLY_MEMBERS = 'the pin is not public, so only members are asked'
+/** This says nothing about the pin: after a start, the node does not know yet which pins are public. */
+const ONLY_MEMBERS = 'only members were asked'
 
 const TICK_MS = 500
 const MAX_PENDING = 256

@@ -190,7 +190,7 @@ export class GarbageCollector {
     const { logger, table } = this.#components
     const [cid] = table.damaged(1)
     if (cid !== undefined && !this.#isPaused) {
-      logger.warn('Unpinned blocks stay while a pin is damaged or incomplete; see `pinset status`', { cid })
+      logger.warn('Unpinned blocks stay while a pin lacks blocks; see the status of this pin', { cid })
     }
     this.#isPaused = cid !== undefined
     return this.#isPaused

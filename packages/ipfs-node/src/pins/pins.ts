@@ -34,7 +34,6 @@ const STALL_MS = 120_000
 const ASK_ORIGINS_MS = 2_000
 const FOUND = new Error('a member has the block')
 const OVERBOOKED = 'Other downloads need the room on the IPFS node. This pin is tried again later.'
-const NOT_FOUND = 'Maybe no IPFS node that can be reached has it'
 
 /** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
@@ -223,12 +222,11 @@ export class Pins {
 
   async #addAlone(pin: PinToAdd, call: Call): Promise<Fetched> {
     const session = new Session(pin.cid, pin.shardOf)
-    const unreachable: string[] = []
     for (const address of pin.origins ?? []) {
       const url = parseGateway(address)?.url
       if (url !== undefined) session.gateways.set(url, '')
       this.#components.origins?.connect(address).catch((err: unknown) => {
-        if (url === undefined) unreachable.push(toError(err).message)
+        if (url === undefined) session.dialFailures.push(toError(err).message)
         else session.gateways.set(url, toError(err).message)
       })
     }
@@ -239,7 +237,7 @@ export class Pins {
       if (cause instanceof NoSpaceError) return cause
       if (!(call.signal.reason instanceof NotArrivedError)) return new IpfsError(message, { cause })
       const nothingCame = `No block of ${pin.cid.toString()} ${call.signal.reason.message}`
-      return new NotArrivedError(`${[nothingCame, session.problem || NOT_FOUND, ...unreachable].join('. ')}.`)
+      return new NotArrivedError(`${[nothingCame, session.problem].filter(Boolean).join('; ')}.`)
     }
   }
 

@@ -57,7 +57,7 @@ export class Origins {
       bitswap.addPeer(id)
       return id.toString()
     } catch (cause) {
-      throw new NodeError(`connect ${id.toString()} failure: ${toError(cause).message}`, { cause })
+      throw new NodeError(`cannot connect to ${text}: ${toError(cause).message}`, { cause })
     }
   }
 }

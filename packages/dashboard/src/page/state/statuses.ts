@@ -31,7 +31,9 @@ export class Statuses {
     if (event.kind !== 'status' || !this.#cids.includes(event.cid.toString())) return
     const { cid, peerId, ...change } = event
     const info = this.all.value.get(cid.toString())
-    if (info === undefined || change.status !== 'pinning') return this.#askSoon()
+    // The error in an event has no advice.
+    const isStuck = change.error !== '' && change.progress === undefined
+    if (info === undefined || change.status !== 'pinning' || isStuck) return this.#askSoon()
     // Progress comes twice a second from each machine.
     const peers = info.peers.map((peer) => (peer.peerId === peerId ? { ...peer, ...change } : peer))
     this.all.value = new Map([...this.all.value, [cid.toString(), { ...info, peers }]])

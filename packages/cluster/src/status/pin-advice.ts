@@ -1,0 +1,48 @@
+/**
+ * Chooses what a person should do about a pin that does not arrive. An IPFS node and its tracker give only a code and
+ * facts, because the cause is often on another member. No advice makes content public.
+ */
+import { CHECK_THE_CID, type GlobalPinInfo, OVER_QUOTA, type PinInfo } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
+
+const ADD_AGAIN = 'add the same files again with `pinset add`'
+
+/**
+ * Adds the advice to the error of each peer.
+ *
+ * @param options.isLocal - the other members were not asked.
+ */
+export function withAdvice(info: GlobalPinInfo, { isLocal }: { readonly isLocal: boolean }): GlobalPinInfo {
+  if (info.peers.every(({ errorCode }) => errorCode === undefined)) return info
+
+  const peers = info.peers.map((peer) => {
+    const advice = chooseAdvice(peer, info, isLocal)
+    return advice === undefined ? peer : { ...peer, error: `${peer.error.replace(/\.$/u, '')}. ${advice}` }
+  })
+  return { ...info, peers }
+}
+
+function chooseAdvice(peer: PinInfo, info: GlobalPinInfo, isLocal: boolean): string | undefined {
+  if (peer.errorCode === 'ERR_NO_SPACE') return '`pinset recover` tries again at once.'
+  if (peer.errorCode !== 'ERR_NOT_ARRIVED') return undefined
+  if (isLocal) return 'The status on all peers says what to do.'
+
+  const { peers, away = [], visibility, origins, bytes } = info
+  const holder = peers.find(({ status, copy }) => status === 'pinned' || copy?.state === 'complete')
+  if (holder !== undefined) return `There is a copy on ${nameOf(holder)}, and this peer keeps trying.`
+  if (peers.some(({ errorCode }) => errorCode === 'ERR_QUOTA_EXCEEDED')) return OVER_QUOTA
+
+  const isLost = peer.copy?.state === 'damaged' || peer.copy?.state === 'missing'
+  // A pin gets its size from a complete copy.
+  const wasStored = isLost || bytes !== undefined
+  const isRestricted = visibility === 'private' || visibility === 'undecided'
+  const silent = new Set([...peers.filter(({ status }) => status === 'cluster_error'), ...away].map(nameOf))
+  if (silent.size > 0 && (wasStored || isRestricted)) {
+    return `No peer that responds has a copy; start ${[...silent].join(', ')}, which may have it.`
+  }
+
+  if (visibility === 'undecided') return 'The pin waits until the peers know whether its content is private.'
+  if (visibility === 'private') return `The pin is private, and no peer has a complete copy; ${ADD_AGAIN}.`
+  if (origins.length > 0 && !isLost) return 'Check that the origins of the pin are running, and have this CID.'
+  return wasStored ? `No peer has a complete copy; ${ADD_AGAIN}.` : CHECK_THE_CID
+}

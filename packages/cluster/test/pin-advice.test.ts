@@ -1,0 +1,26 @@
+import { CHECK_THE_CID, type GlobalPinInfo, OVER_QUOTA, type PinInfo } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
+
+import { withAdvice } from '../src/status/pin-advice.ts'
+
+const WAITING = { status: 'pinning', error: 'no data has come yet.', errorCode: 'ERR_NOT_ARRIVED' } as const
+
+describe('the advice for content that does not arrive', () => {
+  it.each<[Partial<GlobalPinInfo>, Partial<PinInfo>, string]>([
+    [{}, WAITING, CHECK_THE_CID],
+    [{}, { status: 'cluster_error' }, CHECK_THE_CID],
+    [{}, { status: 'pinned' }, 'a copy on nas'],
+    [{}, { status: 'pin_error', errorCode: 'ERR_QUOTA_EXCEEDED' }, OVER_QUOTA],
+    [{ bytes: 1 }, { status: 'cluster_error' }, 'start nas'],
+    [{ bytes: 1 }, WAITING, 'add the same files again'],
+    [{ visibility: 'undecided' }, { status: 'cluster_error' }, 'start nas'],
+    [{ visibility: 'undecided' }, WAITING, 'whether its content is private'],
+    [{ visibility: 'private' }, WAITING, 'The pin is private'],
+  ])('fits the pin %j and the other member %j', (pin, other, advice) => {
+    const info = { origins: [], ...pin, peers: [WAITING, { peerName: 'nas', ...other }] } as GlobalPinInfo
+    const { error = '' } = withAdvice(info, { isLocal: false }).peers[0] ?? {}
+
+    expect(error).toContain(advice)
+    expect(error.replace(advice, '')).not.toMatch(/--origin|--public/u)
+  })
+})
