@@ -4,6 +4,7 @@ import { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { recordCalls } from '../../../test/peers/overrides.ts'
 import { toCommand } from '../../consensus/src/codec/command-codec.ts'
 import { toExtensionRequest } from '../../consensus/src/machine/extension.ts'
 import { REFUSALS } from '../../consensus/src/machine/refusals.ts'
@@ -45,6 +46,34 @@ describe('deny rules', () => {
     await changeDenyRules(consensus, { rules: [`!${RULE}`, ...rules] })
     await expect(changeDenyRules(consensus, { rules: [RULE], remove: true })).rejects.toThrow('no such rule')
     expect(readDenylist(consensus).denies(bad.cid)).toBe(false)
+  })
+
+  it('write only the difference of a list that comes again', async () => {
+    const consensus = await startPeer()
+    const hashes = Array.from({ length: 2000 }, (_, at) => `//${hash('sha256', String(at))}`)
+    const rules = [`${RULE}/a*`, ...hashes, `!${RULE}/a/open`]
+    await changeDenyRules(consensus, { rules })
+
+    const writes = recordCalls(consensus, 'logChange')
+    await changeDenyRules(consensus, { rules })
+    await changeDenyRules(consensus, { rules: [modern('new'), ...rules] })
+    expect(writes.map(([, change]) => change)).toEqual([{ rules: [parseDenyRule(modern('new'))], remove: false }])
+  })
+
+  it('take the order of the last list, also if they are all present', async () => {
+    const consensus = await startPeer()
+    const [folder, file, exception] = [`${RULE}/a*`, `${RULE}/a/b`, `!${RULE}/a/b`]
+    for (const rules of [
+      [folder, exception],
+      [folder],
+      [exception],
+      [exception, folder],
+      [exception],
+      [file, exception],
+    ]) {
+      await changeDenyRules(consensus, { rules })
+      expect(readDenylist(consensus).denies(bad.cid, ['a', 'b']), rules.join()).toBe(rules.at(-1) !== exception)
+    }
   })
 
   it('allow an exception inside of a denied folder', async () => {

@@ -1,6 +1,14 @@
 /** The rules that block content. Only the leader matches pins against them, before the log. */
 import { type Extension, type ExtensionHost, refused } from '@pinset/consensus/internal'
-import { batchDenyRules, DenyRows, type DenyRule, listHashKinds, parseDenyRule, splitDenyLine } from '@pinset/dag'
+import {
+  batchDenyRules,
+  DenyRows,
+  type DenyRule,
+  findNewDenyRules,
+  listHashKinds,
+  parseDenyRule,
+  splitDenyLine,
+} from '@pinset/dag'
 import {
   type AbortOptions,
   type ChangeOutcome,
@@ -83,12 +91,20 @@ export function watchDenylist(
 
 /** See `Cluster.changeDenyRules`. */
 export async function changeDenyRules(
-  consensus: ExtensionHost,
+  consensus: ExtensionHost & Pick<Consensus, 'find'>,
   { rules: texts, remove = false }: DenyChange,
   options?: AbortOptions,
 ): Promise<Written> {
+  let wanted = parseRules(texts)
   let written: Written | undefined
-  for (const rules of batchDenyRules(parseRules(texts))) {
+  if (!remove) {
+    // A peer that is behind may still have a rule that somebody has removed.
+    const { revision } = await consensus.find([], { ...options, consistency: 'linearizable' })
+    wanted = findNewDenyRules(consensus.all(DENY), wanted)
+    written = { revision }
+  }
+
+  for (const rules of batchDenyRules(wanted)) {
     const { outcome, revision } = await consensus.logChange(DENY_EXTENSION, { rules, remove }, options)
     if (outcome.kind === 'done') written = { revision }
     else if (!remove) throw new RefusedError(outcome.reason)

@@ -58,6 +58,23 @@ export function* batchDenyRules(rules: readonly DenyRule[]): Generator<readonly 
   if (batch.length > 0) yield batch
 }
 
+/**
+ * Returns the rules whose addition would change these rows. The last rule about a subject wins. So the rules about one
+ * subject are left out only together, and only if they are its last rules already, in the same order.
+ */
+export function findNewDenyRules(rows: ReadonlyMap<string, string>, rules: readonly DenyRule[]): readonly DenyRule[] {
+  const found: (readonly DenyRule[])[] = []
+  for (const [key, ofRow] of Map.groupBy(rules, ({ row }) => row)) {
+    const present = Map.groupBy(rows.get(key)?.split('\n') ?? [], lineToSubject)
+
+    for (const [subject, added] of Map.groupBy(ofRow, ({ line }) => lineToSubject(line))) {
+      const last = present.get(subject)?.slice(-added.length) ?? []
+      if (added.some(({ line }, at) => line !== last[at])) found.push(added)
+    }
+  }
+  return found.flat()
+}
+
 export function rowKey(kind: string, subject: string): string {
   return `${kind}/${crc32(subject) % ROWS_PER_KIND}`
 }
@@ -70,6 +87,12 @@ export function toSubject(namespace: string, root: CID | string): string {
 /** A domain in lower case, or the CID of a key. */
 export function parseName(name: string): CID | string {
   return parseKeyCid(name) ?? attempt(() => parseCid(name)) ?? name.toLowerCase().replace(/\.$/u, '')
+}
+
+/** A double hash is its own subject. */
+function lineToSubject(line: string): string {
+  const end = line.search(/[=* ]/u)
+  return end === -1 ? line : line.slice(0, end)
 }
 
 function parsePath(text: string): { row: string; id: string } {

@@ -26,8 +26,8 @@ export interface ClusterDenylist {
   /** The rules that this peer has applied. */
   denylist(): Denylist
   /**
-   * Adds or removes deny rules. Many rules need several operations, so repeat the call after an error. Throws the
-   * errors of `logPin` too.
+   * Adds or removes deny rules. Rules that change nothing are not written. Many rules need several operations, so
+   * repeat the call after an error. Throws the errors of `logPin` too.
    *
    * @throws {InvalidRequestError} when a rule is malformed. Nothing has changed.
    * @throws {NotFoundError} when none of the rules to remove exists.
