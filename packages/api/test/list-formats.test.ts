@@ -10,6 +10,9 @@ const A = 'bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4'
 const DATE = '2021-02-03T04:05:06Z'
 const createdMs = Date.parse(DATE)
 const page = (count: number): string => JSON.stringify({ count, results: [{ created: DATE, pin: { cid: A } }] })
+const NAMED = { cid: A, name: 'a', createdMs }
+const FILES = JSON.stringify({ data: { files: [{ name: 'a', cid: A, created_at: DATE }], next_page_token: 'next' } })
+const NFT = { cid: A, created: DATE, type: 'directory', pin: { cid: A, name: 'a' }, files: [{ name: 'b' }] }
 const toMatcher = (each: unknown): unknown => (each instanceof RegExp ? expect.stringMatching(each) : each)
 
 /** The pins and the errors, in order. */
@@ -73,6 +76,45 @@ describe('the formats of lists', () => {
       ],
     ],
     ['wrong JSON', `[\n{"cid":"x"},\n{"cid":"${A}"},\n?,\n{"cid":"${A}"}]`, [/^2: /, { cid: A }, /cut off in line 4/]],
+    [
+      'the pins of Pinata, without deleted ones',
+      JSON.stringify({
+        count: 2,
+        rows: [null, DATE].map((date) => ({
+          id: '1',
+          ipfs_pin_hash: A,
+          date_pinned: DATE,
+          date_unpinned: date,
+          metadata: { name: 'a', keyvalues: null },
+          regions: [{}],
+        })),
+      }),
+      [NAMED, null],
+    ],
+    ['the files of Pinata', FILES + JSON.stringify({ data: { files: [], next_page_token: null } }), [NAMED]],
+    ['a page that names a next page', FILES, [NAMED, /names a next page/]],
+    ['the lines of Storacha', `{"root":"${A}","shards":[]}\n{"root":{"/":"${A}"}}\n`, [{ cid: A }, { cid: A }]],
+    [
+      'a page of Storacha',
+      JSON.stringify({ size: 1, results: [{ root: { '/': A }, insertedAt: DATE }] }),
+      [{ cid: A, createdMs }],
+    ],
+    ['a page of nft.storage', JSON.stringify({ ok: true, value: [NFT] }), [NAMED]],
+    ['a line of nft.storage', JSON.stringify(NFT), [NAMED]],
+    [
+      'a part of the files of Lighthouse',
+      JSON.stringify({ fileList: [{ cid: A, fileName: 'a', createdAt: createdMs }], totalFiles: 2 }),
+      [NAMED, /only 1 of 2 pins/],
+    ],
+    ['CSV with foreign columns', `File Name,ipfs_pin_hash,date_pinned\na,${A},${DATE}\n`, [NAMED]],
+    ['a wrong foreign date', JSON.stringify({ cid: A, created: '2021-99-99' }), [{ cid: A }]],
+    ['a misspelled option', JSON.stringify({ cid: A, visibilty: 'private' }), [/no field "visibilty"/]],
+    [
+      'an option in a foreign pin',
+      JSON.stringify({ cid: A, created: DATE, visibility: 'private' }),
+      [/no field "created"/],
+    ],
+    ['an unknown page', JSON.stringify({ count: 1, things: [{ cid: A }] }), [/no field "count"/]],
     ['a missing page', page(2), [{ cid: A }, /only 1 of 2 pins/]],
     ['a cut-off name', `${A} direct a\n${A} direct b`, [{ name: 'a' }, /cut off: line 2/]],
   ])('reads %s, in chunks of any size', async (_what, text, wanted) => {
@@ -92,6 +134,11 @@ describe('the formats of lists', () => {
         expect((await read(text.slice(0, end))).at(-1)).toBeTypeOf('string')
       }
     }
+  })
+
+  it('limits the fields of a page, which stay in memory', async () => {
+    const fields = Array.from({ length: 200 }, (_, at) => `"rows":[{"cid":"${A}"}],"field${at}":0`)
+    expect((await read(`{${fields.join()}}`)).at(-1)).toContain('too many fields')
   })
 
   it('limits the size of a pin, but not of a document', async () => {

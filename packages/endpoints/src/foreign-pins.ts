@@ -3,6 +3,9 @@
  * no pin.
  */
 import { InvalidRequestError, PIN_LIMITS } from '@pinset/interface'
+import { findForeignKeys, readForeignDate } from '@pinset/model'
+
+import { OPTION_FIELDS, REQUEST_FIELDS } from './formats.ts'
 
 export type PinFields = Readonly<Record<string, unknown>>
 
@@ -10,6 +13,13 @@ const PIN_LS = /^(\w+) (recursive|direct|indirect)(?: (.*))?$/su
 const PIN_REMOTE_LS = /^(\w+)\s+(?:queued|pinning|pinned|failed)(?:\s+(.*))?$/su
 /** `ipfs pin remote ls` escapes backslashes and invisible characters, as Go does. */
 const ESCAPE = /\\(?:\\|u([\da-f]{4})|U(000[\da-f]{5}))/gu
+
+/** Other programs use these keys too. */
+const SHARED_KEYS = new Set(['cid', 'name', 'timestamp', 'metadata'])
+/** These keys show a pin of Pinset or IPFS Cluster. */
+const OPTION_KEYS = [...Object.keys({ ...OPTION_FIELDS, ...REQUEST_FIELDS }), 'max_depth'].filter(
+  (key) => !SHARED_KEYS.has(key),
+)
 
 /** A text in the result is a CID or an address without any options. */
 export function translateText(line: string): PinFields | string | null {
@@ -24,11 +34,41 @@ export function translateText(line: string): PinFields | string | null {
   return translateKubo({ Cid: remote[1], Name })
 }
 
-/** Knows Kubo, the Pinning Service API, and the status of IPFS Cluster. Other JSON stays as it is. */
+/** Returns a pin of Pinset or IPFS Cluster unchanged. The caller refuses its unknown fields, so no option is lost. */
 export function translateJson(json: PinFields, isOrigin: (text: string) => boolean): PinFields | string | null {
   if ('Cid' in json) return translateKubo(json)
   if (typeof json['error'] === 'string') throw new InvalidRequestError(json['error'].slice(0, 200))
-  if (!('pin' in json || 'peer_map' in json)) return json
+
+  const isStatus = 'peer_map' in json || 'requestid' in json || ('pin' in json && !('cid' in json))
+  if (isStatus) return translateStatus(json, isOrigin)
+
+  return isForeign(json) ? translateForeign(json) : json
+}
+
+/** An unknown key alone is not enough, because it may be a misspelled option, such as `visibilty`. */
+function isForeign(json: PinFields): boolean {
+  if (OPTION_KEYS.some((key) => key in json)) return false
+
+  const keys = Object.keys(json).filter((key) => !SHARED_KEYS.has(key))
+  if (keys.length === 0) return false
+
+  return 'id' in json || 'size' in json || Object.values(findForeignKeys(keys)).some((key) => key !== undefined)
+}
+
+function translateForeign(json: PinFields): PinFields | null {
+  // Pinata also lists what its user has deleted.
+  if (json['date_unpinned']) return null
+
+  const keys = findForeignKeys(Object.keys(json))
+  const [cid, ownName, date] = [keys.cid, keys.name, keys.date].map((key) => key && json[key])
+  const innerNames = [json['metadata'], json['pin']].map((inner) => (Object(inner) as PinFields)['name'])
+  const name = [ownName, ...innerNames].find((each) => typeof each === 'string' && each !== '')
+
+  return { cid, name: toPrintable(name), timestamp: readForeignDate(date) }
+}
+
+/** The status of a pin, from the Pinning Service API or from IPFS Cluster. */
+function translateStatus(json: PinFields, isOrigin: (text: string) => boolean): PinFields {
   const { cid, name, meta, metadata = meta, visibility, origins: own } = (json['pin'] ?? json) as PinFields
   const origins = [...new Set([json['delegates'], own].flat())]
     .slice(0, 2 * PIN_LIMITS.maxOrigins)
@@ -51,6 +91,7 @@ export function translateJson(json: PinFields, isOrigin: (text: string) => boole
 
 function translateKubo({ Cid: cid, Name: name, Type: mode = 'recursive' }: PinFields): PinFields | string | null {
   if (typeof mode === 'string' && mode.startsWith('indirect')) return null
+  if (mode === 'mfs') return { cid, name }
   return typeof cid === 'string' && !name && mode === 'recursive' ? cid : { cid, name: toPrintable(name), mode }
 }
 

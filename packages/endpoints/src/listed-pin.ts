@@ -32,7 +32,8 @@ export interface ListOwners {
 export type ListedPath = Omit<ListedPin, 'cid'> & { readonly path: string }
 
 /**
- * @param options - apply to all pins, also to those that have others in their line. Metadata is added.
+ * @param options - apply to all pins, also to those that have others in their line. Metadata is added. The MFS of a
+ *   Kubo is always private, because the caller may not know of its files.
  * @param isOrigin - chooses among the addresses that a pinning service names. Without it, its pins get no origins.
  * @returns a function that reads one line. It returns null if the line needs no pin: the pin has expired, is indirect,
  *   or belongs to a shard.
@@ -64,8 +65,14 @@ export function listedPinReader(
   }
 
   return (line) => {
-    const given = line.startsWith('{') ? translateJson(objectOf(line), isOrigin) : translateText(line)
+    const json = line.startsWith('{') ? objectOf(line) : undefined
+    const given = json === undefined ? translateText(line) : translateJson(json, isOrigin)
     if (given === null) return null
+
+    if (json?.['Type'] === 'mfs') {
+      const request = read(given)
+      return request && { ...request, visibility: 'private' }
+    }
 
     const content = typeof given === 'string' ? given : given['cid']
     const address = typeof content === 'string' && content.includes('/') ? parseContentAddress(content) : undefined

@@ -16,6 +16,7 @@ export * from './connections.ts'
 export * from './members.ts'
 export * from './parsers/cid.ts'
 export * from './parsers/content-address.ts'
+export * from './parsers/foreign-record.ts'
 export * from './parsers/key.ts'
 export * from './parsers/limits.ts'
 export {

@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
 import { isPrivateHost } from '../network/private-hosts.ts'
+import { listKubo } from './kubo.ts'
 import { readPages } from './pinning-service.ts'
 import { Server, type SourceOptions, StatusError } from './server.ts'
 
@@ -125,11 +126,7 @@ async function openKubo(server: Server): Promise<Source | undefined> {
   if (!('Version' in (await server.json('POST /api/v0/version')))) return undefined
   return {
     title: `Kubo at ${server.name}`,
-    async *list() {
-      for (const type of ['recursive', 'direct']) {
-        yield* server.stream(`POST /api/v0/pin/ls?type=${type}&names=true&stream=true`)
-      }
-    },
+    list: () => listKubo(server),
     // Without `offline`, Kubo would search for a missing block, and store it.
     getBlock: (cid) => server.bytes(`POST /api/v0/block/get?arg=${cidText(cid)}&offline=true`, MAX_BLOCK_BYTES),
   }

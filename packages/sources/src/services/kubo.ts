@@ -1,0 +1,43 @@
+/** Reads what a Kubo keeps: its pins, and its MFS. IPFS Desktop and the Web UI put files into the MFS without a pin. */
+import { SourceError } from '@pinset/interface'
+
+import { type Server, StatusError } from './server.ts'
+
+/** The IPFS proxy of a peer with the built-in node has no MFS. */
+const NOT_IMPLEMENTED = 501
+
+/**
+ * Yields lines as from `ipfs pin ls`. Unless the MFS is empty, its root has a line with the type `mfs`.
+ *
+ * @throws {SourceError} when the pins break off. After all pins, when the MFS cannot be read.
+ */
+export async function* listKubo(server: Server): AsyncGenerator<Uint8Array> {
+  const listPins = (type: string): AsyncIterable<Uint8Array> =>
+    server.stream(`POST /api/v0/pin/ls?type=${type}&names=true&stream=true`)
+
+  // A later line gets the visibility of an earlier line with its CID. So a recursive pin of the root stays public, and a
+  // direct pin publishes no file below the root.
+  yield* listPins('recursive')
+  const root = await findMfsRoot(server)
+  if (typeof root === 'string') yield Buffer.from(`${JSON.stringify({ Cid: root, Name: 'mfs', Type: 'mfs' })}\n`)
+  yield* listPins('direct')
+
+  if (root instanceof SourceError) throw root
+}
+
+/** Returns the CID, or why it is not known. Undefined: there are no files. */
+async function findMfsRoot(server: Server): Promise<string | SourceError | undefined> {
+  const toError = (reason: string): SourceError =>
+    new SourceError(
+      `the files in the MFS of ${server.name} are missing, because /api/v0/files/stat ${reason}; allow this path in API.Authorizations or in the proxy, and check that \`ipfs files stat /\` works`,
+    )
+
+  try {
+    const { Hash: cid, Blocks: links } = await server.json('POST /api/v0/files/stat?arg=/&offline=true')
+    if (typeof cid !== 'string') return toError('sends no CID')
+    return links === 0 ? undefined : cid
+  } catch (error) {
+    if (!(error instanceof StatusError)) throw error
+    return error.status === NOT_IMPLEMENTED ? undefined : toError(`responds with the status ${error.status}`)
+  }
+}
