@@ -95,12 +95,12 @@ describe('Backoff', () => {
       vi.advanceTimersByTime(minutes * 60_000)
       return [backoff.isPaused, backoff.problem]
     }
-    backoff.note('down')
+    backoff.noteFailure('down')
     expect(after(0)).toEqual([false, 'down'])
     after(30)
-    backoff.note('down')
+    backoff.noteFailure('down')
     expect(after(4)).toEqual([true, 'down'])
     expect(after(1)).toEqual([false, 'down'])
-    expect(after(55)).toEqual([false, ''])
+    expect(after(55)).toEqual([false, undefined])
   })
 })

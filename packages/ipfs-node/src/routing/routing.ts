@@ -105,7 +105,7 @@ export class Routing {
 
   /** See `IpfsState.routingError`. Undefined without sources, because the operator has turned them off. */
   get error(): string | undefined {
-    if (this.#sources.some(({ backoff }) => backoff.problem === '')) return undefined
+    if (this.#sources.some(({ backoff }) => backoff.problem === undefined)) return undefined
     return this.#sources.map(({ name, backoff }) => `${name}: ${backoff.problem}`).join('; ') || undefined
   }
 
@@ -138,7 +138,7 @@ export class Routing {
   }
 
   async #searchIn(source: Source, cid: CID, wanted: AbortSignal): Promise<Outcome> {
-    if (source.backoff.isPaused) return { results: [], problem: source.backoff.problem }
+    if (source.backoff.isPaused) return { results: [], problem: source.backoff.problem ?? '' }
     const outcome: Outcome = { results: [], problem: '' }
     const { results } = outcome
     const limit = AbortSignal.timeout(TIMEOUT_MS)
@@ -167,10 +167,12 @@ export class Routing {
 
   /** Logs a problem once, not for each search. */
   #noteHealth(source: Source, problem: string): void {
-    if (problem !== '' && source.backoff.problem === '') {
+    if (problem === '') return source.backoff.noteSuccess()
+
+    if (source.backoff.problem === undefined) {
       this.#logger.warn(`${source.name} cannot be asked which nodes have some content`, { problem })
     }
-    source.backoff.note(problem)
+    source.backoff.noteFailure(problem)
   }
 
   async #connect(provider: Provider, { allowsPrivate }: Source, signal: AbortSignal): Promise<Result> {

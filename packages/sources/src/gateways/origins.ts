@@ -18,20 +18,24 @@ export interface GatewayAddress {
   readonly url: string
   /** The name or IP address to dial. It differs from the host of `url` if the multiaddr has an `/sni` part. */
   readonly host: string
+  /** False: the gateway is dialled only with HTTPS, and only at a public address. */
   readonly allowsPrivate: boolean
 }
 
 /**
- * Converts a URL without a path or a password, with the rights of an administrator. Returns any other text unchanged.
+ * Returns the multiaddr of a URL without a path or a password, with the rights of an administrator. Returns any other
+ * text unchanged.
  */
 export function originToMultiaddr(origin: string): string {
   if (origin.length > TEXT_LIMITS.maxAddressCharacters) return origin
 
   const url = /^https?:\/\//iu.test(origin) ? URL.parse(origin) : null
   if (url === null || url.href !== `${url.origin}/`) return origin
+
   const host = url.hostname.replaceAll(/[[\]]/gu, '')
   const [port, protocol] = url.protocol === 'https:' ? [443, 'tls/http'] : [80, 'http']
-  return `/${isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`}/${host}/tcp/${url.port || port}/${protocol}`
+  const family = isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`
+  return `/${family}/${host}/tcp/${url.port || port}/${protocol}`
 }
 
 /** Reads a URL or a multiaddr. Undefined if the origin is no gateway. */
@@ -40,9 +44,14 @@ export function parseGateway(origin: string): GatewayAddress | undefined {
 
   const [, family, host = '', port = '', protocol, name = host] = GATEWAY.exec(originToMultiaddr(origin)) ?? []
   if (protocol === undefined || isIP(host) !== Number(family ?? 0)) return undefined
-  const url = URL.parse(`${protocol === 'http' ? 'http' : 'https'}://${isIP(name) === 6 ? `[${name}]` : name}:${port}`)
+
+  const scheme = protocol === 'http' ? 'http' : 'https'
+  const hostname = isIP(name) === 6 ? `[${name}]` : name
+  const url = URL.parse(`${scheme}://${hostname}:${port}`)
+  if (url === null) return undefined
+
   const allowsPrivate = protocol === 'http' || protocol === 'tls/http' || isPrivateHost(host)
-  return url === null ? undefined : { url: url.origin, host, allowsPrivate }
+  return { url: url.origin, host, allowsPrivate }
 }
 
 /**

@@ -25,6 +25,9 @@ interface VerifiedRecord extends NameRecord {
   readonly expiresNs: number
 }
 
+/** Why sources have given no valid record, as texts for people. */
+type Reasons = Readonly<Record<'invalid' | 'missing' | 'failed', string[]>>
+
 /** From the IPNS specification. */
 export const MAX_RECORD_BYTES = 10 << 10
 /** The API waits for 30 seconds. */
@@ -41,46 +44,63 @@ const FAULTS: Readonly<Record<string, string>> = {
 const OTHER_SOURCES =
   'use a gateway that has the record, as in https://HOST/ipns/NAME, or check the settings ipfs.routing and ipfs.dht'
 
+/** Returns the key under which the DHT stores the record of a name such as `k51…`. */
 export function nameToRoutingKey(name: string): Uint8Array {
   return Buffer.concat([Buffer.from('/ipns/'), parseCid(name).multihash.bytes])
 }
 
-/** Asks all sources side by side. An error tells what each source has said. */
+/**
+ * Asks all sources side by side, and returns the newest valid record. An error tells what each source has said.
+ *
+ * @throws {NotFoundError} when the sources that respond have no record.
+ * @throws {SourceError} when there are only invalid records, or no source responds.
+ */
 export async function findRecord(
   name: string,
   sources: readonly RecordSource[],
   wanted: AbortSignal,
 ): Promise<VerifiedRecord> {
-  const [limit, enough] = [AbortSignal.timeout(TIMEOUT_MS), new AbortController()]
+  const limit = AbortSignal.timeout(TIMEOUT_MS)
+  const enough = new AbortController()
   const signal = AbortSignal.any([wanted, limit, enough.signal])
+
   const valid: VerifiedRecord[] = []
-  const [invalid, missing, failed]: [string[], string[], string[]] = [[], [], []]
+  const reasons: Reasons = { invalid: [], missing: [], failed: [] }
   let grace: NodeJS.Timeout | undefined
+
   const ask = async (source: RecordSource): Promise<void> => {
     const found = await source.find(name, signal).catch((err: unknown) => {
       const reason = limit.aborted ? `no response within ${TIMEOUT_MS / 1000} s` : messageOf(err)
-      failed.push(reason.includes(source.label) ? reason : `${source.label}: ${reason}`)
+      reasons.failed.push(reason.includes(source.label) ? reason : `${source.label}: ${reason}`)
     })
-    if (found?.length === 0) missing.push(`${source.label} has none`)
+    if (found?.length === 0) reasons.missing.push(`${source.label} has none`)
+
     for (const bytes of found ?? []) {
       await verify(name, bytes).then(
         (record) => valid.push(record),
-        (err: Error) => invalid.push(`${source.label} has ${FAULTS[err.name] ?? 'a malformed record'}`),
+        (err: Error) => reasons.invalid.push(`${source.label} has ${FAULTS[err.name] ?? 'a malformed record'}`),
       )
     }
     if (valid.length > 0) grace ??= setTimeout(() => enough.abort(), GRACE_MS)
   }
+
   await Promise.all(sources.map(ask))
   clearTimeout(grace)
   wanted.throwIfAborted()
+
   const best = valid.toSorted(compareRecords).at(-1)
-  if (best !== undefined) return best
+  if (best === undefined) throw reasonsToError(name, reasons)
+  return best
+}
+
+function reasonsToError(name: string, { invalid, missing, failed }: Reasons): Error {
   const details = [...new Set([...invalid, ...missing, ...failed])].toSorted().join('; ') || 'routing is off'
+
   if (invalid.length > 0) {
-    throw new SourceError(`${name} has no valid record (${details}); its owner must publish it again`)
+    return new SourceError(`${name} has no valid record (${details}); its owner must publish it again`)
   }
-  if (missing.length > 0) throw new NotFoundError(`no record of ${name} was found (${details}); ${OTHER_SOURCES}`)
-  throw new SourceError(`nobody can be asked for the record of ${name} (${details}); ${OTHER_SOURCES}`)
+  if (missing.length > 0) return new NotFoundError(`no record of ${name} was found (${details}); ${OTHER_SOURCES}`)
+  return new SourceError(`nobody can be asked for the record of ${name} (${details}); ${OTHER_SOURCES}`)
 }
 
 async function verify(name: string, bytes: Uint8Array): Promise<VerifiedRecord> {
@@ -88,9 +108,11 @@ async function verify(name: string, bytes: Uint8Array): Promise<VerifiedRecord> 
   await pause()
   await ipnsValidator(nameToRoutingKey(name), bytes)
   await pause()
+
   const { value, sequence, validity } = unmarshalIPNSRecord(bytes)
   const expiresMs = Date.parse(validity)
   if (Number.isNaN(expiresMs) || BigInt.asUintN(64, sequence) !== sequence) throw new RangeError('malformed record')
+
   const expiresNs = Number(/\.\d{3}(\d{1,6})/u.exec(validity)?.[1]?.padEnd(6, '0') ?? 0)
   return { name, value, sequence, expiresMs, expiresNs, bytes }
 }

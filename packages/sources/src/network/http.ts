@@ -74,9 +74,9 @@ export interface SourceResponse extends Disposable {
 }
 
 /**
- * Sends a request. Follows no redirect.
+ * Sends a request, and returns the response with any status as soon as its headers have come. Follows no redirect.
  *
- * @throws {SourceError} when there is no response.
+ * @throws {SourceError} when the address is not allowed, or the server cannot be reached or stays silent.
  */
 export async function request(url: URL, options: RequestOptions): Promise<SourceResponse> {
   const { allowsPrivate, retries = 0, signal } = options
@@ -84,9 +84,12 @@ export async function request(url: URL, options: RequestOptions): Promise<Source
   if (!allowsPrivate && (target.protocol !== 'https:' || isPrivateHost(target.hostname))) {
     throw new SourceError(`${url.origin}: ${ONLY_ADMINISTRATORS}`)
   }
+
   for (let attempt = 0; ; attempt += 1) {
     const response = await requestOnce(url, target, options)
-    if (attempt === retries || (response.status !== 429 && response.status !== 503)) return response
+    const isBusy = response.status === 429 || response.status === 503
+    if (!isBusy || attempt === retries) return response
+
     response[Symbol.dispose]()
     const pauseMs = Math.min(retryAfterMs(response, 1000 * 2 ** attempt), MAX_PAUSE_MS)
     options.onPause?.(pauseMs)

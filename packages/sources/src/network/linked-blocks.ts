@@ -12,7 +12,7 @@ export class WrongBlockError extends Error {}
  * Yields each block of a DAG once, with a checked hash, and ends when the DAG is complete. Skips blocks that no earlier
  * block links to.
  *
- * @throws {WrongBlockError}
+ * @throws {WrongBlockError} when a block of the DAG does not match its CID.
  * @throws {Error} when `blocks` ends before the DAG is complete.
  */
 export async function* linkedBlocks(root: CID, blocks: AsyncIterable<Block>): AsyncGenerator<Block> {
@@ -25,6 +25,7 @@ export async function* linkedBlocks(root: CID, blocks: AsyncIterable<Block>): As
       expected.set(key, [...(expected.get(key) ?? []), cid])
     }
   }
+
   expect(root.multihash.code === IDENTITY ? storedLinks(root, root.multihash.digest) : [root])
   let skippedBytes = 0
   for await (const { cid: sent, bytes } of blocks) {
@@ -32,14 +33,17 @@ export async function* linkedBlocks(root: CID, blocks: AsyncIterable<Block>): As
     const cids = expected.get(key) ?? []
     expected.delete(key)
     skippedBytes = cids.length === 0 ? skippedBytes + sent.bytes.length + bytes.length : 0
+
     for (const cid of cids) {
       if (!isBlockOf(cid, bytes)) throw new WrongBlockError(`the block ${cid.toString()} does not match its hash`)
       expect(storedLinks(cid, bytes))
       yield { cid, bytes }
     }
+
     if (expected.size === 0 || skippedBytes > MAX_SKIPPED_BYTES) break
   }
 
+  // A sender may leave out empty blocks.
   for (const cid of [...expected.values()].flat()) {
     const bytes = findEmptyBlock(cid)
     if (bytes === undefined) throw new Error(`the block ${cid.toString()} is missing`)

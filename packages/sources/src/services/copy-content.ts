@@ -7,46 +7,26 @@
  *
  * The peer passes shards on to other members, and also the pins with a replication factor for which it has no room.
  */
-import {
-  carHeader,
-  carSection,
-  cidOf,
-  CidSet,
-  type DagSpaceComponents,
-  findDagRefusal,
-  findEmptyBlock,
-  IDENTITY,
-  isBlockOf,
-  storedLinks,
-  sumDeclaredBytes,
-} from '@pinset/dag'
+import { carHeader, carSection, cidOf, type DagSpaceComponents, findDagRefusal, IDENTITY } from '@pinset/dag'
 import {
   type HasOptions,
   type IpfsStorage,
   MAX_CIDS_ASKED,
-  messageOf,
   NoSpaceError,
   type Pin,
   type PinOptions,
-  QuotaExceededError,
-  SourceError,
 } from '@pinset/interface'
 import { cidKey, spaceOf } from '@pinset/model'
-import { joinSmall, waitBriefly } from '@pinset/resources'
+import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { Source } from './open-source.ts'
-import { StatusError } from './server.ts'
 import { sumStoredBytes } from './stored-bytes.ts'
+import { type BlockSource, type CopyProgress, type PinToCopy, readChecked, type Sink, Walk } from './walk.ts'
 
-const PARALLEL_READS = 8
-const UPLOAD_BYTES = 8 << 20
-const MAX_WAITING_BLOCKS = 1_000_000
 /** The API ends a silent upload. So an upload that waits for its source sends the empty block this often. */
 const KEEP_ALIVE_MS = 5_000
 const STORED_ANYWHERE = { blocks: true, members: true }
-
-export type PinToCopy = Pick<Pin, 'cid' | 'mode'>
 
 /** The cluster that gets the content. Each list has at most `MAX_CIDS_ASKED` CIDs. */
 export interface Destination {
@@ -67,20 +47,10 @@ interface Route {
   readonly expectedBytes: number
 }
 
-export interface CopyProgress {
-  /** The pins that are done, with those that needed nothing or have failed. */
-  pins: number
-  bytes: number
-  /** For each pin that does not fit, or that the source has not sent: the reason, by the text of its CID. */
-  readonly failures: Map<string, string>
-}
-
 export interface ContentSource extends Pick<Source, 'title' | 'getBlock'> {
   /** The source is an old disk of this cluster. No other source is asked for the lists of shards. */
   readonly hasShardLists?: boolean
 }
-
-type BlockSource = Required<Pick<Source, 'title' | 'getBlock'>>
 
 interface Copy {
   readonly source: BlockSource
@@ -90,22 +60,11 @@ interface Copy {
   readonly onProgress: (progress: Readonly<CopyProgress>) => void
 }
 
-/** Where a walk puts its blocks. */
-interface Sink {
-  has(cids: readonly CID[]): Promise<readonly boolean[]>
-  /** @param car - the first chunk is the header. */
-  store(car: readonly Uint8Array[]): Promise<unknown>
-}
-
-interface Wanted {
-  readonly cid: CID
-  readonly pin: PinToCopy
-}
-
 /**
  * Copies the pins of which no peer has a verified copy. Of an incomplete pin, it copies all that the source has. Does
  * nothing for a source without `getBlock`.
  *
+ * @returns the totals, and the reason for each pin that has failed. Such a pin stops no other.
  * @throws {SourceError} when the source stops responding, or refuses the token. Errors of the destination pass
  *   unchanged.
  */
@@ -121,23 +80,30 @@ export async function copyContent(
   const copy = { source: { title, getBlock }, hasShardLists, destination, progress, onProgress }
   while (progress.pins < pins.length) {
     const batch = pins.slice(progress.pins, progress.pins + MAX_CIDS_ASKED)
-    const lacking = await findLacking(batch, destination)
-    const shardsOf = ({ cid, mode }: PinToCopy): readonly CID[] =>
-      mode === 'recursive' ? (lacking.get(cidKey(cid)) ?? []) : []
-    const whole = batch.filter((pin) => lacking.has(cidKey(pin.cid)) && shardsOf(pin).length === 0)
-    const tooLarge = whole.length === 0 ? [] : await copyFitting(copy.source, whole, destination, progress, onProgress)
-    const wanted = whole.filter((pin) => !tooLarge.includes(pin))
-    const cids = wanted.map(({ cid }) => cid)
-    if (cids.length > 0) await destination.retry(cids, { dryRun: false })
-    await checkKept(wanted, destination, progress)
-
-    for (const pin of batch) {
-      const shards = shardsOf(pin)
-      if (shards.length > 0 || tooLarge.includes(pin)) await passOn(copy, pin.cid, shards)
-    }
+    await copyBatch(copy, batch)
     progress.pins += batch.length
   }
   return progress
+}
+
+async function copyBatch(copy: Copy, batch: readonly PinToCopy[]): Promise<void> {
+  const { destination, progress } = copy
+  const lacking = await findLacking(batch, destination)
+  const shardsOf = ({ cid, mode }: PinToCopy): readonly CID[] =>
+    mode === 'recursive' ? (lacking.get(cidKey(cid)) ?? []) : []
+
+  const whole = batch.filter((pin) => lacking.has(cidKey(pin.cid)) && shardsOf(pin).length === 0)
+  const tooLarge = whole.length === 0 ? [] : await copyFitting(copy, whole)
+
+  const wanted = whole.filter((pin) => !tooLarge.includes(pin))
+  const cids = wanted.map(({ cid }) => cid)
+  if (cids.length > 0) await destination.retry(cids, { dryRun: false })
+  await checkKept(wanted, destination, progress)
+
+  for (const pin of batch) {
+    const shards = shardsOf(pin)
+    if (shards.length > 0 || tooLarge.includes(pin)) await passOn(copy, pin.cid, shards)
+  }
 }
 
 /** The pins without a copy, by `cidKey`, each with its shards without a copy. */
@@ -173,15 +139,11 @@ async function findLacking(
  *
  * @returns the pins that do not fit, and that other members may keep.
  */
-async function copyFitting(
-  source: BlockSource,
-  pins: readonly PinToCopy[],
-  destination: Destination,
-  progress: CopyProgress,
-  onProgress: (progress: Readonly<CopyProgress>) => void,
-): Promise<readonly PinToCopy[]> {
+async function copyFitting(copy: Copy, pins: readonly PinToCopy[]): Promise<readonly PinToCopy[]> {
+  const { source, destination, progress, onProgress } = copy
   const storage = await destination.storage()
   const bytesBefore = progress.bytes
+
   const together = new Walk(source, destination, progress, pins, storage && spaceOf(storage).roomBytes)
   while (await together.step()) onProgress(progress)
 
@@ -193,6 +155,7 @@ async function copyFitting(
       has: (cids) => destination.has(cids),
       read: (cid) => readChecked(source, cid, pin.cid),
     }
+
     const refusal = await findDagRefusal(node, pin.cid)
     if (refusal === undefined) {
       const alone = new Walk(source, destination, progress, [pin])
@@ -292,6 +255,7 @@ async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
     if (error instanceof NoSpaceError) return error.message
     throw error
   }
+
   await step
   progress.bytes = own.bytes
   return own.failures.get(cid.toString()) ?? (await findLoss(copy, cid))
@@ -322,12 +286,6 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   return { pin, expectedBytes: Math.max(0, (bytes ?? declaredBytes) - storedBytes) }
 }
 
-/** Undefined if the source lacks the block, or sends wrong bytes. */
-async function readChecked(source: BlockSource, cid: CID, pin: CID): Promise<Uint8Array | undefined> {
-  const bytes = await source.getBlock(cid, pin).catch(catchFailureOfPin)
-  return bytes instanceof Error || !isBlockOf(cid, bytes) ? undefined : bytes
-}
-
 /** Like `checkKept`, for a DAG on several members. Reads only the blocks above the parts that a member has whole. */
 async function findLoss({ source, destination }: Copy, root: CID): Promise<string | undefined> {
   let isLost = false
@@ -346,112 +304,4 @@ async function findLoss({ source, destination }: Copy, root: CID): Promise<strin
     if (isLost) return `the peers lack blocks of ${root.toString()} after the copy; check their free space`
   }
   return failures.get(root.toString())
-}
-
-/** Walks the DAGs of some pins together, depth first. */
-class Walk {
-  /** The pins that declare more than the other pins have left of the room. Nothing of them is copied. */
-  readonly postponed: PinToCopy[] = []
-  /** The sum of the sizes in the first blocks of the pins. */
-  declaredBytes = 0
-  readonly #source: BlockSource
-  readonly #destination: Sink
-  readonly #progress: CopyProgress
-  readonly #waiting: Wanted[]
-  readonly #linked = new CidSet()
-  /** The blocks that are read next. The peer lacks a part of their DAGs. */
-  #missing: Wanted[] = []
-  #roomBytes: number
-
-  constructor(
-    source: BlockSource,
-    destination: Sink,
-    progress: CopyProgress,
-    pins: readonly PinToCopy[],
-    roomBytes = Infinity,
-  ) {
-    this.#roomBytes = roomBytes
-    this.#source = source
-    this.#destination = destination
-    this.#progress = progress
-    this.#waiting = pins.map((pin) => ({ cid: pin.cid, pin }))
-  }
-
-  /**
-   * Copies the blocks of one upload.
-   *
-   * @returns false if nothing was left.
-   */
-  async step(): Promise<boolean> {
-    if (this.#missing.length === 0) {
-      const next = this.#waiting.splice(-MAX_CIDS_ASKED)
-      if (next.length === 0) return false
-      const areStored = await this.#destination.has(next.map(({ cid }) => cid))
-      this.#missing = next.filter((_, at) => areStored[at] !== true)
-    }
-    const sections: Uint8Array[] = []
-    const endBytes = this.#progress.bytes + UPLOAD_BYTES
-    const readSome = async (): Promise<void> => {
-      while (this.#missing.length > 0 && this.#progress.bytes < endBytes) {
-        sections.push(...(await this.#read(this.#missing.pop() as Wanted)))
-      }
-    }
-    const results = await Promise.allSettled(Array.from({ length: PARALLEL_READS }, readSome))
-    if (sections.length > 0) await this.#destination.store([carHeader([]), ...joinSmall(sections)])
-    for (const result of results) {
-      if (result.status === 'rejected') throw result.reason
-    }
-    if (this.#waiting.length > MAX_WAITING_BLOCKS) {
-      throw new SourceError(
-        `${this.#source.title} has a pin with too many links; fetch it with \`pinset pin add --origin\` instead`,
-      )
-    }
-    return true
-  }
-
-  /** @returns the CAR section of the block. Empty if the source lacks the block, or its CID contains it. */
-  async #read({ cid, pin }: Wanted): Promise<readonly Uint8Array[]> {
-    const { title, getBlock } = this.#source
-    const isInline = cid.multihash.code === IDENTITY
-    const known = isInline ? cid.multihash.digest : findEmptyBlock(cid)
-    const bytes = known ?? (await getBlock(cid, pin.cid).catch(catchFailureOfPin))
-    try {
-      if (bytes instanceof Error) throw bytes
-      if (!isInline && !isBlockOf(cid, bytes)) {
-        throw new Error(
-          `${title} ${bytes.length === 0 ? 'does not have' : 'has sent wrong bytes for'} the block ${cid.toString()}`,
-        )
-      }
-      if (cid === pin.cid && !this.#reserve(pin, bytes)) return []
-
-      const links = pin.mode === 'recursive' ? storedLinks(cid, bytes) : []
-      for (const link of links.toReversed()) {
-        if (this.#linked.add(link)) this.#waiting.push({ cid: link, pin })
-      }
-    } catch (error) {
-      this.#progress.failures.set(pin.cid.toString(), messageOf(error))
-      return []
-    }
-    this.#progress.bytes += bytes.length
-    return isInline ? [] : carSection({ cid, bytes })
-  }
-
-  /** @returns false if the pin is postponed. */
-  #reserve(pin: PinToCopy, root: Uint8Array): boolean {
-    if (pin.mode === 'direct') return true
-
-    const bytes = sumDeclaredBytes(pin.cid, root)
-    this.declaredBytes += bytes
-    const fits = bytes <= this.#roomBytes
-    if (fits) this.#roomBytes -= bytes
-    else this.postponed.push(pin)
-    return fits
-  }
-}
-
-/** Kubo has the status 500 for a missing block. Pinset sends no bytes. Any other error but a quota ends the copy. */
-function catchFailureOfPin(error: unknown): Uint8Array | Error {
-  if (error instanceof QuotaExceededError) return error
-  if (error instanceof StatusError && [400, 404, 410, 500].includes(error.status)) return new Uint8Array()
-  throw error
 }

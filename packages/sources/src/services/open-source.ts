@@ -17,7 +17,7 @@ export interface Source {
   /**
    * Reads the pins from their beginning, in a format of `readList`.
    *
-   * @throws {SourceError} also when the list breaks off.
+   * @throws {SourceError} when the source refuses the request, or the list is incomplete. The readable pins come first.
    */
   readonly list: () => AsyncIterable<Uint8Array>
   /**
@@ -29,9 +29,11 @@ export interface Source {
   /** IPFS nodes that have the content of all pins. */
   readonly origins?: readonly string[]
   /**
-   * Reads a block of a pin through the API of the source. Does not check its hash.
+   * Returns a block of a pin, through the API of the source. Does not check its hash. A Pinset sends no bytes for a
+   * block that it lacks.
    *
-   * @throws {SourceError}
+   * @throws {SourceError} when the source cannot be reached, or responds with an error, as a Kubo does for a missing
+   *   block.
    */
   readonly getBlock?: (cid: CID, pin: CID) => Promise<Uint8Array>
 }
@@ -50,10 +52,15 @@ const MAX_PEERS_BYTES = 4 << 20
  */
 export async function openSource(url: string, options: SourceOptions): Promise<Source> {
   const server = new Server(url, options)
+  // Only the URL of a file has a query.
+  const kinds = server.url.search === '' ? [openCluster, openPinningService, openKubo, openFile] : [openFile]
+
   const failures: StatusError[] = []
-  for (const open of server.url.search === '' ? [openCluster, openPinningService, openKubo, openFile] : [openFile]) {
+  for (const open of kinds) {
     // The start page of an API may need no token, and is no list.
-    if (open === openFile && (server.url.pathname === '/' || failures.some(({ status }) => status === 401))) break
+    const mayBeStartPage = server.url.pathname === '/' || failures.some(({ status }) => status === 401)
+    if (open === openFile && mayBeStartPage) break
+
     try {
       const source = await open(server)
       if (source !== undefined) return source
@@ -62,7 +69,13 @@ export async function openSource(url: string, options: SourceOptions): Promise<S
       failures.push(error)
     }
   }
-  throw (
+
+  throw chooseFailure(server, failures)
+}
+
+/** A refused token, a redirect or an error of the server says more than an unknown path. */
+function chooseFailure(server: Server, failures: readonly StatusError[]): SourceError {
+  return (
     failures.find(({ isDenied }) => isDenied) ??
     failures.findLast(({ status }) => status < 400 || (status >= 500 && status !== 501)) ??
     new SourceError(
@@ -74,14 +87,16 @@ export async function openSource(url: string, options: SourceOptions): Promise<S
 async function openCluster(server: Server): Promise<Source | undefined> {
   const { rpc_protocol_version: protocol } = await server.json('GET /id')
   if (typeof protocol !== 'string') return undefined
-  if (!protocol.includes('pinset')) {
-    const origins = await findClusterNodes(server)
-    return {
-      title: `IPFS Cluster at ${server.name}`,
-      origins,
-      list: () => server.stream('GET /allocations?filter=all'),
-    }
+  if (protocol.includes('pinset')) return createPinsetSource(server)
+
+  return {
+    title: `IPFS Cluster at ${server.name}`,
+    origins: await findClusterNodes(server),
+    list: () => server.stream('GET /allocations?filter=all'),
   }
+}
+
+function createPinsetSource(server: Server): Source {
   return {
     title: `Pinset at ${server.name}`,
     // A peer that is behind must not send an older list than the last one.
@@ -106,10 +121,12 @@ async function findClusterNodes(server: Server): Promise<readonly string[]> {
     if (host === undefined) return false
     return isLoopback(host) ? isLoopback(hostname) : isPrivateHost(hostname) || !isPrivateHost(host)
   }
+
   type Peer = { readonly ipfs: { readonly addresses: readonly unknown[] } }
   // Before version 1.0, the response is one array.
   const lines = (await server.bytes('GET /peers', MAX_PEERS_BYTES)).toString().split('\n', PIN_LIMITS.maxOrigins)
   const peers = lines.flatMap((line) => attempt(() => JSON.parse(line) as Peer | Peer[]) ?? [])
+
   const share = Math.max(1, Math.floor(PIN_LIMITS.maxOrigins / peers.length))
   const addresses = peers.flatMap((peer) => attempt(() => peer.ipfs.addresses.filter(isUsable).slice(-share)) ?? [])
   return addresses.sort().slice(0, PIN_LIMITS.maxOrigins)
@@ -117,13 +134,14 @@ async function findClusterNodes(server: Server): Promise<readonly string[]> {
 
 async function openPinningService(server: Server): Promise<Source | undefined> {
   const { count } = await server.json('GET /pins?limit=1')
-  return typeof count === 'number'
-    ? { title: `the pinning service at ${server.name}`, list: () => readPages(server) }
-    : undefined
+  if (typeof count !== 'number') return undefined
+
+  return { title: `the pinning service at ${server.name}`, list: () => readPages(server) }
 }
 
 async function openKubo(server: Server): Promise<Source | undefined> {
   if (!('Version' in (await server.json('POST /api/v0/version')))) return undefined
+
   return {
     title: `Kubo at ${server.name}`,
     list: () => listKubo(server),
@@ -139,5 +157,6 @@ async function openFile(server: Server): Promise<Source | undefined> {
     if (isWebPage) return undefined
     break
   }
+
   return { title: `the list at ${server.name}`, list }
 }

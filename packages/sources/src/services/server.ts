@@ -57,6 +57,7 @@ export class Server {
         `${JSON.stringify(address.slice(0, 200))} is not a URL such as http://127.0.0.1:5001`,
       )
     }
+
     this.url = url
     this.name = `${url.origin}${url.pathname.replace(/\/+$/u, '')}`
     this.#options = options
@@ -64,28 +65,30 @@ export class Server {
   }
 
   /**
-   * A short body.
+   * Returns a short body as a whole.
    *
    * @param call - a method and a path below the API, such as `GET /id`.
-   * @throws {SourceError}
+   * @throws {SourceError} as `stream` does.
    */
   async bytes(call: string, maxBytes = SHORT.maxBytes): Promise<Buffer> {
     const read = async (): Promise<Buffer> =>
       Buffer.concat(await Array.fromAsync(this.stream(call, { ...SHORT, maxBytes })))
+
     // A server may close a kept connection at any moment, and one request must not end a long copy.
     return await read().catch((error: Error) => (error instanceof StatusError ? Promise.reject(error) : read()))
   }
 
-  /** An empty object if the body is not JSON. */
+  /** Like `bytes`, but returns the fields of the JSON. A body that is not JSON has no fields. */
   async json(call: string, maxBytes?: number): Promise<Readonly<Record<string, unknown>>> {
     const text = (await this.bytes(call, maxBytes)).toString()
     return Object(attempt<unknown>(() => JSON.parse(text))) as Record<string, unknown>
   }
 
   /**
-   * A long body. A call without a path reads the URL itself.
+   * Yields a long body. A call without a path reads the URL itself.
    *
-   * @throws {SourceError}
+   * @throws {StatusError} when the status is 300 or higher.
+   * @throws {SourceError} when the server cannot be reached, or the body is too long, too slow or cut off.
    */
   async *stream(call: string, limits = LIST): AsyncGenerator<Uint8Array> {
     const { maxBytes, timeoutMs } = limits
@@ -93,8 +96,10 @@ export class Server {
     const url = path === undefined ? this.url : new URL(this.name.replace(/\/(?:api\/v0|pins)$/u, '') + path)
     const { signal, onPause } = this.#options
     const init = { method, headers: this.#headers, allowsPrivate: true, maxBytes, retries: RETRIES, onPause, signal }
+
     using response = await request(url, init)
     if (response.status >= 300) throw new StatusError(response.status, `${this.name} ${this.#explain(response)}`)
+
     const endMs = performance.now() + timeoutMs
     for await (const chunk of response.body) {
       if (performance.now() > endMs) {
@@ -102,6 +107,7 @@ export class Server {
       }
       yield chunk
     }
+
     const hasEnd =
       response.status === 204 || 'content-length' in response.headers || 'transfer-encoding' in response.headers
     if (limits === LIST && !hasEnd) {
@@ -120,6 +126,7 @@ export class Server {
         ? `refuses the token (status ${status}); check that it is valid there, and may read pins. For a password, write NAME:PASSWORD`
         : `needs a token (status ${status}); write it into a file, and use --token-file`
     }
+
     const target = URL.parse(headers.location ?? '', this.name)?.href.split('?')[0] ?? ''
     if (status < 400) {
       return `redirects to ${hideSecrets(target, this.url.href, this.#options.token)}; give the exact URL of the API or the list`
@@ -129,12 +136,13 @@ export class Server {
 }
 
 /**
- * Removes the token, the query of the URL, and control characters from a message. A source may repeat them, and a
+ * Returns a message without the token, the query of the URL, and control characters. A source may repeat them, and a
  * message may quote a part of that.
  */
 export function hideSecrets(message: string, url: string, token = ''): string {
   const secrets = [token, Buffer.from(token.replace(/^basic:/u, '')).toString('base64'), URL.parse(url)?.search].join()
   const password = token.split(':').at(-1)
+
   const text = (password ? message.replaceAll(password, '…') : message).replaceAll(/\p{Cc}/gu, ' ')
   return text.replaceAll(/[\w+-]{8,}/gu, (word) => (secrets.includes(word) ? '…' : word))
 }
