@@ -13,9 +13,10 @@ import {
   QuotaExceededError,
 } from '@pinset/interface'
 import { listPublicRoots } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 
 import { RETRY } from '../rpc/methods.ts'
-import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-row.ts'
+import { FETCH_QUEUES, type FetchQueue, type Queue, type Row, type RowChange } from './copy-row.ts'
 import { beganIn, type Job, type JobContext } from './jobs.ts'
 import { type Attempt, nothingCame } from './pin-info.ts'
 import type { Fetch } from './quota-guard.ts'
@@ -44,6 +45,9 @@ const GROWTH = 1.1
 const GROWTH_BYTES = 1e6
 const MEASURE_MS = 2_000
 
+/** A row in these queues has not searched in vain, and is not complete. */
+const HOPEFUL_QUEUES: readonly (Queue | null)[] = ['new', 'ask', 'found', 'first-search', 'arriving']
+
 const GIVE_WAY = new Error('others wait for this slot')
 const CHANGED = new Error('the pinset has changed')
 const PAUSED = new Error('the attempts are paused')
@@ -55,6 +59,8 @@ export class Attempts {
   readonly #running = new Map<string, Running>()
   /** The keys of the rows of `ignoreDeclaredSize`. */
   readonly #insisted = new Set<string>()
+  /** By `originsId`: when a pin with these origins last got data from outside, as in `performance.now()`. */
+  readonly #deliveredMs = new LRUCache<number, number>({ max: 4096 })
   #pauses = 0
 
   constructor(context: JobContext) {
@@ -64,6 +70,23 @@ export class Attempts {
   /** The running attempts, by the keys of their rows. */
   get running(): ReadonlyMap<string, Attempt> {
     return this.#running
+  }
+
+  /**
+   * Whether this peer is getting a pin from outside of the cluster. Within `silentMs`, its work must have begun, or
+   * data must have come. While the pin waits for a slot, the data of other pins with the same origins counts.
+   */
+  isAdvancing(row: Row): boolean {
+    const { settings, watch } = this.#context
+    if (watch.error !== null || row.source !== '') return false
+
+    const isRecent = (timeMs = -Infinity): boolean => performance.now() - timeMs < settings.silentMs
+    const attempt = this.#running.get(row.key)
+    const isHopeful = row.errorCode === null && HOPEFUL_QUEUES.includes(row.queue)
+    if (attempt !== undefined) return isRecent(attempt.lastDataMs) && (isHopeful || attempt.progress !== undefined)
+
+    const isNew = Math.abs(Date.now() - row.changedMs) < settings.silentMs
+    return isHopeful && (isNew || isRecent(this.#deliveredMs.get(row.originsId)))
   }
 
   /**
@@ -226,6 +249,7 @@ export class Attempts {
     const onProgress = (progress: PinProgress): void => {
       attempt.progress = progress
       attempt.lastDataMs = performance.now()
+      if (progress.bytes > 0) this.#noteDelivery(row)
       // An IPFS node may count the first block before it has come.
       if (search !== 'unknown' && (progress.bytes > 0 || progress.blocks > 1)) {
         search = 'unknown'
@@ -252,7 +276,13 @@ export class Attempts {
     })
     if (result instanceof NoSpaceError || !(result instanceof Error)) this.#insisted.delete(row.key)
     if (result === undefined || result instanceof Error) throw result ?? new Error('the IPFS node has sent no result')
+
+    this.#noteDelivery(row)
     return result
+  }
+
+  #noteDelivery({ originsId, source }: Row): void {
+    if (originsId !== 0 && source === '') this.#deliveredMs.set(originsId, performance.now())
   }
 
   /** See `FetchedPin.shardOf`. A shard that another member has whole needs no origin, like any other pin. */

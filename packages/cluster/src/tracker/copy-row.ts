@@ -10,7 +10,7 @@ export type FetchQueue = (typeof FETCH_QUEUES)[number]
  * What has to happen next with a CID.
  *
  * - `new`: pin it, if the node stores it.
- * - `ask`: ask the members whether they have it.
+ * - `ask`: ask the members whether they have it. First wait while another holder fetches it from a gateway.
  * - `batch`: fetch it from a member, together with other pins.
  * - `found`: fetch it alone, from a member or an origin.
  * - `first-search`, `silent`: search for it everywhere. The first search is brief, and is left out if no outsider can be

@@ -23,6 +23,7 @@ import type { Row } from './copy-row.ts'
 import { CopyTable, rowKey } from './copy-table.ts'
 import { countDamage, countQueuedBytes, countRows, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
+import { handleWaitingHolders } from './first-holder.ts'
 import { askForCopies, beganIn, Jobs } from './jobs.ts'
 import { describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
@@ -103,6 +104,7 @@ export class PinTracker implements Startable {
     await table.open()
     this.#unsubscribe.push(
       sources.handleRequests(),
+      handleWaitingHolders(this.#parts),
       watch.onCheck(() => this.#steps.wake()),
       watch.onChange(() => {
         this.#parts.changed.addAll()

@@ -17,6 +17,7 @@ import * as z from 'zod'
 import { SIZES, SMALL_PIN_BYTES, splitList } from '../rpc/methods.ts'
 import type { Attempts } from './attempts.ts'
 import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
+import { needsGateway } from './first-holder.ts'
 import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
 import { nothingCame } from './pin-info.ts'
 
@@ -272,7 +273,7 @@ export class Sources {
       { signal },
     )
     const batch = rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
-    const withOrigins = batch.flatMap(({ pin }) => (asksOrigins && pin.origins.length > 0 ? pin : []))
+    const withOrigins = batch.flatMap((job) => (asksOrigins && this.#isWorthAskingOrigins(job) ? job.pin : []))
     const cids = batch.map(({ pin }) => pin.cid)
     const [{ sources, isCertain }, areAtOrigins] = await Promise.all([
       this.#askMembers(others, cids, signal),
@@ -292,6 +293,11 @@ export class Sources {
     const withSource = batch.flatMap(({ row }, at) => (found[at] === undefined ? [] : row))
     attempts.interrupt(withSource.map(({ key }) => ({ key, queue: 'found' })))
     return withSource
+  }
+
+  /** A question costs a gateway as many requests as the fetch, which is about to come. */
+  #isWorthAskingOrigins({ row, pin }: Job): boolean {
+    return pin.origins.length > 0 && !(needsGateway(pin) && this.#context.attempts.isAdvancing(row))
   }
 
   /** Uses the node of this peer for each CID that has no source yet, if this node has its first block. */

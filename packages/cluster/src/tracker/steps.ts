@@ -6,6 +6,7 @@ import type { Attempts } from './attempts.ts'
 import { createFetcher, pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'
 import type { RowContext } from './cursor.ts'
+import { afterFirstHolder } from './first-holder.ts'
 import { handOver } from './hand-over.ts'
 import type { Step } from './jobs.ts'
 import type { BatchQueue } from './new-pins.ts'
@@ -74,7 +75,7 @@ export function createSteps(parts: TrackerParts): Steps {
   const fetcher = createFetcher(parts, sources)
   const queued = [
     pinner,
-    inBatches('ask the members for content', 'ask', sources.askFirst),
+    inBatches('ask the members for content', 'ask', afterFirstHolder(parts, sources.askFirst)),
     ...Array.from({ length: PARALLEL_BATCHES }, () =>
       inBatches('fetch pins from members', 'batch', fetcher.step, fetcher.maxBytes),
     ),

@@ -6,6 +6,7 @@ import pLimit from 'p-limit'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { PullOptions } from '../dag-transfer/dag-transfer.ts'
+import type { EarlyCar } from './early-car.ts'
 import { blockKey } from './keys.ts'
 import { WANT_BLOCK } from './remote-peer.ts'
 import type { BlockSource } from './wants.ts'
@@ -28,6 +29,8 @@ const CAR_INTERVAL_MS = 5_000
 const MAX_WASTED_BYTES = 4 << 20
 
 export interface GatewayEvents {
+  /** The CAR file that is asked for instead of this block, if there is one. */
+  readonly findEarlyCar: (cid: CID) => EarlyCar | undefined
   /** The bytes match the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
   /** The gateway has sent a block, alone or in a CAR file. */
@@ -65,16 +68,12 @@ export class Gateway implements BlockSource {
     void this.#limit(async () => {
       if (signal.aborted) return
       const timer = setTimeout(() => controller.abort(), BLOCK_TIMEOUT_MS)
-      const asked =
-        kind === WANT_BLOCK
-          ? this.#client.block(this.#address, cid, signal, (bytes) => this.#heard(bytes))
-          : this.#client.find(this.#address, cid, signal)
-      const result = await asked.catch(messageOf)
+      const result = await this.#ask(cid, kind, signal).catch(messageOf)
       clearTimeout(timer)
       if (this.#requests.get(key) !== controller) return
       this.#requests.delete(key)
       if (!(result instanceof Uint8Array)) {
-        this.#events.onPresence(cid, result ?? undefined)
+        this.#events.onPresence(cid, result)
       } else {
         this.heardAtMs = performance.now()
         this.#events.onUse()
@@ -104,7 +103,9 @@ export class Gateway implements BlockSource {
     }, CAR_INTERVAL_MS)
     try {
       const signals = AbortSignal.any([signal, ended.signal, this.#closed.signal])
-      for await (const { cid, bytes } of this.#client.dag(this.#address, root, signals)) {
+      const blocks =
+        this.#events.findEarlyCar(root)?.takeRest(signals) ?? this.#client.dag(this.#address, root, signals)
+      for await (const { cid, bytes } of blocks) {
         const isNew = store.size(cid) === undefined
         wastedBytes += isNew ? -bytes.byteLength : bytes.byteLength
         if (wastedBytes > MAX_WASTED_BYTES) return
@@ -123,6 +124,16 @@ export class Gateway implements BlockSource {
     this.#closed.abort()
     for (const controller of this.#requests.values()) controller.abort()
     this.#requests.clear()
+  }
+
+  /** @returns the block, or undefined if the gateway only says that it has the block. */
+  async #ask(cid: CID, kind: number, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const root = await this.#events.findEarlyCar(cid)?.readRoot(signal)
+    if (root !== undefined) return root
+    if (kind === WANT_BLOCK) return await this.#client.block(this.#address, cid, signal, (bytes) => this.#heard(bytes))
+
+    await this.#client.find(this.#address, cid, signal)
+    return undefined
   }
 
   #heard(bytes: number): void {

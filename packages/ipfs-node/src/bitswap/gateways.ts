@@ -4,6 +4,7 @@
  *
  * A gateway is forgotten when it has sent no block for `UNUSED_MS`.
  */
+import { IDENTITY } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import { GatewayClient, parseGateway } from '@pinset/sources'
 import { LRUCache } from 'lru-cache'
@@ -11,6 +12,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { PullOptions } from '../dag-transfer/dag-transfer.ts'
+import { EarlyCar } from './early-car.ts'
 import { Gateway } from './gateway.ts'
 import { blockKey } from './keys.ts'
 import type { BlockSource, Wants } from './wants.ts'
@@ -41,6 +43,8 @@ export class Gateways {
   readonly #client = new GatewayClient((url) =>
     this.#components.logger.warn('A gateway has sent a wrong block; it is ignored for a while', { url }),
   )
+  /** By `earlyCarKey`. */
+  readonly #earlyCars = new Map<string, EarlyCar>()
   readonly #stopped = new AbortController()
 
   constructor(components: GatewaysComponents) {
@@ -62,6 +66,7 @@ export class Gateways {
     else await this.#client.probe(address, signal)
     if (this.#gateways.has(url)) return url
     const gateway = new Gateway(this.#client, address, {
+      findEarlyCar: (cid) => this.#earlyCars.get(earlyCarKey(url, cid)),
       onBlock: (cid, bytes) => wants.receiveBlock(url, blockKey(cid), bytes),
       onUse: () => this.#gateways.get(url),
       onPresence: (cid, failure) => wants.receivePresence(url, cid, failure === undefined, failure),
@@ -70,6 +75,28 @@ export class Gateways {
     sources.set(url, gateway)
     wants.connected(url)
     return url
+  }
+
+  /**
+   * When the first gateway of these origins is asked about the root, it is asked for the whole DAG instead. Sends
+   * nothing by itself, so `Wants` still decides whether a gateway may learn the CID.
+   *
+   * @returns what to dispose of after `pull`. Undefined if there is nothing to prepare.
+   */
+  expect(root: CID, origins: readonly string[]): Disposable | undefined {
+    const [address] = origins.flatMap((origin) => parseGateway(origin) ?? [])
+    if (address === undefined || root.multihash.code === IDENTITY) return undefined
+
+    const key = earlyCarKey(address.url, root)
+    const car = new EarlyCar((signal) => this.#client.dag(address, root, signal))
+    this.#earlyCars.set(key, car)
+
+    return {
+      [Symbol.dispose]: () => {
+        if (this.#earlyCars.get(key) === car) this.#earlyCars.delete(key)
+        car[Symbol.dispose]()
+      },
+    }
   }
 
   /**
@@ -102,4 +129,8 @@ export class Gateways {
     this.#components.sources.delete(url)
     this.#components.wants.disconnected(url)
   }
+}
+
+function earlyCarKey(url: string, root: CID): string {
+  return `${url} ${root.code} ${blockKey(root)}`
 }

@@ -66,7 +66,7 @@ export interface PinsComponents {
   readonly store: BlockStore
   readonly bitswap: Pick<Bitswap, 'get'> & Partial<Pick<Bitswap, 'askHas'>>
   readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'canPullFrom'>
-  readonly gateways?: Pick<Gateways, 'pull'>
+  readonly gateways?: Pick<Gateways, 'expect' | 'pull'>
   readonly origins?: Pick<Origins, 'connect'>
 }
 
@@ -267,11 +267,14 @@ export class Pins {
     }
   }
 
-  async #fetch({ cid: root, isRecursive, size }: PinToAdd, fetch: Fetch): Promise<void> {
-    const { store } = this.#components
+  async #fetch({ cid: root, isRecursive, origins = [], shardOf, size }: PinToAdd, fetch: Fetch): Promise<void> {
+    const { store, gateways } = this.#components
     const visit = async (cid: CID): Promise<readonly CID[]> =>
       store.isComplete(cid) ? [] : storedLinks(cid, await this.#get(cid, fetch), fetch.session.smallBlocks)
     if (isRecursive) {
+      // No gateway has the list of a shard.
+      const isAtMember = shardOf !== undefined || Boolean(fetch.sources?.length)
+      using _ = isAtMember ? undefined : gateways?.expect(root, origins)
       await this.#prepare(root, size, fetch)
       await this.#pull(root, fetch)
       await walkDag(root, FETCH_CONCURRENCY, visit)
