@@ -12,7 +12,7 @@ describe('a named gateway @long', { timeout: 120_000 }, () => {
 
   beforeAll(async () => {
     cluster = await startCluster(3)
-    last = cluster.peers[2] as TestPeer
+    last = cluster.peers.at(-1) as TestPeer
   }, 120_000)
   afterAll(() => cluster.stop())
 
@@ -36,7 +36,7 @@ describe('a named gateway @long', { timeout: 120_000 }, () => {
   const importFrom = ({ url, cids }: { url: string; cids: string[] }, ...flags: string[]): Promise<string> =>
     cluster.peers[0].must(['state', 'import', '--origin', url, ...flags], { stdin: cids.join('\n') })
 
-  async function untilOthersHave(cids: readonly string[]): Promise<void> {
+  async function expectOnOthers(cids: readonly string[]): Promise<void> {
     for (const peer of cluster.peers.slice(0, 2)) {
       for (const cid of cids) {
         await until(async () => (await peer.ask('root', `GET /pins/${cid}?local=true`)).text.includes('"pinned"'))
@@ -60,7 +60,7 @@ describe('a named gateway @long', { timeout: 120_000 }, () => {
     using gateway = await startGateway()
     hang(last.node.pins, 'addMany')
     await importFrom(gateway)
-    await untilOthersHave(gateway.cids)
+    await expectOnOthers(gateway.cids)
   })
 
   it('is asked by the others if a holder stops during its fetch', async () => {
@@ -69,6 +69,6 @@ describe('a named gateway @long', { timeout: 120_000 }, () => {
     await importFrom(gateway)
     await until(() => fetches.length > 0)
     await last.shutDown()
-    await untilOthersHave(gateway.cids)
+    await expectOnOthers(gateway.cids)
   })
 })

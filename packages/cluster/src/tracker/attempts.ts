@@ -46,7 +46,7 @@ const GROWTH_BYTES = 1e6
 const MEASURE_MS = 2_000
 
 /** A row in these queues has not searched in vain, and is not complete. */
-const HOPEFUL_QUEUES: readonly (Queue | null)[] = ['new', 'ask', 'found', 'first-search', 'arriving']
+const HOPEFUL_QUEUES = new Set<Queue | null>(['new', 'ask', 'found', 'first-search', 'arriving'])
 
 const GIVE_WAY = new Error('others wait for this slot')
 const CHANGED = new Error('the pinset has changed')
@@ -82,7 +82,7 @@ export class Attempts {
 
     const isRecent = (timeMs = -Infinity): boolean => performance.now() - timeMs < settings.silentMs
     const attempt = this.#running.get(row.key)
-    const isHopeful = row.errorCode === null && HOPEFUL_QUEUES.includes(row.queue)
+    const isHopeful = row.errorCode === null && HOPEFUL_QUEUES.has(row.queue)
     if (attempt !== undefined) return isRecent(attempt.lastDataMs) && (isHopeful || attempt.progress !== undefined)
 
     const isNew = Math.abs(Date.now() - row.changedMs) < settings.silentMs

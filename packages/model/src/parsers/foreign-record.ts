@@ -1,4 +1,4 @@
-/** The rule for the lists of other programs, in JSON or CSV: take the CID, the name and the date, and ignore the rest. */
+/** The rule for the lists of other programs, in JSON or CSV: take CID, name and date, and ignore the rest. */
 
 /** The spellings of each field, the best one first. Case, spaces and underscores do not count. */
 const SPELLINGS = {

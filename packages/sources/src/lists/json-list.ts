@@ -133,7 +133,7 @@ function isListOfPins(stack: Parsed['stack']): boolean {
   if (stack.length > MAX_PIN_DEPTH) return false
   if (stack.length === MAX_PIN_DEPTH && stack[1]?.key !== 'data') return false
 
-  return stack.slice(1).every(({ key, value = {} }) => LIST_KEYS.includes(String(key)) && !isPin(value))
+  return stack.slice(1).every(({ key, value }) => LIST_KEYS.includes(String(key)) && !isPin(value))
 }
 
 function isPage(page: JsonObject): boolean {

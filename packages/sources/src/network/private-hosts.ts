@@ -10,7 +10,7 @@ const NOT_PUBLIC = new BlockList()
 NOT_PUBLIC.addSubnet('224.0.0.0', 4)
 NOT_PUBLIC.addSubnet('2001::', 32, 'ipv6')
 NOT_PUBLIC.addSubnet('2002::', 16, 'ipv6')
-/** A name without a dot, or in a domain for local networks. */
+/** A name without a dot, or with a suffix for local networks. */
 const PRIVATE_NAME = /^[^.]+$|\.(?:localhost|local|lan|internal|home\.arpa)$/u
 
 /**
