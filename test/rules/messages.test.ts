@@ -65,7 +65,7 @@ describe('a pin that does not arrive @long', () => {
 describe('the word "damaged"', () => {
   it('is not used for a block that nobody has sent', async () => {
     const { stderr } = await peer.run(['cat', await cidText('absent'), '--block-timeout', '1s'])
-    expect(stderr).toContain('could not get block')
+    expect(stderr).toContain('did not arrive')
     expect(stderr).not.toContain('damaged')
   })
 
@@ -90,12 +90,15 @@ describe('the log @long', () => {
     const logger = { ...silentLogger, info: log, warn: log }
     const listen = '/ip4/127.0.0.1/tcp/0,/ip6/2001:db8::1/tcp/0'
     const settings = { 'ipfs.authFile': 'secret', 'cluster.listen': listen, 'ipfs.listen': listen }
-    await using _second = await startPeer({ joins: first, logger, settings })
+    await using second = await startPeer({ joins: first, logger, settings })
+    await second.cluster.ready()
     expect(find('replaced by a snapshot')).toHaveLength(1)
     expect(find('ipfs.authFile has no effect')).toHaveLength(1)
     expect(find('cannot listen on IPv6')).toHaveLength(2)
 
-    await first.restart({ whileStopped: () => expect.poll(() => find('cannot be reached'), SOON).not.toEqual([]) })
+    await first.shutDown()
+    await expect.poll(() => find('cannot be reached'), SOON).not.toEqual([])
+    await first.start()
     await expect.poll(() => find('can be reached again'), SOON).toContainEqual({ member: 'p0', peer: first.peerId })
   })
 })

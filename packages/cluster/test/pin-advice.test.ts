@@ -18,7 +18,7 @@ describe('the advice for content that does not arrive', () => {
     [{ visibility: 'private' }, WAITING, 'The pin is private'],
   ])('fits the pin %j and the other member %j', (pin, other, advice) => {
     const info = { origins: [], ...pin, peers: [WAITING, { peerName: 'nas', ...other }] } as GlobalPinInfo
-    const { error = '' } = withAdvice(info, { isLocal: false }).peers[0] ?? {}
+    const error = withAdvice(info, { isLocal: false }).peers[0]?.error ?? ''
 
     expect(error).toContain(advice)
     expect(error.replace(advice, '')).not.toMatch(/--origin|--public/u)

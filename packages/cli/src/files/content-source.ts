@@ -47,7 +47,7 @@ export function runningSource(client: PinsetClient, waitMs: number): ContentSour
       createBlockReader({
         request: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, signal })),
         requestUnchecked: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, unchecked: true, signal })),
-        unreadable: (cid) => new UnreadableError(`the peer could not get block ${cid.toString()}`),
+        unreadable: (cid) => new UnreadableError(`block ${cid.toString()} did not arrive`),
         broken: () => new CommandError('the download broke off; run the command again'),
       }),
     [Symbol.dispose]: () => done.abort(),
@@ -89,7 +89,7 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
     me: async () => ({ owner: '' }),
     reader: () => async (cid) => {
       const block = cid.multihash.code === IDENTITY ? cid.multihash.digest : await store.get(cid)
-      if (block === undefined) throw new UnreadableError(`this disk has no readable copy of block ${cid.toString()}`)
+      if (block === undefined) throw new UnreadableError(`block ${cid.toString()} cannot be read from this disk`)
       return block
     },
     [Symbol.dispose]: () => store[Symbol.dispose](),
