@@ -80,7 +80,7 @@ const IN_PROCESS = [
     folder: `packages/${name}/{src,test}`,
     timeoutMs: 20_000,
   })),
-  ...['peers', 'rules', 'library', 'scenarios', 'linearizability', 'mutants'].map((name) => ({
+  ...['peers', 'rules', 'releases', 'library', 'scenarios', 'linearizability', 'mutants'].map((name) => ({
     name,
     folder: `test/${name}`,
     timeoutMs: 60_000,

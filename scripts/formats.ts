@@ -4,14 +4,28 @@
  */
 import { join } from 'node:path'
 
-import { describeProtoFiles, findBreaks, readRecords, writeRecord } from './formats/records.ts'
-import { describeExtensions, describeSchemas } from './formats/schemas.ts'
+import {
+  describeProtoFiles,
+  findBreaks,
+  listOpenVersions,
+  readRecords,
+  RELEASED_VERSION,
+  writeRecord,
+} from './formats/records.ts'
+import { describeCoreTables, describeExtensions, describeSchemas } from './formats/schemas.ts'
 
 const repository = join(import.meta.dirname, '..')
 const records = readRecords(repository)
-const newest = records.length
+const openVersions = listOpenVersions(records, RELEASED_VERSION)
 const protoLines = describeProtoFiles(repository)
-const lines = [...new Set([...protoLines, ...(await describeSchemas(repository)), ...describeExtensions(protoLines)])]
+const lines = [
+  ...new Set([
+    ...protoLines,
+    ...(await describeSchemas(repository)),
+    ...describeCoreTables(),
+    ...describeExtensions(protoLines),
+  ]),
+]
 
 function check(): string[] {
   const recorded = records.flat()
@@ -21,15 +35,13 @@ function check(): string[] {
   ]
   if (changes.length === 0) return []
 
-  return [
-    ...changes,
-    `A format has changed without its version. Run \`npm run formats -- ${newest + 1}\`.`,
-    `Only if no cluster runs version ${newest} yet, you may run \`npm run formats -- ${newest}\` instead.`,
-  ]
+  return [...changes, `A format has changed without its version. Run \`npm run formats -- ${openVersions[0]}\`.`]
 }
 
 function record(version: number): string[] {
-  if (version !== newest && version !== newest + 1) return [`Give the version ${newest} or ${newest + 1}.`]
+  if (!openVersions.includes(version)) {
+    return [`Give the version ${openVersions.join(' or ')}. A released version never changes.`]
+  }
 
   const breaks = findBreaks(records.slice(0, version - 1), lines)
   if (breaks.length === 0) writeRecord(repository, version, lines)

@@ -9,6 +9,9 @@ import protobuf from 'protobufjs'
 /** The lines of each version, the oldest version first. */
 export type Records = readonly (readonly string[])[]
 
+/** The newest version that a release has. Its record and all older records never change. */
+export const RELEASED_VERSION = 0
+
 const HEADING = '# What this version has added. `npm run formats` writes this file; see docs/decisions/formats.md.'
 
 export function readRecords(repository: string): Records {
@@ -18,6 +21,11 @@ export function readRecords(repository: string): Records {
     records.push(lines.filter((line) => line !== '' && !line.startsWith('#')))
   }
   return records
+}
+
+/** The versions that may be recorded: the newest one until it is released, and the next one. */
+export function listOpenVersions({ length: newest }: Records, released: number): number[] {
+  return [newest, newest + 1].filter((version) => version > released)
 }
 
 /** Records the lines that no earlier version has. */

@@ -1,4 +1,5 @@
 /** Describes the schemas of all codecs and calls. Their limits are part of a format: a peer refuses other values. */
+import { createPinsetMachine } from '@pinset/consensus/internal'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -6,6 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { EXTENSIONS } from '../../packages/peer/src/extensions.ts'
 import { declaredMessages, declaredSchemas } from '../../packages/protocol/src/codec.ts'
 import { describeSchema } from '../../packages/protocol/src/describe-schema.ts'
+import { REPLICA_TABLES } from '../../packages/replica/src/state/replica-tables.ts'
 import { describeExtension } from './records.ts'
 
 const DECLARATION = /\b(?:createCodec|declareCall)\(/gu
@@ -28,6 +30,11 @@ export async function describeSchemas(repository: string): Promise<string[]> {
   return declaredSchemas
     .flatMap((each) => Object.entries(each))
     .flatMap(([name, schema]) => describeSchema(name, schema))
+}
+
+/** The names of the tables that belong to no extension. */
+export function describeCoreTables(): string[] {
+  return [...REPLICA_TABLES, ...createPinsetMachine().tables].map(({ name }) => `table ${name}`)
 }
 
 /**

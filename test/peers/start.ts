@@ -17,7 +17,7 @@ const USERS: readonly (Omit<NewUser, 'expireAtMs'> & { readonly name: UserName }
   { name: 'root', scope: 'admin' },
 ]
 
-const SETTINGS: Settings = {
+export const LOOPBACK_SETTINGS: Settings = {
   'cluster.listen': ['/ip4/127.0.0.1/tcp/0'],
   'cluster.mdns': false,
   'api.listen': '127.0.0.1:0',
@@ -116,7 +116,7 @@ async function createDirectory({ directory, configure }: TestPeer, options: Peer
 
   do {
     await rm(directory, { recursive: true, force: true })
-    await configure({ name, ...SETTINGS, ...settings })
+    await configure({ name, ...LOOPBACK_SETTINGS, ...settings })
   } while (!acceptsId((await initPeer({ directory, mode })).peerId))
 
   if (localToken !== undefined) await writeFile(join(directory, 'local.token'), localToken, { mode: 0o600 })

@@ -2,7 +2,13 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import * as z from 'zod'
 
-import { describeExtension, describeProtoFiles, findBreaks, listAdditions } from '../../../scripts/formats/records.ts'
+import {
+  describeExtension,
+  describeProtoFiles,
+  findBreaks,
+  listAdditions,
+  listOpenVersions,
+} from '../../../scripts/formats/records.ts'
 import { describeSchema } from '../src/describe-schema.ts'
 import { field, neededExtensionVersion, neededVersion, pb } from '../src/index.ts'
 
@@ -40,6 +46,11 @@ describe('the next version of the formats', () => {
   const name = field.text({ max: 8 })
   const describeCall = (shape: z.ZodRawShape) => describeSchema('json a.b request', field.list(z.object(shape), 2))
   const breaksOf = (shape: z.ZodRawShape) => findBreaks([describeCall({ name })], describeCall(shape))
+
+  it('is the only version that may be recorded after a release', () => {
+    expect(listOpenVersions([lines], 1)).toEqual([2])
+    expect(listOpenVersions([lines, []], 1)).toEqual([2, 3])
+  })
 
   it('may add an optional field, or a call', () => {
     expect(breaksOf({ name, more: z.object({ name }).optional() })).toEqual([])
