@@ -6,9 +6,9 @@ import { OFF } from './setting.ts'
 const MAX_PORT = 65_535
 
 /**
- * Splits `HOST:PORT`. An IPv6 host is in brackets.
+ * Splits `HOST:PORT`. An IPv6 host is in brackets, and is returned without them.
  *
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when the text has another form, or the port is too high.
  */
 export function apiAddress(text: string): { readonly host: string; readonly port: number } {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:/\s]+)):(\d{1,5})$/u.exec(text)

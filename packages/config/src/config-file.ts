@@ -15,6 +15,7 @@ import { nearest } from './nearest.ts'
 import { describeErrno, tryReadFile } from './read-file.ts'
 import { ALL_SETTINGS, CONFIG, type NamedSetting } from './settings.ts'
 
+/** A checked `config.json`. The text keeps its comments. */
 export interface ConfigFile {
   readonly path: string
   readonly text: string
@@ -29,15 +30,21 @@ export interface ConfigFile {
 const FORMAT_VERSION = 2
 
 /**
+ * Reads and checks the file.
+ *
  * @returns undefined if there is no such file.
- * @throws {InvalidRequestError} with the file, the line and what to do.
+ * @throws {InvalidRequestError} when the file is unreadable, has a mistake, or has another format version.
  */
 export async function readConfigFile(path: string): Promise<ConfigFile | undefined> {
   const text = await tryReadFile(path)
   return text === undefined ? undefined : parseConfigFile(path, text)
 }
 
-/** Replaces the file. */
+/**
+ * Replaces the file atomically.
+ *
+ * @throws {InvalidRequestError} when the file cannot be written.
+ */
 export async function writeConfigFile({ path, text }: ConfigFile): Promise<void> {
   try {
     await writeFileAtomic(path, text)
@@ -55,8 +62,8 @@ export async function writeConfigFile({ path, text }: ConfigFile): Promise<void>
 export function newConfigFile(path: string, given: Readonly<Record<string, unknown>>): ConfigFile {
   const fields = { version: FORMAT_VERSION, ...given }
   const text = `${JSON.stringify(fields, null, 2)}\n`
-  const problem = contentProblem(JSON.parse(text) as ConfigFile['fields'])
-  if (problem !== null) throw new InvalidRequestError(`${path}: ${problem.text}`)
+  const problem = findMistake(JSON.parse(text) as ConfigFile['fields'])
+  if (problem !== undefined) throw new InvalidRequestError(`${path}: ${problem.text}`)
   return { path, text, fields }
 }
 
@@ -64,6 +71,7 @@ export function newConfigFile(path: string, given: Readonly<Record<string, unkno
  * The same file with another value of one setting. Comments and other settings stay.
  *
  * @param value - undefined: removes the setting, so its default counts.
+ * @throws {InvalidRequestError} when the setting does not accept the value.
  */
 export function withSetting(file: ConfigFile, { path }: Pick<NamedSetting, 'path'>, value: unknown): ConfigFile {
   const edits = modify(file.text, [...path], value, { formattingOptions: { insertSpaces: true, tabSize: 2 } })
@@ -79,10 +87,11 @@ function parseConfigFile(path: string, text: string): ConfigFile {
   const errors: ParseError[] = []
   const root = parseTree(text, errors, { allowTrailingComma: true })
   const [error] = errors
-  if (error !== undefined) throw new InvalidRequestError(`${path}, ${syntaxProblem(text, error)}`)
+  if (error !== undefined) throw new InvalidRequestError(`${path}, ${describeSyntaxError(text, error)}`)
   if (root?.type !== 'object') {
     throw new InvalidRequestError(`${path} must contain { and }, with the settings between them`)
   }
+
   const fields = getNodeValue(root) as Record<string, unknown>
   const { version } = fields
   if (!Number.isInteger(version) || Number(version) < FORMAT_VERSION) {
@@ -93,19 +102,22 @@ function parseConfigFile(path: string, text: string): ConfigFile {
       `${path} has the format ${Number(version)} of a newer version of Pinset; this one knows the format ${FORMAT_VERSION}. Upgrade Pinset on this machine, or put back ${path}.v${FORMAT_VERSION} if it is there`,
     )
   }
-  const problem = contentProblem(fields)
-  if (problem === null) return { path, text, fields }
+
+  const problem = findMistake(fields)
+  if (problem === undefined) return { path, text, fields }
+
   const offset = findNodeAtLocation(root, [...problem.path])?.offset ?? 0
   throw new InvalidRequestError(`${path}, line ${lineAt(text, offset)}: ${problem.text}`)
 }
 
-function contentProblem(
+function findMistake(
   fields: ConfigFile['fields'],
-): { readonly path: readonly string[]; readonly text: string } | null {
+): { readonly path: readonly string[]; readonly text: string } | undefined {
   // `pinset` writes these two fields. They are not settings.
   const { version: _version, peerId: _peerId, ...settings } = fields
   const [issue] = CONFIG.safeParse(settings).error?.issues ?? []
-  if (issue === undefined) return null
+  if (issue === undefined) return undefined
+
   const isUnknown = issue.code === 'unrecognized_keys'
   const path = [...issue.path, ...(isUnknown ? issue.keys.slice(0, 1) : [])].map(String)
   const setting = ALL_SETTINGS.find((each) => each.path.every((name, depth) => name === path[depth]))
@@ -113,19 +125,21 @@ function contentProblem(
     const example = JSON.stringify(setting.fromText(setting.example))
     return { path: setting.path, text: `${setting.name} must be ${setting.values}; write ${example}, for example` }
   }
+
   const name = path.join('.')
   if (!isUnknown) return { path, text: `${name} must have the form { "NAME": VALUE }` }
   if (!ALL_SETTINGS.some((each) => each.name === name)) return { path, text: unknownSetting(name) }
+
   const nested = name.split('.').reduceRight((inner, key) => `{ "${key}": ${inner} }`, 'VALUE')
   return { path, text: `write ${name} as ${nested.slice(2, -2)}, without dots in the names` }
 }
 
+/** Returns the message for a name that is no setting. It suggests a similar name if there is one. */
 export function unknownSetting(name: string): string {
-  const similar = nearest(
-    name,
-    ALL_SETTINGS.map((setting) => setting.name),
-  )
-  return `there is no setting ${JSON.stringify(name)}${similar === undefined ? '; `pinset config` lists them' : `; do you mean ${JSON.stringify(similar)}?`}`
+  const names = ALL_SETTINGS.map((setting) => setting.name)
+  const similar = nearest(name, names)
+  const advice = similar === undefined ? '`pinset config` lists them' : `do you mean ${JSON.stringify(similar)}?`
+  return `there is no setting ${JSON.stringify(name)}; ${advice}`
 }
 
 const SYNTAX: Readonly<Record<string, string>> = {
@@ -140,7 +154,7 @@ const SYNTAX: Readonly<Record<string, string>> = {
 }
 
 /** For example `line 4: a comma is missing at the end of this line`. */
-function syntaxProblem(text: string, { error, offset }: ParseError): string {
+function describeSyntaxError(text: string, { error, offset }: ParseError): string {
   const code = printParseErrorCode(error)
   // The parser notices a missing comma only at the next name.
   const at = code === 'CommaExpected' ? text.slice(0, offset).trimEnd().length : offset

@@ -6,6 +6,7 @@ import { type ConfigFile, valueInFile } from './config-file.ts'
 import { type Environment, valueInEnvironment } from './environment.ts'
 import { ALL_SETTINGS, CONFIG, type Config, type NamedSetting } from './settings.ts'
 
+/** The value that counts for a setting, and where it comes from. */
 export interface SettingValue {
   readonly setting: NamedSetting
   readonly value: unknown
@@ -21,6 +22,7 @@ export function settingValues(file: ConfigFile, env: Environment): readonly Sett
   return ALL_SETTINGS.map((setting) => {
     const ofEnvironment = valueInEnvironment(setting, env)
     if (ofEnvironment !== undefined) return { setting, value: ofEnvironment, from: 'environment' }
+
     const ofFile = valueInFile(setting, file)
     return ofFile === undefined
       ? { setting, value: setting.default, from: 'default' }

@@ -25,12 +25,15 @@ const INTERNAL_VARIABLES = new Set(['PINSET_NODE'])
 const OF_KUBERNETES = /_(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT(?:_\d+_(?:TCP|UDP)(?:_\w+)?)?)$/u
 
 /**
+ * Reads a setting from its variable.
+ *
  * @returns undefined if the variable is not set.
  * @throws {InvalidRequestError} when its value is wrong.
  */
 export function valueInEnvironment(setting: NamedSetting, env: Environment): unknown {
   const text = env[setting.variable]
   if (text === undefined || text === '') return undefined
+
   const value = setting.fromText(text)
   if (setting.accepts(value)) return value
   throw new InvalidRequestError(
@@ -52,6 +55,7 @@ export function unknownVariables(env: Environment): readonly string[] {
     .filter((name) => !known.includes(name) && !INTERNAL_VARIABLES.has(name))
     .map((name) => {
       const similar = nearest(name, known)
-      return `The environment variable ${name} has no effect, because there is no such setting${similar === undefined ? '; `pinset config` lists them' : `. Do you mean ${similar}?`}`
+      const advice = similar === undefined ? '; `pinset config` lists them' : `. Do you mean ${similar}?`
+      return `The environment variable ${name} has no effect, because there is no such setting${advice}`
     })
 }

@@ -3,7 +3,11 @@ import { firstError, InvalidRequestError, isErrno } from '@pinset/interface'
 import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 
-/** @returns undefined if the file does not exist. */
+/**
+ * Returns the text of a file, or undefined if it does not exist.
+ *
+ * @throws {InvalidRequestError} when the file cannot be read.
+ */
 export async function tryReadFile(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8')
@@ -12,6 +16,7 @@ export async function tryReadFile(path: string): Promise<string | undefined> {
   }
 }
 
+/** Like `tryReadFile`, but blocks the thread. */
 export function tryReadFileSync(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')

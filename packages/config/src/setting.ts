@@ -52,8 +52,10 @@ export function valueFromText({ type }: z.ZodMiniType, text: string): unknown {
   if (type === 'number') return /^\d+$/u.test(text) ? Number(text) : text
   if (type === 'boolean') return ['true', 'false'].includes(text) ? text === 'true' : text
   if (type === 'string') return text
+
   const items = text === OFF || text === '' ? [] : text.split(',').map((item) => item.trim())
   if (type === 'array') return items
+
   const entries = items.map((each) => each.split(/=(.*)/su, 2))
   return entries.every(({ length }) => length === 2) ? Object.fromEntries(entries) : text
 }
@@ -61,7 +63,9 @@ export function valueFromText({ type }: z.ZodMiniType, text: string): unknown {
 /** The inverse of `valueFromText`. */
 export function valueToText(value: unknown): string {
   if (value === undefined) return ''
-  if (typeof value !== 'object' || value === null) return typeof value === 'string' ? value : JSON.stringify(value)
+  if (typeof value === 'string') return value
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value)
+
   const items = Array.isArray(value) ? value : Object.entries(value).map((pair) => pair.join('='))
   return items.length === 0 ? OFF : items.join(',')
 }

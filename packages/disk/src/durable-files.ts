@@ -10,7 +10,10 @@ const isWindows = process.platform === 'win32'
 const IN_USE = new Set<unknown>(['EPERM', 'EACCES', 'EBUSY'])
 const MAX_RENAME_PAUSE_MS = 2_000
 
-/** A reader sees the complete old or the complete new file. The file has this `mode` from the beginning. */
+/**
+ * Replaces a file, and resolves when it is safely on disk. A reader sees the complete old or the complete new file. The
+ * file has this `mode` from the beginning.
+ */
 export async function writeFileAtomic(path: string, content: string | Uint8Array, mode = 0o644): Promise<void> {
   const beside = `${path}.new`
   await rm(beside, { force: true })
@@ -20,20 +23,22 @@ export async function writeFileAtomic(path: string, content: string | Uint8Array
 }
 
 /**
- * Windows refuses a rename while a reader or a virus scanner has one of the files open. So this tries again for a few
- * seconds.
+ * Renames a file or a directory, without a sync. Windows refuses this while a reader or a virus scanner has one of the
+ * files open, so there it tries again for a few seconds.
  */
 export async function renamePath(from: string, to: string): Promise<void> {
   for (let pauseMs = 10; ; pauseMs *= 2) {
     try {
       return await rename(from, to)
     } catch (error) {
-      if (!isWindows || !IN_USE.has((error as NodeJS.ErrnoException).code) || pauseMs > MAX_RENAME_PAUSE_MS) throw error
+      const isInUse = isWindows && IN_USE.has((error as NodeJS.ErrnoException).code)
+      if (!isInUse || pauseMs > MAX_RENAME_PAUSE_MS) throw error
       await sleep(pauseMs)
     }
   }
 }
 
+/** Resolves when the content of the file is safely on disk. A new name also needs `syncDirectory`. */
 export async function syncFile(path: string): Promise<void> {
   // Windows syncs only a handle that may write.
   await using handle = await open(path, isWindows ? 'r+' : 'r')

@@ -5,12 +5,14 @@ import type { DatabaseSync } from 'node:sqlite'
 
 const SQLITE_BUSY = 5
 
+/** Opens the file without locking it. The caller closes the database. */
 export function openLockFile(directory: string, { readOnly = false } = {}): DatabaseSync {
   // Node.js 22 would print that its SQLite is experimental.
   const emitWarning: unknown = Reflect.get(process, 'emitWarning')
   process.emitWarning = () => {}
   const sqlite = process.getBuiltinModule('node:sqlite')
   Reflect.set(process, 'emitWarning', emitWarning)
+
   return new sqlite.DatabaseSync(join(directory, 'lock.sqlite'), { readOnly })
 }
 

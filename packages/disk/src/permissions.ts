@@ -7,9 +7,12 @@ const SYSTEM_AND_ADMINISTRATORS = ['*S-1-5-18', '*S-1-5-32-544']
 /**
  * On Windows, gives a directory the access list that a home directory has already: this user, the system and the
  * administrators.
+ *
+ * @throws {Error} when Windows refuses the change.
  */
 export function restrictToOwner(directory: string): void {
   if (process.platform !== 'win32' || resolve(directory).startsWith(homedir() + sep)) return
+
   try {
     const id = /\bS-1-[\d-]+/u.exec(runSystemProgram('whoami.exe', '/user'))?.[0]
     const accounts = [id === undefined ? userInfo().username : `*${id}`, ...SYSTEM_AND_ADMINISTRATORS]

@@ -26,21 +26,29 @@ const MIN_RABIN_BYTES = 16
  * @throws {InvalidRequestError} when the text has another form, or a size is out of range.
  */
 export function parseChunker(text: string): Chunker {
-  const [, kind, numbers = ''] = /^(default|size|rabin|buzhash)((?:-\d{1,7})*)$/.exec(text) ?? []
-  const sizes = numbers.split('-').slice(1).map(Number)
-  const [first = DEFAULT_BYTES, average = 0, max = 0] = sizes
   if (text === 'default') return { kind: 'size', bytes: DEFAULT_BYTES }
   if (text === 'buzhash') return { kind: 'buzhash' }
-  if (kind === 'size' && sizes.length === 1 && first > 0 && first <= MAX_BYTES) return { kind, bytes: first }
-  if (kind === 'rabin' && [0, 1, 3].includes(sizes.length)) {
-    const chunker: Chunker & { readonly kind: 'rabin' } =
-      sizes.length === 3
-        ? { kind, min: first, average, max }
-        : { kind, min: Math.floor(first / 3), average: first, max: first + Math.floor(first / 2) }
-    const isOrdered = chunker.min < chunker.average && chunker.average < chunker.max
-    if (isOrdered && chunker.min >= MIN_RABIN_BYTES && chunker.max <= MAX_BYTES) return chunker
-  }
+
+  const [, kind, numbers = ''] = /^(size|rabin)((?:-\d{1,7})*)$/.exec(text) ?? []
+  const sizes = numbers.split('-').slice(1).map(Number)
+  const chunker = kind === 'rabin' ? toRabinChunker(sizes) : toSizeChunker(sizes)
+  if (chunker !== undefined) return chunker
+
   throw new InvalidRequestError(
     `unrecognized chunker option: ${text.slice(0, 80)}; use size-N, rabin-MIN-AVG-MAX, rabin-AVG or buzhash, with sizes up to ${MAX_BYTES}`,
   )
+}
+
+function toSizeChunker([bytes = 0, ...rest]: readonly number[]): Chunker | undefined {
+  return rest.length === 0 && bytes > 0 && bytes <= MAX_BYTES ? { kind: 'size', bytes } : undefined
+}
+
+function toRabinChunker(sizes: readonly number[]): Chunker | undefined {
+  if (sizes.length === 2 || sizes.length > 3) return undefined
+
+  const [only = DEFAULT_BYTES] = sizes
+  const [min = 0, average = 0, max = 0] =
+    sizes.length === 3 ? sizes : [Math.floor(only / 3), only, Math.floor(only * 1.5)]
+  const isOrdered = min < average && average < max
+  return isOrdered && min >= MIN_RABIN_BYTES && max <= MAX_BYTES ? { kind: 'rabin', min, average, max } : undefined
 }

@@ -42,12 +42,17 @@ export interface CreatedInvitation extends Written {
 export interface Invitations {
   /** Invitations that still work, the oldest first. Reads only memory. */
   list(): readonly OpenInvitation[]
-  /** @throws {RefusedError} when there are too many. */
+  /**
+   * Records an invitation, and returns its text.
+   *
+   * @throws {InvalidRequestError} when the name or the expiry is not valid, or this peer is not a member.
+   * @throws {RefusedError} when there are too many invitations.
+   */
   create(invitation: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation>
   /**
    * Takes back an invitation with this id, or all with this name.
    *
-   * @throws {NotFoundError}
+   * @throws {NotFoundError} when there is no such invitation.
    */
   remove(invited: string, options?: AbortOptions): Promise<Written>
 }

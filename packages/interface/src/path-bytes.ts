@@ -12,6 +12,7 @@ const encoder = new TextEncoder()
 export function pathFromBytes(bytes: Uint8Array): string {
   const text = decoder.decode(bytes)
   if (!text.includes('\ufffd')) return text
+
   let path = ''
   for (let at = 0; at < bytes.length;) {
     const [character = ''] = decoder.decode(bytes.subarray(at, at + 4))
@@ -26,6 +27,7 @@ export function pathFromBytes(bytes: Uint8Array): string {
 /** The bytes of a path: UTF-8, except for the bytes that `pathFromBytes` has escaped. */
 export function pathToBytes(path: string): Uint8Array {
   if (!ESCAPED.test(path)) return encoder.encode(path)
+
   const pieces = path.split(ESCAPED)
   return Uint8Array.from(
     pieces.flatMap((piece, at) => (at % 2 === 0 ? [...encoder.encode(piece)] : piece.charCodeAt(0) - ESCAPE)),

@@ -115,6 +115,7 @@ export interface Users {
   readonly isLocalOnly: boolean
   /** Sorted by name. Reads only memory, as `authenticate`. */
   list(): readonly User[]
+  /** The user with this name, also after the token has expired. Undefined: there is no such user. */
   find(name: string): User | undefined
   /**
    * Adds a user and creates its token, which every peer then accepts.
@@ -126,7 +127,7 @@ export interface Users {
    * Removes a user. Each peer refuses the token as soon as it has applied this. The pins and the quota of the owner
    * stay.
    *
-   * @throws {NotFoundError}
+   * @throws {NotFoundError} when there is no such user.
    */
   remove(name: string, options?: AbortOptions): Promise<Written>
   /**
@@ -144,11 +145,18 @@ export interface Users {
    * @throws {OverloadedError} when too many passwords wait for their check.
    */
   tokenOfPassword(name: string, password: string, address?: string): Promise<string | null>
-  /** The user with this token. Null if the token is wrong or has expired. */
+  /**
+   * The user with this token. Null if the token is wrong or has expired.
+   *
+   * @throws {DivergedError} when the state of this peer differs from that of other voters. `LOCAL_USER` still works.
+   */
   authenticate(token: string): User | null
   /**
-   * Null if the signature is wrong, or the token of the user is not valid any more. Checks neither `expireAtMs` nor the
-   * pin.
+   * Returns what a signature allows, and who has made it. Checks neither `expireAtMs` nor the pin.
+   *
+   * @returns null if the signature is wrong, or the token of the user is not valid any more.
+   * @throws {NoLeaderError} when unapplied log entries may remove or deny the pin.
+   * @throws {DivergedError} when `authenticate` would throw it for the signer.
    */
   openSignedUrl(signature: Uint8Array, name: string): (SignedUrl & { readonly signer: User }) | null
   /**

@@ -11,6 +11,7 @@ const PATTERNS = Object.entries({
   wss: String.raw`/tcp/(?<port>\d+)(?:/wss|${TLS}/ws)`,
   https: String.raw`(?:/tcp/(?<port>\d+))?(?:/https|${TLS}/http)`,
 }).map(([kind, pattern]) => [kind as Endpoint['kind'], new RegExp(HOST + pattern + PEER)] as const)
+const FAMILIES: Readonly<Record<string, 4 | 6>> = { ip4: 4, dns4: 4, ip6: 6, dns6: 6 }
 const HTTPS_PORT = 443
 
 /** Where and how to connect. */
@@ -26,7 +27,7 @@ export interface Endpoint {
   readonly name: string
 }
 
-/** Undefined for all other kinds of address, such as relays, WebRTC and plain HTTP. */
+/** Returns where an address leads. Undefined for other kinds of address, such as relays, WebRTC and plain HTTP. */
 export function multiaddrToEndpoint(address: Multiaddr | string): Endpoint | undefined {
   const text = address.toString()
   if (text.length > TEXT_LIMITS.maxAddressCharacters) return undefined
@@ -35,8 +36,7 @@ export function multiaddrToEndpoint(address: Multiaddr | string): Endpoint | und
     const { family = '', host, port = HTTPS_PORT, name } = pattern.exec(text)?.groups ?? {}
     if (host === undefined) continue
 
-    const version = family.endsWith('4') ? 4 : family.endsWith('6') ? 6 : 0
-    return { kind, host, family: version, port: Number(port), name: name ?? host }
+    return { kind, host, family: FAMILIES[family] ?? 0, port: Number(port), name: name ?? host }
   }
   return undefined
 }

@@ -28,10 +28,13 @@ export class PendingConnections {
     this.#init = init
   }
 
+  /** Counts a new connection. Above the limit, this closes an old connection. */
   add(connection: Connection): void {
     const address = connection.remoteAddr.toString()
     const host = hostOf(address)
-    this.#hosts.set(host, (this.#hosts.get(host) ?? new Map<string, Connection>()).set(address, connection))
+    const connections = this.#hosts.get(host) ?? new Map<string, Connection>()
+    connections.set(address, connection)
+    this.#hosts.set(host, connections)
     this.#count += 1
 
     connection.addEventListener('close', () => {

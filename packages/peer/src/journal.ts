@@ -12,12 +12,14 @@ const LEADERLESS_MS = 10_000
 export function journalChanges(consensus: Observed, self: PeerId, logger: Logger): () => void {
   const { events } = consensus
   const endLeaders = journalLeaders(consensus, self, logger)
+
   let known = ''
   events.on('membership:change', ({ index, membership }) => {
     const members = membership.members.map(({ name, peerId, suffrage }) => `${name} ${suffrage} ${peerId}`)
     if (members.join() !== known) logger.info('The members have changed', { index, members })
     known = members.join()
   })
+
   journalRemoval(consensus, logger)
   return endLeaders
 }
@@ -55,10 +57,11 @@ export function journalLeaders(consensus: Observed, self: PeerId, logger: Logger
  * then.
  */
 export function journalRemoval({ events }: Pick<Consensus, 'events'>, logger: Logger): void {
-  let told = ''
+  let told: string | undefined
   events.on('status:change', (status) => {
-    const text = status.relation === 'removed' || status.isLeftBehind ? (absenceText(status, advise) ?? '') : ''
-    if (text !== '' && text !== told) logger.warn(text)
+    const isOut = status.relation === 'removed' || status.isLeftBehind
+    const text = isOut ? (absenceText(status, advise) ?? undefined) : undefined
+    if (text !== undefined && text !== told) logger.warn(text)
     told = text
   })
 }

@@ -19,6 +19,7 @@ export class RestartPauses {
   async wait(logger: Logger, signal: AbortSignal): Promise<void> {
     const pauseMs = this.next(performance.now())
     if (pauseMs === 0) return
+
     logger.error(`The disk fails again and again; check it. This peer tries again in ${pauseMs / 1000} seconds`)
     await delay(pauseMs, undefined, { signal }).catch(() => {})
   }
@@ -31,6 +32,7 @@ export class RestartPauses {
   next(nowMs: number): number {
     this.#restarts = nowMs - this.#lastMs > FORGET_MS ? 1 : this.#restarts + 1
     this.#lastMs = nowMs
+
     const extra = this.#restarts - FREE_RESTARTS
     return extra <= 0 ? 0 : Math.min(PAUSE_MS.first * 2 ** (extra - 1), PAUSE_MS.longest)
   }

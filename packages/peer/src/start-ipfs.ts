@@ -83,8 +83,10 @@ export async function startIpfsNode(
 export function chooseSocket(directory: string, owned: Owned, platform = process.platform): string {
   // All users of Windows share the names of pipes, so another user must not be able to take this name in advance.
   if (platform === 'win32') return `\\\\.\\pipe\\pinset-${randomUUID()}`
+
   const path = resolve(directory, 'api')
   if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES) return path
+
   const temporary = mkdtempSync(join(tmpdir(), 'pinset-'))
   owned.push(() => rm(temporary, { recursive: true, force: true }))
   return join(temporary, 'api')

@@ -144,70 +144,14 @@ export async function startPeerWith(
       onWaiting,
       environment: settingVariables(env),
     }
-    let parts = await retryAfterDamage(() => startParts(init, options.signal))
-
-    const leaderTasks: LeaderTask[] = []
-    const stopping = new AbortController()
-    const stopped = once(stopping.signal, 'abort')
-    const keepRunning = async (): Promise<void> => {
-      let hasNewDatabase = false
-      const pauses = new RestartPauses()
-      for (;;) {
-        const reason = await Promise.race([parts.peer.ended, stopped])
-        if (reason === 'is-writable' || reason === 'state-damaged') await pauses.wait(logger, stopping.signal)
-        if (stopping.signal.aborted) return
-        if (reason === 'is-writable') {
-          logger.info('The disk accepts writes again, so this peer takes part again')
-        } else if (reason === 'damaged' && hasNewDatabase) {
-          // The disk may damage every new database, so this peer creates only one.
-          logger.error('The new database of this peer is damaged, too. Check the disk, and start the peer again')
-          return
-        }
-        hasNewDatabase ||= reason === 'damaged'
-        await stopAll(parts.owned, logger)
-        if (reason === 'founds' && bootstrap !== undefined) {
-          const founder = describeFounder(identity.peerId, config)
-          const isFounded = await foundIfEmpty(new LevelEnvironment(directory.path), founder, bootstrap, advise)
-          if (isFounded) logger.info('All listed peers were empty, so this peer has created a new cluster')
-        }
-        parts = await restartParts(init, stopping.signal)
-        for (const leaderTask of leaderTasks) parts.peer.whileLeading(leaderTask)
-      }
-    }
-
-    const restarted = keepRunning()
-    const failed = restarted.then(() => new Promise<never>(() => {}))
-    failed.catch(() => {}) // Avoid an unhandled rejection if no caller uses `failed`.
-
-    const stop = async (): Promise<void> => {
-      stopping.abort()
-      await restarted.catch(() => {})
-      await stopAll([...owned, ...parts.owned], logger)
-    }
-    let stoppingAll: Promise<void> | undefined
-
-    return {
-      peerId: identity.peerId,
-      get cluster() {
-        return parts.peer.cluster
-      },
-      api: parts.api,
-      addresses: parts.peer.addresses,
-      failed,
-      whileLeading(leaderTask) {
-        leaderTasks.push(leaderTask)
-        parts.peer.whileLeading(leaderTask)
-      },
-      stop: () => {
-        stoppingAll ??= stop()
-        return stoppingAll
-      },
-    }
+    return await supervise(init, owned, options.signal)
   } catch (error) {
     await stopAll(owned, logger)
     throw explainUnwritable(directory.path, error)
   }
 }
+
+type PartsInit = PeerOptions & Pick<RunFile, 'environment'> & Pick<StartPeerOptions, 'onWaiting'>
 
 interface Parts {
   readonly peer: Peer
@@ -215,8 +159,80 @@ interface Parts {
   readonly owned: Owned
 }
 
+/**
+ * Starts the parts, and starts them again whenever the peer asks for it.
+ *
+ * @param owned - what `stop` releases after the parts.
+ */
+async function supervise(init: PartsInit, owned: Owned, signal: AbortSignal | undefined): Promise<RunningPeer> {
+  const { directory, config, identity, logger, bootstrap } = init
+  let parts = await retryAfterDamage(() => startParts(init, signal))
+
+  const leaderTasks: LeaderTask[] = []
+  const stopping = new AbortController()
+  const stopped = once(stopping.signal, 'abort')
+
+  const keepRunning = async (): Promise<void> => {
+    let hasNewDatabase = false
+    const pauses = new RestartPauses()
+    for (;;) {
+      const reason = await Promise.race([parts.peer.ended, stopped])
+      if (reason === 'is-writable' || reason === 'state-damaged') await pauses.wait(logger, stopping.signal)
+      if (stopping.signal.aborted) return
+
+      if (reason === 'is-writable') {
+        logger.info('The disk accepts writes again, so this peer takes part again')
+      } else if (reason === 'damaged' && hasNewDatabase) {
+        // The disk may damage every new database, so this peer creates only one.
+        logger.error('The new database of this peer is damaged, too. Check the disk, and start the peer again')
+        return
+      }
+      hasNewDatabase ||= reason === 'damaged'
+
+      await stopAll(parts.owned, logger)
+      if (reason === 'founds' && bootstrap !== undefined) {
+        const founder = describeFounder(identity.peerId, config)
+        const isFounded = await foundIfEmpty(new LevelEnvironment(directory.path), founder, bootstrap, advise)
+        if (isFounded) logger.info('All listed peers were empty, so this peer has created a new cluster')
+      }
+
+      parts = await restartParts(init, stopping.signal)
+      for (const leaderTask of leaderTasks) parts.peer.whileLeading(leaderTask)
+    }
+  }
+
+  const restarted = keepRunning()
+  const failed = restarted.then(() => new Promise<never>(() => {}))
+  failed.catch(() => {}) // Avoid an unhandled rejection if no caller uses `failed`.
+
+  const stop = async (): Promise<void> => {
+    stopping.abort()
+    await restarted.catch(() => {})
+    await stopAll([...owned, ...parts.owned], logger)
+  }
+  let stoppingAll: Promise<void> | undefined
+
+  return {
+    peerId: identity.peerId,
+    get cluster() {
+      return parts.peer.cluster
+    },
+    api: parts.api,
+    addresses: parts.peer.addresses,
+    failed,
+    whileLeading(leaderTask) {
+      leaderTasks.push(leaderTask)
+      parts.peer.whileLeading(leaderTask)
+    },
+    stop: () => {
+      stoppingAll ??= stop()
+      return stoppingAll
+    },
+  }
+}
+
 /** A disk that has just failed may fail again while the databases are opened. */
-async function restartParts(init: Parameters<typeof startParts>[0], signal: AbortSignal): Promise<Parts> {
+async function restartParts(init: PartsInit, signal: AbortSignal): Promise<Parts> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await startParts(init, signal)
@@ -229,10 +245,7 @@ async function restartParts(init: Parameters<typeof startParts>[0], signal: Abor
 }
 
 /** The parts that run while the directory is locked. */
-async function startParts(
-  init: PeerOptions & Pick<RunFile, 'environment'> & Pick<StartPeerOptions, 'onWaiting'>,
-  signal: AbortSignal | undefined,
-): Promise<Parts> {
+async function startParts(init: PartsInit, signal: AbortSignal | undefined): Promise<Parts> {
   const { directory, identity, logger, environment } = init
   const owned: Owned = []
   const untilState: Owned = []
@@ -251,6 +264,7 @@ async function startParts(
     const peer = await createPeer(init, owned, { signal, onWaiting })
     await stopAll(untilState.splice(0), logger)
     signal?.throwIfAborted()
+
     const { api, local } = await startApis({ ...init, peer, owned })
     await writeSignInFile(directory, local.api, peer.pageToken)
     owned.push(() => rm(directory.signIn, { force: true }))

@@ -27,7 +27,12 @@ const JSON_MESSAGE = {
   },
 }
 
-/** @param limits - by default, only members may call, and the handler responds at once. */
+/**
+ * Returns a method for `Rpc.call` and `Rpc.handle`. Call this at the top level of a module, where `npm run formats`
+ * finds its schemas.
+ *
+ * @param limits - by default, only members may call, and the handler responds at once.
+ */
 export function declareCall<Request, Response>(
   name: string,
   request: z.ZodType<Request>,
@@ -61,9 +66,8 @@ function explainUnknownField(issue: z.core.$ZodRawIssue): string | undefined {
 }
 
 function hasBytes(value: unknown): boolean {
-  return (
-    typeof value === 'object' && value !== null && (value instanceof Uint8Array || Object.values(value).some(hasBytes))
-  )
+  if (typeof value !== 'object' || value === null) return false
+  return value instanceof Uint8Array || Object.values(value).some(hasBytes)
 }
 
 function writeBytes(this: Record<string, unknown>, name: string, value: unknown): unknown {

@@ -8,15 +8,15 @@ import { invertSchema } from './invert-schema.ts'
 /** Encodes and decodes one kind of message. The encoder refuses every value that the decoder refuses. */
 export interface MessageCodec<Value> {
   /**
-   * Small results share a buffer of 8 KiB, whose bytes are never written again.
+   * Returns the bytes of a value. Small results share a buffer of 8 KiB, whose bytes are never written again.
    *
-   * @throws {InvalidRequestError} with the path of the wrong field.
+   * @throws {InvalidRequestError} when the value breaks a limit. The message has the path of the field.
    */
   encode(this: void, value: Value): Uint8Array<ArrayBuffer>
   /**
-   * Byte fields of the result are views of `bytes`. CIDs are copies.
+   * Returns the checked value. Its byte fields are views of `bytes`; CIDs are copies.
    *
-   * @throws {CorruptError} with the path of the wrong field.
+   * @throws {CorruptError} when the bytes are malformed, or break a limit. The message has the path of the field.
    */
   decode(this: void, bytes: Uint8Array): Value
 }
@@ -88,7 +88,7 @@ export function skipUnknownFields<Message>(type: MessageClass<Message>): Message
  *   const row = createCodec(
  *     'expiry row',
  *     pb.ExpiryRow,
- *     z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }),
+ *     z.object({ dueMs: field.int(), key: field.bytes({ max: 16 }) }),
  *   )
  *
  * @param name - begins each error message: `pin.metadata[2].key: …`.
@@ -144,6 +144,7 @@ export function createPlainCodec<Message, Value>(
     if (bytes.length > maxBytes) throw new RangeError(`${bytes.length} bytes, at most ${maxBytes} are allowed`)
     return bytes as Uint8Array<ArrayBuffer>
   }
+
   return {
     encode: (value) => {
       try {
@@ -167,6 +168,8 @@ export function createPlainCodec<Message, Value>(
 function describe(error: unknown): string {
   const issue = error instanceof z.ZodError ? error.issues[0] : undefined
   if (issue === undefined) return `: ${messageOf(error)}`
+
   const path = issue.path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${String(key)}`)).join('')
-  return `${path}: ${issue.code === 'invalid_type' && issue.expected === 'object' ? 'missing' : issue.message}`
+  const isMissing = issue.code === 'invalid_type' && issue.expected === 'object'
+  return `${path}: ${isMissing ? 'missing' : issue.message}`
 }

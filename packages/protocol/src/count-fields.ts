@@ -12,10 +12,14 @@ const LENGTH_DELIMITED = 2
 export function countFields(bytes: Uint8Array, nested?: number): number {
   const reader = Reader.create(bytes)
   let count = 0
-  for (; reader.pos < reader.len; count += 1) {
+  while (reader.pos < reader.len) {
     const tag = reader.uint32()
-    if (tag >>> 3 === nested && (tag & 7) === LENGTH_DELIMITED) count += countFields(reader.bytes())
-    else reader.skipType(tag & 7)
+    const number = tag >>> 3
+    const wireType = tag & 7
+
+    count += 1
+    if (number === nested && wireType === LENGTH_DELIMITED) count += countFields(reader.bytes())
+    else reader.skipType(wireType)
   }
   return count
 }

@@ -5,7 +5,7 @@ import type * as z from 'zod'
  * described.
  *
  * @param prefix - what the schemas around this schema have said about the same field.
- * @throws {TypeError} for a type of schema that no codec can use.
+ * @throws {TypeError} when no codec can use this type of schema.
  */
 export function describeSchema(path: string, schema: z.core.$ZodType, prefix = ''): string[] {
   const def = definitionOf(schema)

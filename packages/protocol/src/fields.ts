@@ -23,7 +23,7 @@ export function int({ min = 0, max = Number.MAX_SAFE_INTEGER }: Range = {}): z.Z
   )
 }
 
-/** The limits count bytes. */
+/** A byte array. The limits are for its length. */
 export function bytes({ min = 0, max = Infinity }: Range = {}): z.ZodType<Uint8Array, Uint8Array> {
   return checked(
     `bytes ${min}..${max}`,
@@ -32,9 +32,7 @@ export function bytes({ min = 0, max = Infinity }: Range = {}): z.ZodType<Uint8A
   )
 }
 
-/**
- * The limits count bytes of UTF-8. A text with half of a surrogate pair is refused, because UTF-8 cannot express it.
- */
+/** A text whose limits count bytes of UTF-8. Half of a surrogate pair is refused, because UTF-8 cannot express it. */
 export function text({ min = 0, max = Infinity }: Range = {}): z.ZodType<string, string> {
   const fits = (length: number): boolean => length >= min && length <= max
   return checked(
@@ -143,10 +141,12 @@ export function word<Enum extends object>(values: Enum, unspecified?: WordOf<Enu
   const [[zero], ...others] = Object.entries(values) as [[string, 0], ...[string, number][]]
   const toWord = (name: string): WordOf<Enum> =>
     name.slice(zero.indexOf('UNSPECIFIED')).toLowerCase().replaceAll('_', '-') as WordOf<Enum>
+
   const words = new Map(others.map(([name, number]) => [number, toWord(name)]))
   const numbers = new Map(others.map(([name, number]) => [toWord(name), number]))
   // Older messages lack the field.
   if (unspecified !== undefined) words.set(0, unspecified)
+
   const known = checked<number>(
     'enum',
     (number) => words.has(number),
@@ -182,6 +182,7 @@ export function oneof<const Table extends Kinds>(table: Table): z.ZodType<OneofV
     return { kind, name, schema, key: kind.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase()) }
   })
   const message = z.object(Object.fromEntries(kinds.map(({ key, schema }) => [key, schema.nullish()])))
+
   return mapped(message, {
     decode: (fields, context) => {
       const found = kinds.find(({ key }) => (fields[key] ?? null) !== null)

@@ -18,11 +18,13 @@ let pool = new WeakRef({ free: [] as ArrayBuffer[], bytes: 0 })
 /** A buffer for `release`. It has old content, so the caller must fill all of it. */
 export function allocate(bytes: number): Buffer {
   if (bytes < LARGE_BYTES) return Buffer.allocUnsafe(bytes)
+
   const size = Math.ceil(bytes / LARGE_BYTES) * LARGE_BYTES
   const buffers = currentPool()
   const at = buffers.free.findLastIndex(({ byteLength }) => byteLength === size)
   const [reused] = at < 0 ? [] : buffers.free.splice(at, 1)
   buffers.bytes -= reused?.byteLength ?? 0
+
   const memory = reused ?? Buffer.allocUnsafeSlow(size).buffer
   owned.add(memory)
   return Buffer.from(memory, 0, bytes)
@@ -37,6 +39,7 @@ export function allocate(bytes: number): Buffer {
  */
 export function release({ buffer }: Uint8Array): void {
   if (!owned.delete(buffer)) return
+
   const buffers = currentPool()
   buffers.bytes += buffer.byteLength
   buffers.free.push((buffer as ArrayBuffer).transfer())
@@ -65,10 +68,12 @@ export function joinSmall(pieces: Iterable<Uint8Array>): Uint8Array[] {
       bytes.set(piece, at)
       at += piece.length
     }
+
     if (at > 0) joined.push(bytes)
     small = []
     smallBytes = 0
   }
+
   for (const piece of pieces) {
     if (piece.length >= LARGE_BYTES) {
       flush()
@@ -96,7 +101,10 @@ export async function* freeAfterUse(chunks: AsyncIterable<Uint8Array>): AsyncGen
 }
 
 function currentPool(): { readonly free: ArrayBuffer[]; bytes: number } {
-  const buffers = pool.deref() ?? { free: [], bytes: 0 }
-  if (pool.deref() === undefined) pool = new WeakRef(buffers)
+  const present = pool.deref()
+  if (present !== undefined) return present
+
+  const buffers = { free: [], bytes: 0 }
+  pool = new WeakRef(buffers)
   return buffers
 }

@@ -34,7 +34,7 @@ export class FairQueue {
   /**
    * Cuts `length` bytes into slices, and yields each slice when it may be sent.
    *
-   * @throws the reason of `signal`.
+   * @throws the reason of `signal` when it is aborted.
    */
   async *slices(length: number, signal: AbortSignal): AsyncGenerator<readonly [start: number, end: number]> {
     for (let start = 0; start < length;) {

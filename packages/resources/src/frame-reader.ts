@@ -7,6 +7,7 @@ import { allocate, isOwned, LARGE_BYTES } from './buffers.ts'
  * `allocate` belongs to the reader. Disposing of the reader closes the source.
  */
 export class FrameReader implements AsyncDisposable {
+  /** The number of bytes that were read or skipped. */
   position = 0
   /** Makes the error for a malformed stream. Errors of the source pass unchanged. */
   readonly toError: (problem: string) => Error
@@ -24,6 +25,7 @@ export class FrameReader implements AsyncDisposable {
     return this.#chunk.length - this.#at
   }
 
+  /** Waits for the next byte. Returns false at the end of the stream. */
   async hasMore(): Promise<boolean> {
     while (this.#at >= this.#chunk.length) {
       const next = await this.#chunks.next()
@@ -38,6 +40,7 @@ export class FrameReader implements AsyncDisposable {
    * The next bytes, in a buffer that the caller owns.
    *
    * @param start - leave this many bytes in front of them for the caller to fill.
+   * @throws the result of `toError` when the stream ends too early.
    */
   async bytes(count: number, start = 0): Promise<Buffer> {
     if (start === 0 && count >= LARGE_BYTES) {
@@ -54,13 +57,18 @@ export class FrameReader implements AsyncDisposable {
     for (let filled = start; filled < bytes.length;) {
       if (this.readyBytes <= 0) await this.#waitForBytes()
       const taken = Math.min(this.readyBytes, bytes.length - filled)
-      bytes.set(this.#chunk.subarray(this.#advance(taken), this.#at), filled)
+      bytes.set(this.#chunk.subarray(this.#at, this.#at + taken), filled)
+      this.#advance(taken)
       filled += taken
     }
     return bytes
   }
 
-  /** @param position - Infinity: read the source to its end. */
+  /**
+   * Drops the bytes before this position, or all bytes if the stream ends earlier.
+   *
+   * @param position - Infinity: read the source to its end.
+   */
   async skipTo(position: number): Promise<void> {
     while (this.position < position && (await this.hasMore())) {
       this.#advance(Math.min(this.readyBytes, position - this.position))
@@ -75,11 +83,8 @@ export class FrameReader implements AsyncDisposable {
     if (!(await this.hasMore())) throw this.toError('it ends too early')
   }
 
-  /** @returns the old position in the chunk. */
-  #advance(count: number): number {
-    const start = this.#at
+  #advance(count: number): void {
     this.#at += count
     this.position += count
-    return start
   }
 }

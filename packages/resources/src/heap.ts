@@ -36,7 +36,12 @@ export function tunePeerHeap(): void {
   // Collect garbage when the old generation has doubled, as Go does. By default it grows to four times its live data.
   setFlagsFromString('--heap-growing-percent=100')
   setFlagsFromString('--semi-space-growth-factor=1')
+
   shrinkWhenIdle()
+  growWhileObjectsSurvive()
+}
+
+function growWhileObjectsSurvive(): void {
   let oldBytes = Infinity
   let isGrowing = false
   setInterval(() => {
@@ -44,13 +49,14 @@ export function tunePeerHeap(): void {
     const before = oldBytes
     oldBytes = spaces.get('old_space')?.space_used_size ?? 0
     const youngBytes = spaces.get('new_space')?.space_size ?? Infinity
+
     const mayGrow = oldBytes - before > MANY_SURVIVORS_BYTES && youngBytes <= MAX_YOUNG_BYTES / 2
     if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`)
     isGrowing = mayGrow
   }, GROWTH_CHECK_MS).unref()
 }
 
-/** For the process of the built-in IPFS node. */
+/** Makes the process of the built-in IPFS node collect garbage less often, and shrink when it is idle. */
 export function tuneIpfsNodeHeap(): void {
   // Bitswap puts each block into new buffers. By default, V8 collects the whole heap after every 64 MB of them, which
   // takes a fifth of the time. Node.js 22 does not have this option and would log a warning.
@@ -73,7 +79,9 @@ function shrinkWhenIdle(): void {
   setInterval(() => {
     const { user, system } = process.cpuUsage(usage)
     usage = process.cpuUsage()
-    idleChecks = (user + system) / 1000 < MAX_IDLE_CPU_SHARE * IDLE_CHECK_MS ? idleChecks + 1 : 0
+    const isIdle = (user + system) / 1000 < MAX_IDLE_CPU_SHARE * IDLE_CHECK_MS
+    idleChecks = isIdle ? idleChecks + 1 : 0
+
     const hasGrown = process.memoryUsage.rss() > shrunkBytes + MIN_GROWTH_BYTES
     if (idleChecks < IDLE_CHECKS || !hasGrown || getHeapStatistics().used_heap_size > MAX_HEAP_BYTES) return
 
@@ -81,8 +89,10 @@ function shrinkWhenIdle(): void {
     const [load = 0] = loadavg()
     if (load > availableParallelism()) return
 
-    if (collect === undefined) setFlagsFromString('--expose-gc')
-    collect ??= runInNewContext('gc') as NodeJS.GCFunction
+    if (collect === undefined) {
+      setFlagsFromString('--expose-gc')
+      collect = runInNewContext('gc') as NodeJS.GCFunction
+    }
     collect({ type: 'major', execution: 'sync', flavor: 'last-resort' })
     idleChecks = 0
     shrunkBytes = process.memoryUsage.rss()

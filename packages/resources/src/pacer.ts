@@ -25,7 +25,8 @@ let lastTurn: Promise<unknown> = Promise.resolve()
  */
 export function pause(): Promise<void> {
   return new Promise((resolve) => {
-    if (queue.push(resolve) === 1) afterMicrotasks(releaseNext)
+    queue.push(resolve)
+    if (queue.length === 1) afterMicrotasks(releaseNext)
   })
 }
 
@@ -38,6 +39,7 @@ export function pause(): Promise<void> {
 export async function takeTurn(): Promise<() => boolean> {
   lastTurn = lastTurn.then(() => setImmediate())
   await lastTurn
+
   isSliceOver() // The response uses a part of the slice.
   const endMs = performance.now() + TURN_MS
   return () => performance.now() >= endMs
@@ -46,6 +48,7 @@ export async function takeTurn(): Promise<() => boolean> {
 /** Whether work has to `pause`. The first call in a turn of the event loop begins the slice. */
 export function isSliceOver(): boolean {
   if (sinceMs !== undefined) return performance.now() - sinceMs >= SLICE_MS
+
   sinceMs = performance.now()
   void setImmediate().then(() => {
     sinceMs = undefined
@@ -55,6 +58,7 @@ export function isSliceOver(): boolean {
 
 function releaseNext(): void {
   if (isSliceOver()) return void setImmediate().then(releaseNext)
+
   queue.shift()?.()
   if (queue.length > 0) afterMicrotasks(releaseNext)
 }

@@ -2,6 +2,7 @@
  * Waits for work that goes on in the background, but at most `limitMs`.
  *
  * @returns true if the work has ended.
+ * @throws the error of the work when it fails within the limit.
  */
 export async function waitBriefly(work: Promise<unknown>, limitMs: number): Promise<boolean> {
   const late = Promise.withResolvers<boolean>()

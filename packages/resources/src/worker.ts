@@ -69,9 +69,9 @@ export class Worker {
   readonly #round: Round
   readonly #stopped = new AbortController()
   readonly #unsubscribe: (() => void)[] = []
-  #running: Promise<void> | null = null
+  #running: Promise<void> | undefined
   #isDue = false
-  #sleeping: { readonly end: () => void; readonly canWake: boolean } | null = null
+  #sleeping: { readonly end: () => void; readonly canWake: boolean } | undefined
 
   constructor(init: WorkerInit, round: Round) {
     this.#init = init
@@ -80,8 +80,10 @@ export class Worker {
 
   /** Begins the first round now, unless it has a pause before it. */
   async start(): Promise<void> {
-    if (this.#running === null) this.#unsubscribe.push(...(this.#init.subscribe?.() ?? []))
-    this.#running ??= this.#run()
+    if (this.#running !== undefined) return
+
+    this.#unsubscribe.push(...(this.#init.subscribe?.() ?? []))
+    this.#running = this.#run()
   }
 
   /** Aborts the signal of the round, and resolves when the round has ended. */
@@ -110,6 +112,7 @@ export class Worker {
     const { task, logger, logLevel = 'debug', clock = SYSTEM_CLOCK, firstAfterMs = 0, retryMs = 1_000 } = this.#init
     const { signal } = this.#stopped
     if (firstAfterMs > 0) await this.#sleep(firstAfterMs, { canWake: true })
+
     while (!signal.aborted) {
       this.#isDue = false
       const startMs = clock.nowMs()
@@ -117,6 +120,7 @@ export class Worker {
         if (!signal.aborted) logger[logLevel](`Cannot ${task}; trying again`, { err })
         return retryMs
       })
+
       const shareMs = Math.floor((clock.nowMs() - startMs) * (1 / (this.#init.share?.() ?? 1) - 1))
       const restMs = Math.max(Math.min(shareMs, MAX_REST_MS), this.#init.minRestMs?.() ?? 0)
       await this.#sleep(restMs, { canWake: false })
@@ -126,12 +130,14 @@ export class Worker {
 
   async #sleep(delayMs: number, { canWake }: { readonly canWake: boolean }): Promise<void> {
     if (delayMs <= 0 || this.#stopped.signal.aborted) return
+
     const { promise, resolve } = Promise.withResolvers<void>()
     const { clock = SYSTEM_CLOCK } = this.#init
     const cancel = delayMs === Infinity ? undefined : clock.setTimer(Math.min(delayMs, MAX_PAUSE_MS), resolve)
+
     this.#sleeping = { end: resolve, canWake }
     await promise
-    this.#sleeping = null
+    this.#sleeping = undefined
     cancel?.()
   }
 }

@@ -35,7 +35,7 @@ export interface Signed {
 
 /** Signs with the private key of this peer, and checks the signatures of other peers. */
 export interface Signer {
-  /** The key has other uses too, so the text must begin with its purpose. */
+  /** Returns the signature of a text. The key has other uses too, so the text must begin with its purpose. */
   sign(text: string): Promise<Signed>
   /** Whether `peer` has signed this text. Never rejects. */
   verify(peer: PeerId, text: string, signed: Signed): Promise<boolean>

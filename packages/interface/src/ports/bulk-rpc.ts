@@ -19,7 +19,11 @@ interface BulkCall {
  * `method.timeoutMs` limits the wait for each chunk of a download, and for the response after the end of an upload.
  */
 export interface BulkRpc {
-  /** @throws the error of the handler or of `chunks`, and the same errors as `Rpc.call`. */
+  /**
+   * Sends the request and the chunks to a member, and returns its response.
+   *
+   * @throws the error of the handler or of `chunks`, and the same errors as `Rpc.call`.
+   */
   upload<Request, Response>(
     to: PeerId,
     method: RpcMethod<Request, Response>,
@@ -27,14 +31,26 @@ export interface BulkRpc {
     chunks: Chunks,
     options?: AbortOptions,
   ): Promise<Response>
-  /** @throws the error of the handler, and the same errors as `Rpc.call`. */
+  /**
+   * Sends the request to a member, and yields the chunks of its response.
+   *
+   * @throws the error of the handler, and the same errors as `Rpc.call`.
+   */
   download<Request>(to: PeerId, method: RpcMethod<Request, null>, request: Request, options?: AbortOptions): Chunks
-  /** @returns a function that removes the handler. */
+  /**
+   * Registers the handler for the uploads of a method.
+   *
+   * @returns a function that removes the handler.
+   */
   handleUpload<Request, Response>(
     method: RpcMethod<Request, Response>,
     handler: (request: Request, chunks: Chunks, call: BulkCall) => Promise<Response>,
   ): () => void
-  /** @returns a function that removes the handler. */
+  /**
+   * Registers the handler for the downloads of a method.
+   *
+   * @returns a function that removes the handler.
+   */
   handleDownload<Request>(
     method: RpcMethod<Request, null>,
     handler: (request: Request, call: BulkCall) => Chunks,

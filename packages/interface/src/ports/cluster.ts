@@ -293,7 +293,7 @@ export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
   /**
    * Asks the peer at this address who it is. It need not be a member.
    *
-   * @throws {PeerUnreachableError} with the reason.
+   * @throws {PeerUnreachableError} when no peer responds at the address.
    */
   identify(address: MultiaddrText, options?: AbortOptions): Promise<PeerIdentity>
   /**

@@ -157,11 +157,11 @@ export interface PinsetView extends AsyncDisposable {
   pages(options?: PinsOptions): AsyncIterable<readonly PinRecord[]>
   /** The records of these CIDs, in order. Undefined: not pinned. */
   find(cids: readonly CID[]): Promise<readonly (PinRecord | undefined)[]>
-  /** Reads only an index. `find` gives the options. */
+  /** Yields the selected requests. Reads only an index; `find` gives their options. */
   requests(select: RequestSelection, options?: AbortOptions): AsyncIterable<IndexedRequest>
   /** The settings of these names, in order. Undefined: the name has none. */
   settings(names: readonly OwnedName[]): Promise<readonly (NameSettings | undefined)[]>
-  /** An unknown owner uses nothing and has no quota. */
+  /** The usage and the quota of an owner. An unknown owner uses nothing and has no quota. */
   usage(owner: string): Promise<OwnerUsage>
   /** The pins of this owner, summed by their allocations, in no particular order. Reads only counters. */
   allocations(owner: string): Promise<readonly AllocationSum[]>
@@ -260,7 +260,7 @@ export interface Consensus extends Replication {
   ): Promise<Committed<ChangeOutcome | ConflictOutcome>>
   /** Changes the quota of an owner. A quota below the usage removes nothing. Throws the same errors as `logPin`. */
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
-  /** Empty if the applied state has no private pin. Undecided pins do not count. Reads only memory. */
+  /** Counts the private pins of each peer. Undecided pins do not count. Reads only memory. */
   privatePins(): readonly PrivatePinCount[]
   /** Says which peers may still have the blocks of removed private pins. Reads only memory. */
   privateRemovals(): readonly PrivateRemoval[]

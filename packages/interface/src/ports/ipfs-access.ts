@@ -78,7 +78,11 @@ export interface IpfsAccess {
   setDenyRows(rows: readonly (readonly [key: string, text: string])[], options?: AbortOptions): Promise<void>
   /** One value for each CID, in order. Asks no other node. */
   provenance(cids: readonly CID[], options?: AbortOptions): Promise<readonly Provenance[]>
-  /** @param after - the position of the last page. With any other text, the list begins again. */
+  /**
+   * Returns the next page of the blocks that the node knows.
+   *
+   * @param after - the position of the last page. With any other text, the list begins again.
+   */
   listBlocks(after: string, options?: AbortOptions): Promise<BlockList>
   /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. */
   publicPins(cid: CID, options?: AbortOptions): Promise<readonly CID[]>

@@ -283,7 +283,7 @@ export interface ImportedBlocks extends ImportStats {
 /**
  * Stores the blocks, and leases the DAGs of the roots. Fetches nothing.
  *
- * @throws {IncompleteDagError}
+ * @throws {IncompleteDagError} when a root lacks blocks afterwards.
  */
 export type ImportBlocks = (upload: BlockImport) => Promise<ImportedBlocks>
 
@@ -550,7 +550,7 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
   /**
-   * Cheap enough for every health check.
+   * The identity, the health and the disk usage of the node. Cheap enough for every health check.
    *
    * @throws {IpfsError} also when the folder of the blocks is gone, or its disk does not work.
    */

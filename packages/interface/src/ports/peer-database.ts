@@ -28,26 +28,26 @@ export interface PeerDatabase {
   /** The cluster that this peer must join again, because its old database is not used any more. Null: none. */
   readonly rejoin: KnownCluster | null
   /**
-   * Record the cluster of this database. Resolves once the record is on disk. A second call for the same cluster and
+   * Records the cluster of this database. Resolves once the record is on disk. A second call for the same cluster and
    * epoch replaces the admission.
    *
-   * @throws {RefusedError} the database belongs to another cluster or epoch.
+   * @throws {RefusedError} when the database belongs to another cluster or epoch.
    */
   bind(cluster: { readonly clusterId: string; readonly epoch: number; readonly admission: Uint8Array }): Promise<void>
   /**
-   * Reserve `count` numbers above `above` that were never reserved before. Returns the first one, once the reservation
+   * Reserves `count` numbers above `above` that were never reserved before. Returns the first one, once the reservation
    * is on disk.
    */
   reserveSerials(reservation: { readonly count: number; readonly above: number }): Promise<number>
-  /** Begin to receive a new state. The present one stays in use. Deletes what an earlier receiver has written. */
+  /** Begins to receive a new state. The present one stays in use. Deletes what an earlier receiver has written. */
   receiveState(): Promise<StateReceiver>
   /**
-   * Use the received state, and delete the old one once its snapshots are closed. Call this after the log has recorded
-   * the switch.
+   * Uses the received state, and deletes the old one once its snapshots are closed. Call this after the log has
+   * recorded the switch.
    */
   adoptState(): Promise<void>
   /**
-   * Build a new state beside the present one, and switch to it. The entries of the log stay. After a failure or a
+   * Builds a new state beside the present one, and switches to it. The entries of the log stay. After a failure or a
    * crash, one of the two states is in use. Do not write to the present state meanwhile.
    *
    * @param writeRows - writes all rows, and returns the meta data of the new state.
@@ -60,7 +60,7 @@ export interface PeerDatabase {
   readonly wasDiverged: boolean
   /** Sets `wasDiverged` of the next start. */
   markDiverged(isDiverged: boolean): Promise<void>
-  /** Store this outside the database, in case the database is lost. Resolves once it is on disk. */
+  /** Stores the cluster outside the database, in case the database is lost. Resolves once it is on disk. */
   rememberCluster(cluster: KnownCluster): Promise<void>
   /**
    * Never use this database again, except to read it. Returns where to ask for a new one. Null: the cluster cannot add
@@ -70,7 +70,7 @@ export interface PeerDatabase {
   /** A leader can replace the abandoned database, so the next start creates a new one. */
   allowReplacement(): Promise<void>
   /**
-   * Set the listener for the first failed write, or the first read that finds damage. It is called at once if this has
+   * Sets the listener for the first failed write, or the first read that finds damage. It is called at once if this has
    * already happened. Nothing is written afterwards. After a `DataLossError`, the database must never be used again.
    * After a `DamagedStateError`, only the state has to be replaced.
    */

@@ -9,7 +9,11 @@ export type RpcPolicy = 'open' | 'member'
 export interface Codec<Value> {
   /** Returns the bytes that `decode` reads. */
   encode(value: Value): Uint8Array
-  /** @throws when the bytes are invalid. The request is then refused. */
+  /**
+   * Returns the checked value.
+   *
+   * @throws when the bytes are invalid. The request is then refused.
+   */
   decode(bytes: Uint8Array): Value
 }
 

@@ -28,6 +28,6 @@ export interface UnappliedEntries {
   pins(): readonly { readonly cid: CID; readonly mode: PinMode | undefined }[] | null
   /** The CIDs that the readable entries unpin. */
   unpins(): readonly CID[]
-  /** True for every subject if an entry cannot be read. */
+  /** Whether an entry may end access to this subject. True for every subject if an entry cannot be read. */
   mayChange(subject: EntrySubject): boolean
 }

@@ -24,6 +24,7 @@ export interface SharedProtocol {
   onConnection(socket: Socket, header: Uint8Array): Promise<void>
 }
 
+/** Returns the same transport. Its new listeners pass the connections with the prefix to `protocol`. */
 export function shareListeners(transport: Transport, protocol: SharedProtocol, pending: PendingConnections): Transport {
   const createListener = transport.createListener.bind(transport)
   transport.createListener = (options) => share(createListener(options), protocol, pending)

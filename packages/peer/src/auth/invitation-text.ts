@@ -59,12 +59,17 @@ export function addressesToJoin(
   return (known.length > 0 ? known : listening).slice(0, MAX_ADDRESSES)
 }
 
+/** Returns the line for `pinset up INVITATION`. */
 export function invitationToToken({ clusterId, ...invitation }: InvitationText): string {
   const bytes = content.encode({ ...invitation, clusterId: Uint8Array.from(Buffer.from(clusterId, 'hex')) })
-  return PREFIX + Buffer.concat([bytes, check(bytes)]).toString('base64url')
+  return PREFIX + Buffer.concat([bytes, checksumOf(bytes)]).toString('base64url')
 }
 
-/** @throws {InvalidRequestError} The message never contains the invitation, because that is a secret. */
+/**
+ * Reads the line of an invitation. No error contains the line, because it is a secret.
+ *
+ * @throws {InvalidRequestError} when the line is no invitation, is damaged, or has a newer format.
+ */
 export function tokenToInvitation(token: string): InvitationText {
   const text = token.trim()
   if (!text.startsWith(PREFIX)) {
@@ -75,7 +80,7 @@ export function tokenToInvitation(token: string): InvitationText {
 
   const all = Buffer.from(text.slice(PREFIX.length), 'base64url')
   const bytes = all.subarray(0, Math.max(0, all.length - CHECK_BYTES))
-  if (all.length <= CHECK_BYTES || !all.subarray(-CHECK_BYTES).equals(check(bytes))) {
+  if (all.length <= CHECK_BYTES || !all.subarray(-CHECK_BYTES).equals(checksumOf(bytes))) {
     throw new InvalidRequestError('the invitation is damaged; copy the whole line again')
   }
 
@@ -122,6 +127,6 @@ export function deleteWhenJoined(
   })
 }
 
-function check(bytes: Uint8Array): Buffer {
+function checksumOf(bytes: Uint8Array): Buffer {
   return createHash('sha256').update(bytes).digest().subarray(0, CHECK_BYTES)
 }

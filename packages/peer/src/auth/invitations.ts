@@ -31,6 +31,7 @@ export function createInvitations(
         throw new InvalidRequestError(`the name ${name} is reserved; choose another one`)
       }
       checkExpiry('the invitation', expireAtMs, createdMs)
+
       const { clusterId, relation } = consensus.status()
       if (clusterId === null || relation !== 'member') {
         throw new InvalidRequestError(
@@ -39,10 +40,12 @@ export function createInvitations(
             : 'this peer is not a member of a cluster yet; run `pinset invite` on a peer that is',
         )
       }
+
       const ticket = new Uint8Array(randomBytes(TICKET_BYTES))
       const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
       const invitation = { name, createdMs, expireAtMs, mayBeAway, ticketHash, used: null }
       const { revision } = await consensus.changeSettings({ kind: 'add-invitation', invitation }, options)
+
       const [secret] = consensus.settings().secrets
       if (secret === undefined) throw new Error('a member always knows the secret of its cluster')
       const addresses = addressesToJoin(consensus.status(), listenAddresses())

@@ -16,6 +16,7 @@ const SCRYPT = { N: 2 ** 14, r: 8, p: 5 }
 const SALT_BYTES = 16
 const MAX_PENDING = 16
 
+/** Chooses a salt, and returns it with the token for this password. */
 export async function hashNewPassword(password: string): Promise<{ token: string; passwordSalt: Uint8Array }> {
   const passwordSalt = new Uint8Array(randomBytes(SALT_BYTES))
   return { token: await deriveToken(password, passwordSalt), passwordSalt }

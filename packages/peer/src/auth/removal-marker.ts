@@ -21,7 +21,7 @@ export class RemovalMarker implements Startable {
   readonly #components: RemovalMarkerComponents
   #isRemoved = false
   /** Exists while this peer waits until it has caught up. */
-  #returning: AbortController | null = null
+  #returning: AbortController | undefined
   #saved: Promise<void> = Promise.resolve()
   #unsubscribe: () => void = () => {}
 
@@ -35,7 +35,7 @@ export class RemovalMarker implements Startable {
 
   async start(): Promise<void> {
     const { consensus, directory } = this.#components
-    this.#isRemoved = typeof (await tryReadFile(directory.removed)) === 'string'
+    this.#isRemoved = (await tryReadFile(directory.removed)) !== undefined
     this.#unsubscribe = consensus.events.on('status:change', (status) => this.#statusChanged(status))
     this.#statusChanged(consensus.status())
   }
@@ -49,14 +49,16 @@ export class RemovalMarker implements Startable {
   #statusChanged({ relation, isLeftBehind }: ClusterStatus): void {
     if (relation === 'removed' || isLeftBehind) {
       this.#returning?.abort()
-      this.#returning = null
+      this.#returning = undefined
       this.#set(true)
-    } else if (this.#isRemoved && this.#returning === null) {
+    } else if (this.#isRemoved && this.#returning === undefined) {
       this.#returning = new AbortController()
       const { signal } = this.#returning
       // This fails only if the wait is aborted, or if the peer halts or stops.
       this.#components.consensus.ready({ signal }).then(
-        () => signal.aborted || this.#set(false),
+        () => {
+          if (!signal.aborted) this.#set(false)
+        },
         () => {},
       )
     }
@@ -65,6 +67,7 @@ export class RemovalMarker implements Startable {
   #set(isRemoved: boolean): void {
     if (isRemoved === this.#isRemoved) return
     this.#isRemoved = isRemoved
+
     const { directory, logger } = this.#components
     const path = directory.removed
     this.#saved = this.#saved

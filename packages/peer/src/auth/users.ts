@@ -64,6 +64,7 @@ export class ClusterUsers implements Users {
     this.#unapplied = unapplied
     this.#removal = removal
     this.#consensus = consensus
+
     const local = { name: LOCAL_USER, scope: 'admin', owner: '', createdMs: Date.now(), expireAtMs: null } as const
     this.#local = { ...local, tokenHash: hashOf(localToken), passwordSalt: null }
     this.#page = { ...this.#local, tokenHash: hashOf(this.pageToken) }
@@ -93,6 +94,7 @@ export class ClusterUsers implements Users {
     const user: User = { name, scope, owner: ownerOfNewUser(asked), createdMs: Date.now(), expireAtMs, visibility }
     const quota = { maxPins, maxBytes }
     checkQuota(user, quota)
+
     const expired = this.#expiredNames()
     // Requests that run at the same time may exceed the limit a little.
     if (this.count - expired.length >= USER_LIMITS.maxUsers) {
@@ -100,9 +102,11 @@ export class ClusterUsers implements Users {
         `the cluster has the maximum of ${countText(USER_LIMITS.maxUsers, 'user')}; remove one with \`pinset users rm\``,
       )
     }
+
     const { token, passwordSalt } =
       password === undefined ? { token: createToken(), passwordSalt: null } : await hashNewPassword(password)
     const stored = { ...user, tokenHash: hashOf(token), passwordSalt }
+
     const change = { kind: 'add-user', user: stored, quota, expired } as const
     const { outcome, revision } = await this.#consensus.logChange(USER_EXTENSION, change, options)
     if (outcome.kind === 'done') return { user, token, revision }
@@ -125,6 +129,7 @@ export class ClusterUsers implements Users {
       throw new InvalidRequestError('give a limit in bytes, in pins, or both')
     }
     checkQuota(user, quota)
+
     const { revision } = await this.#consensus.logQuota(user.owner, quota, options)
     return { user: withoutHash(user), revision }
   }
@@ -146,6 +151,7 @@ export class ClusterUsers implements Users {
     const signer = this.#find(signature, () => signedUrl !== undefined)
     const cid = cidOfRequestId(signedUrl?.requestId ?? '')
     if (signedUrl === undefined || signer === null || cid === null) return null
+
     if (this.#unapplied.mayChange({ kind: 'pin', cid }) || this.#unapplied.mayChange(ANY_DENY_RULE)) {
       throw new NoLeaderError('this peer is not up to date; try again later')
     }
@@ -187,7 +193,8 @@ export class ClusterUsers implements Users {
     const { passedMs } = this.#consensus.time()
     const names: string[] = []
     for (const user of this.#consensus.all(USERS).values()) {
-      if (hasExpired(user, passedMs) && names.push(user.name) === USER_LIMITS.maxExpiredPerChange) break
+      if (hasExpired(user, passedMs)) names.push(user.name)
+      if (names.length === USER_LIMITS.maxExpiredPerChange) break
     }
     return names
   }
@@ -197,6 +204,7 @@ export class ClusterUsers implements Users {
 export async function localToken({ token: path }: DataDirectory): Promise<string> {
   const known = (await tryReadFile(path))?.trim() ?? ''
   if (TOKEN.test(known)) return known
+
   const token = createToken()
   await writeFileAtomic(path, `${token}\n`, 0o600)
   return token
@@ -217,10 +225,12 @@ function withoutHash({ name, scope, owner, createdMs, expireAtMs, visibility }: 
 function checkUser({ name, scope, owner = '', password, expireAtMs }: NewUser): void {
   checkName(name)
   if (owner !== '') checkName(owner)
+
   if (password === '') throw new InvalidRequestError('the password must have at least one character')
   if (password !== undefined && Buffer.byteLength(password) > USER_LIMITS.maxPasswordBytes) {
     throw new InvalidRequestError(`the password must have at most ${USER_LIMITS.maxPasswordBytes} bytes`)
   }
+
   // Clients shorten the path /users/.. before they send it, so nobody could remove this user.
   if (name === '.' || name === '..') throw new InvalidRequestError('the name of a user must not be "." or ".."')
   if (name === LOCAL_USER) {
@@ -228,6 +238,7 @@ function checkUser({ name, scope, owner = '', password, expireAtMs }: NewUser): 
       `"${LOCAL_USER}" is the name of everybody who can read the data directory of a peer; choose another name`,
     )
   }
+
   if (!SCOPES.includes(scope)) throw new InvalidRequestError(`the scope must be one of ${SCOPES.join(', ')}`)
   if (expireAtMs !== null) checkExpiry('the token', expireAtMs, Date.now())
 }

@@ -39,6 +39,7 @@ export interface Backups extends Pick<Worker, 'stop'> {
   readonly create: Cluster['backup']
 }
 
+/** Writes backups in the background until `stop`. A failure is logged, and shown in `status`. */
 export function startBackups(
   { consensus, logger }: BackupsComponents,
   { directory, everyMs, keep, firstAfterMs = RETRY_MS }: BackupsInit,
@@ -96,7 +97,7 @@ function nameAt(timeMs: number): string {
   return `pinset-${time.replaceAll(':', '-')}.backup`
 }
 
-/** The oldest first. */
+/** The backup files in a folder, the oldest first. Empty if the folder cannot be read. */
 export async function backupsIn(
   directory: string,
 ): Promise<readonly { readonly name: string; readonly timeMs: number }[]> {

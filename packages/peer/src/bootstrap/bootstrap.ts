@@ -45,7 +45,11 @@ const list = field.list(field.text({ min: 1, max: 1024 }), MAX_LISTED_PEERS)
 /** Both sides send their list. Fails if the other peer has ever belonged to a cluster. */
 const CONFIRM_EMPTY = declareCall('bootstrap.confirm-empty', list, list, { policy: 'open', timeoutMs: 10_000 })
 
-/** @throws {InvalidRequestError} when the list or the secret is malformed. */
+/**
+ * Returns the sorted addresses, and the keys that follow from the prepared secret.
+ *
+ * @throws {InvalidRequestError} when the list or the secret is malformed.
+ */
 export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {
   return { peers: parsePeerList(peers), ...parsePreparedSecret(secret) }
 }
@@ -70,8 +74,11 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onMayCr
 
     const step = nextStep(transport.peerId, round, before)
     before = round
-    if (step.kind === 'found') onMayCreateCluster()
-    if (step.kind !== 'wait') return step.kind === 'join' ? step.addresses : []
+    if (step.kind === 'join') return step.addresses
+    if (step.kind === 'found') {
+      onMayCreateCluster()
+      return []
+    }
 
     const text = JSON.stringify(step)
     const isReminder = text === logged.text

@@ -19,6 +19,8 @@ export type Step =
   | { readonly kind: 'wait'; readonly message: string; readonly waitsFor: readonly string[] }
 
 /**
+ * Returns whether this peer joins a cluster, creates one, or waits for another round.
+ *
  * @param round - a finding for each listed address, in the order of the list.
  * @param before - the round that had ended before this one began.
  */
@@ -57,8 +59,7 @@ export function nextStep(self: PeerId, round: readonly Finding[], before: readon
   }
 
   // The responses of one round come at different times. A peer that has joined is never empty again, unless it has a
-  // new volume and so a new id.
-  // So equal rounds show that all peers were empty between the two.
+  // new volume and so a new id. So equal rounds show that all peers were empty between the two.
   if (emptyPeers(before).join() === peers.join()) return { kind: 'found' }
   return wait('All listed peers are empty. This peer asks them once more, and then creates the cluster', [])
 }

@@ -39,6 +39,7 @@ export function ownListedAddress(peers: readonly MultiaddrText[], name: string):
 
 function parseEntry(entry: string): MultiaddrText {
   if (entry.startsWith('/') && !entry.startsWith('/dnsaddr/')) return parseMultiaddr(entry).address
+
   const [, ipv6, host, port = DEFAULT_PORT] = /^(?:\[([\da-f:]+)\]|([\w.-]+))(?::(\d+))?$/iu.exec(entry) ?? []
   if (ipv6 !== undefined) return parseMultiaddr(`/ip6/${ipv6}/tcp/${port}`).address
   if (host !== undefined) return parseMultiaddr(`/${isIPv4(host) ? 'ip4' : 'dns'}/${host}/tcp/${port}`).address

@@ -185,6 +185,7 @@ export async function metricsText(
     statfs(init.directory).catch(() => null),
     readRevisions(components, options).catch(() => null),
   ])
+
   const status = withConnections(components.consensus.status(), components.connections)
   const gauges = gaugesText({ ...components, init, status, pins, health, disk, names })
   return (await Promise.all([gauges, components.counters.text(), processRegistry().metrics()])).join('\n')
@@ -192,6 +193,7 @@ export async function metricsText(
 
 async function readRevisions({ consensus }: MetricsComponents, { names = [], signal }: Options = {}): Promise<Value> {
   if (names.length === 0) return null
+
   await using view = await consensus.state({ signal })
   const read = async (text: string): Promise<number> => {
     const [, owner = '', name = text] = /^([^/]+)\/(.+)$/su.exec(text) ?? []
@@ -220,6 +222,7 @@ function gaugesText(reading: Reading): Promise<string> {
       if (number !== null) gauge.set(labels, Number(number))
     }
   }
+
   new Counter({
     name: 'pinset_damaged_blocks_total',
     help: 'Blocks that were found damaged or missing on the IPFS node, even if they were repaired at once. If this grows, check the disk.',

@@ -147,17 +147,15 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   // Check all options before writing anything.
   const mode = options.mode ?? { kind: 'found' }
   // A backup has no settings of machines, so a restored peer takes those of the peer that it replaces.
-  const made = prepare(
-    options,
-    mode,
-    exists && !('backup' in mode) ? undefined : await readConfigFile(directory.config),
-  )
+  const keepsSettings = !exists || 'backup' in mode
+  const made = prepare(options, mode, keepsSettings ? await readConfigFile(directory.config) : undefined)
 
   await makeDirectory(directory.path)
   try {
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a
     // wrong `pinset init`.
     if (options.force !== true && exists) throw occupied(directory, ['config.json'])
+
     const lock = await lockDirectory(directory.path)
     await using _ = atEnd(async () => {
       await using _ = atEnd(() => lock.release())
@@ -173,7 +171,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
 
     restrictToOwner(directory.path)
     const peerId = await build(dataDirectory(directory.building), made, mode)
-    const movedAside = old.length === 0 ? null : await clear(directory, old, keepsContent)
+    const movedAside = old.length === 0 ? null : await moveOldFiles(directory, old, keepsContent)
     await install(directory, { ...made, isInPlace: made.isInPlace && !exists }, peerId)
     await raiseDirectoryVersion(directory.path, OPERATION_VERSION)
 
@@ -193,6 +191,7 @@ async function inviteAgain(directory: DataDirectory, invitation: InvitationText)
       `the peer in ${directory.path} was not made for the cluster of this invitation; nothing was changed. If you no longer need its pins, add --force, which moves its files aside`,
     )
   }
+
   await writeClusterKey(directory, invitation.secret)
   await writeFileAtomic(directory.invitation, `${invitationToToken(invitation)}\n`, 0o600)
 }
@@ -216,12 +215,19 @@ function prepare(options: InitPeerOptions, mode: InitMode, prepared: ConfigFile 
       : withInitSettings(prepared, options)
   const config = effectiveConfig(file, options.env ?? {})
   const settings = { file, isInPlace: file === prepared, config }
-  if (mode.kind === 'list') return { ...settings, secret: parseBootstrap(mode).secret, invitation: null }
-  if (mode.kind !== 'join') {
-    return { ...settings, secret: mode.kind === 'wait' ? parseSecret(mode.secret) : generateSecret(), invitation: null }
+
+  switch (mode.kind) {
+    case 'found':
+      return { ...settings, secret: generateSecret(), invitation: null }
+    case 'list':
+      return { ...settings, secret: parseBootstrap(mode).secret, invitation: null }
+    case 'wait':
+      return { ...settings, secret: parseSecret(mode.secret), invitation: null }
+    case 'join': {
+      const invitation = tokenToInvitation(mode.token)
+      return { ...settings, secret: invitation.secret, invitation }
+    }
   }
-  const invitation = tokenToInvitation(mode.token)
-  return { ...settings, secret: invitation.secret, invitation }
 }
 
 /** Null if there is no peer, or its id is unreadable. */
@@ -249,10 +255,12 @@ async function undoInterrupted(directory: DataDirectory): Promise<void> {
 }
 
 async function listOldFiles(directory: DataDirectory): Promise<string[]> {
+  const staying = new Set(['lock', 'lock.sqlite'])
   // `ipfs` may be a second volume that is still empty.
-  const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
-  const staying = new Set([isIpfsEmpty && 'ipfs', !(await hasPeer(directory.path)) && 'config.json'])
-  return (await namesIn(directory.path)).filter((name) => !staying.has(name) && !/^lock(?:\.sqlite)?$/u.test(name))
+  if ((await namesIn(directory.ipfs).catch(() => undefined))?.length === 0) staying.add('ipfs')
+  if (!(await hasPeer(directory.path))) staying.add('config.json')
+
+  return (await namesIn(directory.path)).filter((name) => !staying.has(name))
 }
 
 /**
@@ -260,9 +268,14 @@ async function listOldFiles(directory: DataDirectory): Promise<string[]> {
  *
  * @returns that directory.
  */
-async function clear(directory: DataDirectory, there: readonly string[], keepsContent: boolean): Promise<string> {
+async function moveOldFiles(
+  directory: DataDirectory,
+  there: readonly string[],
+  keepsContent: boolean,
+): Promise<string> {
   const aside = join(directory.path, `replaced-${randomUUID()}`)
   await mkdir(aside, { mode: 0o700 })
+
   // Move config.json first. A directory without this file contains no peer.
   for (const name of there.toSorted((a, b) => Number(b === 'config.json') - Number(a === 'config.json'))) {
     if (name !== 'ipfs' || !keepsContent) await moveAside(join(directory.path, name), aside)
@@ -281,6 +294,7 @@ async function moveAside(path: string, aside: string): Promise<void> {
     await renamePath(path, join(aside, basename(path)))
   } catch (error) {
     if (!isErrno(error, 'EBUSY')) throw error
+
     // A mount point cannot move. Its files go into a directory on the same volume.
     const inside = join(path, basename(aside))
     await mkdir(inside, { mode: 0o700 })
@@ -307,6 +321,7 @@ async function build(
   await writeClusterKey(building, secret)
   if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
   const { peerId } = await createIdentity(building)
+
   const storageId = randomUUID()
   const member = { ...describeFounder(peerId, config), storageId, addresses: [] }
   const environment = new LevelEnvironment(building.path)
@@ -328,11 +343,13 @@ async function install(directory: DataDirectory, made: NewPeer, peerId: PeerId):
   const { file, isInPlace, invitation } = made
   const building = dataDirectory(directory.building)
   await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
+
   for (const piece of PIECES) {
     if (piece !== 'invitation' || invitation !== null) {
       await renamePath(join(building.path, piece), join(directory.path, piece))
     }
   }
+
   // The peer exists as soon as this file is gone from the temporary directory.
   await syncDirectory(directory.path)
   await (isInPlace ? rm(building.config) : renamePath(building.config, directory.config))

@@ -23,11 +23,13 @@ export async function ipfsHint(directory: DataDirectory, config: Config): Promis
     if (problem instanceof KuboDeniedError || problem instanceof InvalidRequestError) return problem.message
     return `No IPFS node answers at ${hidePassword(ipfs.api)}. The peer can start, but it pins nothing until one does.`
   }
+
   const [, host = '', port = ''] = /^\/ip[46]\/([^/]+)\/tcp\/([1-9]\d*)/.exec(ipfs.listen[0] ?? '') ?? []
   if (port === '') return null // any free port
   if ((await problemOf(KUBO_API)) === null) {
     return `An IPFS node runs on this machine. To use it, make the peer with \`pinset init --ipfs ${KUBO_API}\`, or run \`pinset config ipfs.api ${KUBO_API}\`.`
   }
+
   if (await isFree({ host, port: Number(port) })) return null
   return `Another program uses port ${port}, on which the IPFS node of this peer listens. Only public content needs this port: give it up with \`pinset config ipfs.listen off\`, or choose another one with \`pinset config ipfs.listen /ip4/0.0.0.0/tcp/PORT\`. If it is another peer, run \`pinset init\` again with \`--force --listen /ip4/0.0.0.0/tcp/0 --api 127.0.0.1:0\`.`
 }

@@ -28,9 +28,9 @@ export interface RecoveryPlan {
   readonly lastChangeMs: number
   /** The members that the cluster gives up, by name. */
   readonly lost: readonly string[]
-  /** Those that still respond. */
+  /** The lost members that still respond. */
   readonly responding: readonly string[]
-  /** Those that still respond and have newer changes than this peer, the newest first. */
+  /** The responding members that have newer changes than this peer, the newest first. */
   readonly newer: readonly string[]
   /** The log of this peer is damaged, so its last changes may be missing. */
   readonly isDamaged: boolean
@@ -55,6 +55,8 @@ export interface RecoverClusterOptions {
  * Makes this peer the only member of its cluster. It keeps all pins, users and settings. The other peers cannot come
  * back with their old data.
  *
+ * @returns the plan that `confirm` has accepted.
+ * @throws {NotFoundError} when the peer has no data of a cluster.
  * @throws {LockedError} when the peer runs.
  * @throws {RefusedError} when the cluster can go on without this, or was recovered on another peer.
  * @throws {CorruptError} when the data of this peer is damaged.

@@ -47,6 +47,7 @@ export async function salvagePins({ directory, signal, warn }: SalvageOptions): 
 } | null> {
   const { backups } = dataDirectory(directory)
   const newestFirst = (await backupsIn(backups)).map(({ name }) => join(backups, name)).toReversed()
+
   for (const backup of [undefined, ...newestFirst]) {
     try {
       const file = backup === undefined ? salvageBackup({ directory, signal, warn }) : createReadStream(backup)
@@ -59,7 +60,12 @@ export async function salvagePins({ directory, signal, warn }: SalvageOptions): 
   return null
 }
 
-/** A backup file with the state after the last entry of the log. The last entries may not be committed. */
+/**
+ * Yields a backup file with the state after the last entry of the log. The last entries may not be committed.
+ *
+ * @throws {RefusedError} when the state belongs to no cluster.
+ * @throws {CorruptError} when the stored rows are damaged.
+ */
 export async function* salvageBackup({ directory, signal, warn }: SalvageOptions): AsyncGenerator<Uint8Array> {
   // LevelDB writes even if it is only read, so open a copy.
   const copy = await mkdtemp(join(tmpdir(), 'pinset-'))
@@ -86,6 +92,7 @@ async function copyWritable(from: string, to: string): Promise<void> {
   const found = await stat(from).catch(() => undefined)
   if (found?.isFile() === true) await writeFile(to, createReadStream(from))
   if (found?.isDirectory() !== true) return
+
   await mkdir(to)
   for (const name of await readdir(from)) await copyWritable(join(from, name), join(to, name))
 }

@@ -41,6 +41,7 @@ export class ClusterSecret implements Startable {
   async start(): Promise<void> {
     this.#unsubscribe = this.#components.consensus.events.on('settings:change', () => void this.save())
     await this.save()
+
     const { consensus, logger } = this.#components
     if (this.#prepared !== undefined && consensus.settings().secrets.length > 0 && !this.#accepts(this.#prepared)) {
       logger.warn(
@@ -68,6 +69,7 @@ export class ClusterSecret implements Startable {
         'nothing was changed: the cluster already has the prepared secret of this peer. Start all peers with a new one, and then run this command again',
       )
     }
+
     const secret = prepared?.secret ?? generateSecret()
     const changed = await consensus.changeSettings({ kind: 'new-secret', secret }, options)
     await this.save()
@@ -94,9 +96,11 @@ export class ClusterSecret implements Startable {
     // The log of a new peer begins with older secrets. So may the state of a damaged database.
     const { relation, haltedReason } = consensus.status()
     if (relation === 'joining' || haltedReason !== null) return
+
     const [secret] = consensus.settings().secrets
     const saved = await readClusterKey(directory).catch(() => null)
     if (secret === undefined || (saved !== null && Buffer.compare(saved, secret) === 0)) return
+
     try {
       await writeClusterKey(directory, secret)
       logger.info('The cluster has a new secret. Old invitations do not work any more')

@@ -53,10 +53,12 @@ const DEFAULT_IPFS_PORT = '4001'
 export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings): Readonly<Record<string, unknown>> {
   const settings: Record<string, unknown> = { ...(name !== undefined && { name }), ...(tags && { tags }) }
   if (listen.length > 0) settings['cluster'] = { listen }
+
   if (api !== undefined) {
     const [ipfsProxy, pinningService, gateway] = [1, 3, 4].map((distance) => localBeside(api, distance))
     settings['api'] = { listen: api, ipfsProxy, pinningService, gateway }
   }
+
   if (ipfs !== undefined) {
     settings['ipfs'] = { api: ipfs }
   } else if (listen.length > 0) {
@@ -70,11 +72,14 @@ export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings
  */
 export function withInitSettings(prepared: ConfigFile, options: InitSettings): ConfigFile {
   const wanted = newConfigFile('the options', newSettings(options))
-  return ALL_SETTINGS.reduce((file, setting) => {
+
+  let file = prepared
+  for (const setting of ALL_SETTINGS) {
     const value = valueInFile(setting, wanted)
     const mayChange = NAMED_SETTINGS.has(setting.name) || valueInFile(setting, file) === undefined
-    return value !== undefined && mayChange ? withSetting(file, setting, value) : file
-  }, prepared)
+    if (value !== undefined && mayChange) file = withSetting(file, setting, value)
+  }
+  return file
 }
 
 /**
@@ -86,6 +91,7 @@ export function withInitSettings(prepared: ConfigFile, options: InitSettings): C
 export async function hasPeer(path: string): Promise<boolean> {
   const { config, identity, consensus, building } = dataDirectory(path)
   if (!existsSync(config)) return false
+
   const isUnfinished = existsSync(dataDirectory(building).config)
   if (!isUnfinished && (existsSync(identity) || existsSync(consensus))) return true
   return (await readConfigFile(config))?.fields['peerId'] !== undefined
@@ -104,7 +110,11 @@ function ipfsListenBeside(clusterListen: string): string {
   )
 }
 
-/** @throws {InvalidRequestError} with the file, the line and the problem. */
+/**
+ * Returns `config.json`, and the settings that count with these environment variables.
+ *
+ * @throws {InvalidRequestError} when the directory contains no peer, or a setting is wrong.
+ */
 export async function readConfig(
   directory: DataDirectory,
   env: Environment,

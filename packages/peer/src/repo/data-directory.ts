@@ -42,7 +42,7 @@ export function dataDirectory(path: string): DataDirectory {
 /**
  * Creates a directory and its parents.
  *
- * @throws {InvalidRequestError} with the path and what to do.
+ * @throws {InvalidRequestError} when a directory cannot be created, or a file is in its place.
  */
 export async function makeDirectory(path: string): Promise<void> {
   // Create one directory at a time. The recursive `mkdir` of Node.js has hung instead of failing.
@@ -53,6 +53,7 @@ export async function makeDirectory(path: string): Promise<void> {
       if (!isErrno(error, 'EEXIST')) throw unwritable(each, error)
     })
   }
+
   try {
     if (!(await stat(path)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' })
   } catch (error) {

@@ -17,7 +17,10 @@ export function waitForWritableDisk(
 ): Worker {
   const worker = new Worker({ task: 'test the disk', logger, firstAfterMs: REOPEN_PAUSE_MS }, async () => {
     if (!databases.some(({ hasFailedWrite }) => hasFailedWrite)) return REOPEN_PAUSE_MS
-    if ((await Promise.all(paths.map((path) => hasCapacity(path)))).includes(false)) return REOPEN_PAUSE_MS
+
+    const areWritable = await Promise.all(paths.map((path) => hasCapacity(path)))
+    if (areWritable.includes(false)) return REOPEN_PAUSE_MS
+
     report()
     return Infinity
   })
@@ -31,8 +34,8 @@ export async function freeBytesOf(path: string): Promise<number> {
 }
 
 /**
- * Also writes a file, because a quota, or a file system without free inodes, can refuse new files although there are
- * free bytes.
+ * Whether a folder has room to open the databases. Also writes a file, because a quota, or a file system without free
+ * inodes, can refuse new files although there are free bytes.
  */
 export async function hasCapacity(path: string): Promise<boolean> {
   const file = join(path, 'free-space-test')

@@ -13,9 +13,11 @@ import type { DataDirectory } from './data-directory.ts'
  */
 export async function readIpfsSecret(directory: DataDirectory, { ipfs }: Config): Promise<string | undefined> {
   if (ipfs.api === undefined || ipfs.authFile === undefined) return undefined
+
   const path = resolve(directory.path, ipfs.authFile)
   const secret = (await tryReadFile(path))?.trim()
   if (secret !== undefined && /^(?:basic:.+|[ -~]+)$/u.test(secret)) return secret
+
   const problem = secret === undefined ? 'does not exist' : 'must have one line, bearer:TOKEN or basic:NAME:PASSWORD'
   throw new InvalidRequestError(`the file ${path} ${problem}; correct the file, or the setting ipfs.authFile`)
 }

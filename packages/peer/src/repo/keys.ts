@@ -22,6 +22,7 @@ export interface Identity {
   readonly privateKey: PrivateKey
 }
 
+/** Creates a key, and writes it to `identity.json`. */
 export async function createIdentity(directory: DataDirectory): Promise<Identity> {
   const privateKey = await generatePrivateKey()
   const peerId = peerIdOf(privateKey)
@@ -30,12 +31,17 @@ export async function createIdentity(directory: DataDirectory): Promise<Identity
   return { peerId, privateKey }
 }
 
-/** @throws {InvalidRequestError} when the file is missing or damaged, or its peer id does not belong to its key. */
+/**
+ * Returns the key of this peer, and its id.
+ *
+ * @throws {InvalidRequestError} when the file is missing or damaged, or its peer id does not belong to its key.
+ */
 export async function readIdentity(directory: DataDirectory): Promise<Identity> {
   const advice = 'this peer cannot prove who it is; restore the file from a backup'
   return await readKeyFile(directory.identity, advice, (text) => {
     const { id, private_key: key } = JSON.parse(text) as { readonly id?: unknown; readonly private_key?: unknown }
     if (typeof key !== 'string') throw new Error('there is no "private_key"')
+
     const privateKey = privateKeyFromBytes(Buffer.from(key, 'base64'))
     const peerId = peerIdOf(privateKey)
     if (id !== undefined && id !== peerId) {
@@ -49,7 +55,11 @@ export async function writeClusterKey(directory: DataDirectory, secret: Uint8Arr
   await writeFileAtomic(directory.clusterKey, secretToSwarmKey(secret), PRIVATE)
 }
 
-/** The secret of the cluster. */
+/**
+ * Returns the secret of the cluster.
+ *
+ * @throws {InvalidRequestError} when the file is missing or damaged.
+ */
 export async function readClusterKey(directory: DataDirectory): Promise<Uint8Array> {
   return await readKeyFile(directory.clusterKey, 'copy it from another peer of the cluster', parseSwarmKey)
 }
@@ -58,6 +68,7 @@ export async function readClusterKey(directory: DataDirectory): Promise<Uint8Arr
 async function readKeyFile<Key>(path: string, advice: string, parse: (text: string) => Key): Promise<Key> {
   const text = await tryReadFile(path)
   if (text === undefined) throw new InvalidRequestError(`${path} is missing: ${advice}`)
+
   try {
     return parse(text)
   } catch (cause) {

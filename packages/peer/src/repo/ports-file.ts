@@ -10,6 +10,8 @@ export type ApiName = 'api' | 'ipfsProxy' | 'pinningService' | 'gateway'
 const PORT_ZERO = /\/tcp\/0(?=\/|$)/
 
 /**
+ * Returns the port that a listener had at the last start.
+ *
  * @param name - an HTTP API, or an address in `cluster.listen`.
  * @returns 0 if no port is remembered, or another program uses it now.
  */
@@ -18,6 +20,7 @@ export async function recallPort(directory: DataDirectory, name: string): Promis
   return (await isFree({ port }).catch(() => false)) ? port : 0
 }
 
+/** False only if another listener has this port. */
 export async function isFree(address: { readonly host?: string; readonly port: number }): Promise<boolean> {
   const server = createServer()
   return await new Promise((resolve) => {
@@ -39,7 +42,11 @@ export async function recallPorts(directory: DataDirectory, listen: readonly str
   return await Promise.all(listen.map(recall))
 }
 
-/** @param actual - the addresses that the peer got. */
+/**
+ * Stores the ports that the system chose for the addresses with port 0.
+ *
+ * @param actual - the addresses that the peer got.
+ */
 export async function rememberPorts(
   directory: DataDirectory,
   listen: readonly MultiaddrText[],
