@@ -54,6 +54,14 @@ describe('`publish`', () => {
   })
 })
 
+describe('`pin set --expire-in`', () => {
+  it('names the command that makes the pin permanent again', async () => {
+    await addPages('name=lease', ['lease'])
+    const [undo = ''] = findCommands(await say('pin set lease --expire-in 1d'))
+    expect(await say(undo)).toContain('lease@1 never expires')
+  })
+})
+
 describe('`rm`', () => {
   it('names one command for all versions of a name', async () => {
     await addPages('name=docs&keep=5', ['a', 'b'])

@@ -54,7 +54,7 @@ describe('commands/status.ts', () => {
   })
 
   it('recover --local repairs one failed pin', async () => {
-    const failed = await shared.addFailedPin(`repaired by recover`)
+    const failed = await shared.addFailedPin('repaired by recover')
     const command = ['recover', String(failed), '--local']
 
     expect(await pinset(command)).toMatchObject({ code: 0 })

@@ -76,6 +76,7 @@ async function send(context: Context, rules: readonly DenyRule[], remove: boolea
 async function readRules(context: Context, texts: readonly string[], path?: string): Promise<readonly DenyRule[]> {
   if (texts.length === 0 && path === undefined) throw new CommandError('give a CID or a path, or a list with --file')
   const listed = path === undefined ? [] : await readList(context, path)
+
   // Loaded here, so that the other commands start without the hash functions.
   const { parseDenyRule } = await import('@pinset/dag')
   return [...listed, ...texts.map((text) => ({ text: withNamespace(text), line: 0 }))].map(({ text, line }) => {
@@ -93,6 +94,7 @@ async function readList(context: Context, path: string): Promise<readonly Pick<L
   const lines: Line[] = []
   let characters = 0
   const options = { maxCharacters: 2 << 20, isStrict: true, toError }
+
   for await (const batch of readLineBatches(new ListFile(path, context).chunks(), options)) {
     for (const line of batch) {
       characters += line.text.length
@@ -102,6 +104,7 @@ async function readList(context: Context, path: string): Promise<readonly Pick<L
       if (!line.text.startsWith('#')) lines.push(line)
     }
   }
+
   // The second of two joined lists must not turn the first one into a header.
   const end = lines.findIndex(({ text }) => /^(?:---$|[!+]?\/(?:ip[fn]s)?\/)/u.test(text))
   const header = lines[end]?.text === '---' ? lines.splice(0, end + 1) : []

@@ -55,6 +55,11 @@ export const IMPORT: Command = {
   run: importPins,
 }
 
+/**
+ * Records the pins of a list, and copies their content if the source has blocks.
+ *
+ * @throws {CommandError} when lines were refused or content is missing. The other pins are recorded then.
+ */
 async function importPins(context: Context, given: string | undefined, flags: ImportFlags): Promise<void> {
   const { from, path } = /^\w+:\/\//u.test(given ?? '') ? { from: given } : { path: given }
   const { tokenFile, replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
@@ -65,6 +70,7 @@ async function importPins(context: Context, given: string | undefined, flags: Im
   if (from === undefined && (path ?? '-') === '-' && io.stdin.isTTY === true) {
     throw new CommandError('name the file with the list, or send the list to standard input')
   }
+
   const source =
     from === undefined
       ? undefined
@@ -72,24 +78,28 @@ async function importPins(context: Context, given: string | undefined, flags: Im
   const title = source?.title ?? path ?? '-'
   await using file = new ListFile(title, context)
   if (source === undefined) await file.open({ again: replace && !dryRun })
+
   const isBackup = source === undefined && (await file.isBackup())
   if (isBackup && flags.pinsOnly !== true) {
     throw new CommandError(
       'this is a backup; make a new cluster from it with `pinset cluster restore FILE`, or add --pins-only to take only its pins',
     )
   }
+
   // The whole backup is checked before the first pin changes.
   await using backupPins = new ListFile('the pins of the backup', context)
   if (isBackup) await backupPins.download(listBackupPins(context, file))
   const list = isBackup ? backupPins : file
   const brokenOff = source && (await list.download(source.list()))
   if (brokenOff !== undefined && replace) throw brokenOff
+
   const { client } = context
   const options = {
     ...(source?.origins?.length && { origins: source.origins }),
     ...(await pinOptionsOf(client, flags)),
   }
   const cids = wait || (source?.getBlock !== undefined && !dryRun) || undefined
+
   let pins: NonNullable<PinListProgress['pins']>[number][] = []
   let minRevision = 0
   const send: Send = async function* (how) {
@@ -110,11 +120,13 @@ async function importPins(context: Context, given: string | undefined, flags: Im
       }
     }
   }
+
   const refused = await recordList(context, { path: title, list, send }, flags).catch((error: unknown) => {
     if (error instanceof CommandError && error.exitCode === EXIT.refused) return error
     throw brokenOff ?? error
   })
   const incomplete = brokenOff ?? refused
+
   try {
     const notCopied = await source?.copy(pins)
     if (wait) await waitForList(context, pins, { minRevision, timeoutMs: flags.waitTimeout })
@@ -123,6 +135,7 @@ async function importPins(context: Context, given: string | undefined, flags: Im
     if (incomplete) context.note(incomplete.message)
     throw error
   }
+
   if (incomplete) throw incomplete
   if (wait && pins.length === 0) {
     throw refusal('no pin was verified; check that this is the right list, or the token of the right account')
@@ -131,6 +144,7 @@ async function importPins(context: Context, given: string | undefined, flags: Im
 
 type Send = (how: PinListOptions) => AsyncIterable<PinListProgress>
 
+/** Sends the list. With `--replace` or `--dry-run`, it first compares the list with the pinset. */
 async function recordList(
   context: Context,
   { path, list, send }: { readonly path: string; readonly list: ListFile; readonly send: Send },
@@ -138,20 +152,24 @@ async function recordList(
 ): Promise<void> {
   const { replace = false, dryRun = false, yes = false, wait = false } = flags
   const hint = wait ? '' : '; `pinset status` shows which peers have the content'
+
   if (!replace && !dryRun) {
     const { recorded, changed } = await record(context, list, send({}))
     if (recorded === 0) return context.note('the list has no pins')
     if (changed === 0) return context.note('the pinset has all pins of the list already')
     return context.note(recordedText({ recorded, changed }) + hint)
   }
+
   const { added, removed, changed, revision } = await compare(context, list, send({ replace, dryRun: true }), flags)
   const differences = `+${added} −${removed} ~${changed}`
   if (dryRun) return context.note(`${differences}; nothing has changed`)
   if (added + removed + changed === 0) return context.note('the pinset has all pins of the list already, and no others')
+
   const explained = `${countText(added, 'new pin')}, ${removed} unpinned, ${changed} changed`
   await confirm(context, `make the pinset equal to ${path}: ${differences} (${explained})`, { yes })
   const written = await record(context, list, send({ replace, unchangedSince: revision }))
   context.note(differences + hint)
+
   // For example, the leader has reallocated a pin.
   const left = added + removed + changed - written.changed
   if (left > 0) {
@@ -196,7 +214,7 @@ async function compare(
   }
 
   const { revision = 0, adoption } = last ?? {}
-  noteTotals(context, last, true)
+  noteTotals(context, last, 'planned')
   if (dryRun && context.json && adoption !== undefined) await context.printJson({ adoption })
   return { added: counts['+'], removed: counts['-'], changed: counts['~'], revision }
 }
@@ -215,6 +233,7 @@ async function record(
   let last: Omit<PinListProgress, 'revision' | 'refused'> = { recorded: 0, changed: 0, skipped: 0 }
   let refused = 0
   const result = (): string => `recorded ${countText(last.recorded, 'pin')}`
+
   try {
     for await (const report of reports) {
       if (context.json) await context.printJson(report)
@@ -235,8 +254,10 @@ async function record(
     throw error
   }
   context.progress.remove()
-  noteTotals(context, last, false)
+
+  noteTotals(context, last, 'done')
   if (refused === 0) return last
+
   const named = refused <= MOST_NAMED || context.json ? '' : `; the first ${MOST_NAMED} are above, --json shows all`
   throw refusal(
     `${recordedText(last)}, refused ${countText(refused, 'line')}${named}; correct ${refused === 1 ? 'it' : 'them'} and run the command again`,
@@ -248,27 +269,32 @@ function recordedText({ recorded, changed }: Pick<PinListProgress, 'recorded' | 
   return `recorded ${countText(changed, 'pin')}${present}`
 }
 
+/** Whether a report comes from a comparison, or from the import itself. */
+type Stage = 'planned' | 'done'
+
 function noteTotals(
   context: Context,
   { skipped = 0, adoption }: Partial<Pick<PinListProgress, 'skipped' | 'adoption'>> = {},
-  isForecast: boolean,
+  stage: Stage,
 ): void {
   if (skipped > 0) context.note(`left out ${countText(skipped, 'line')} with expired pins, indirect pins or shards`)
   if (adoption !== undefined) {
-    for (const text of adoptionTexts(adoption, isForecast)) context.note(text)
+    for (const text of adoptionTexts(adoption, stage)) context.note(text)
   }
 }
 
-function* adoptionTexts(report: AdoptionReport, isForecast: boolean): Generator<string> {
+function* adoptionTexts(report: AdoptionReport, stage: Stage): Generator<string> {
   const { adopted, surplus, absent, copies, bytes, unmeasured } = report
-  const will = isForecast ? 'would' : 'will'
+  const will = stage === 'planned' ? 'would' : 'will'
   const copiesText = (count: number): string => countText(count, 'copy', 'copies')
-  yield `${isForecast ? 'would take' : 'took'} over ${countText(adopted, 'pin')} of the Kubos; all other pins there stay`
+  yield `${stage === 'planned' ? 'would take' : 'took'} over ${countText(adopted, 'pin')} of the Kubos; all other pins there stay`
+
   const sizes = [
     ...(unmeasured < copies ? [`${bytesText(bytes)} for ${copiesText(copies - unmeasured)}`] : []),
     ...(unmeasured > 0 ? [`${copiesText(unmeasured)} of unknown size`] : []),
   ]
   yield copies === 0 ? `no content ${will} be copied` : `the peers ${will} fetch ${sizes.join(', and ')}`
+
   if (surplus > 0) {
     yield `${copiesText(surplus)} ${surplus === 1 ? 'is' : 'are'} more than the pins need, and ${will} be removed when the others are verified`
   }

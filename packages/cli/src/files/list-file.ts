@@ -17,9 +17,9 @@ export class ListFile implements AsyncDisposable {
   /** The path of the list or of its copy. */
   #source: string
   /** The directory of the copy. */
-  #temporary: string | null = null
+  #temporary: string | undefined
   #bytes = 0
-  #file: ReadStream | null = null
+  #file: ReadStream | undefined
   /** The read that `isBackup` has begun. A pipe cannot begin again. */
   #begun: AsyncIterable<Uint8Array> | undefined
 
@@ -33,12 +33,14 @@ export class ListFile implements AsyncDisposable {
   /**
    * @param options.again - the list will be read more than once. So read a copy, because a pipe has its content only
    *   once, and a file may change.
+   * @throws {CommandError} when the file is missing, or cannot be copied.
    */
   async open({ again }: { readonly again: boolean }): Promise<void> {
     const { signal } = this.#context
     const fail = (cause: unknown): Promise<never> => Promise.reject(cannotRead(this.#path, cause))
     if (this.#path !== '-') this.#bytes = (await stat(this.#path).catch(fail)).size
     if (!again) return
+
     await writeFile(await this.#useCopy(), this.#read(this.#path), { signal }).catch((error: unknown) => {
       throw signal.aborted ? error : cannotRead(this.#path, error)
     })
@@ -56,14 +58,17 @@ export class ListFile implements AsyncDisposable {
       yield* start
       yield* chunks
     })()
+
     const byte = start[0]?.[0] ?? 0
     return byte === BACKUP_SIGNATURE.charCodeAt(0) || (byte === 0 && this.#path.endsWith('.backup'))
   }
 
   /**
-   * Call this instead of `open`. The peer would not wait for a source that asks for a pause.
+   * Saves the whole list in a temporary file, because the peer would not wait for a source that asks for a pause. Call
+   * this instead of `open`.
    *
-   * @returns why the end of the list is missing.
+   * @returns why the end of the list is missing, or undefined if the list is complete.
+   * @throws {SourceError} when the source fails before its first byte.
    */
   async download(chunks: AsyncIterable<Uint8Array>): Promise<SourceError | undefined> {
     await using file = await open(await this.#useCopy(), 'a')
@@ -88,7 +93,7 @@ export class ListFile implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#file?.destroy()
-    if (this.#temporary !== null) await rm(this.#temporary, { recursive: true, force: true })
+    if (this.#temporary !== undefined) await rm(this.#temporary, { recursive: true, force: true })
   }
 
   /**
@@ -96,11 +101,15 @@ export class ListFile implements AsyncDisposable {
    * ahead of the pins.
    */
   get share(): string {
-    if (this.#file === null || this.#file.bytesRead >= this.#bytes) return ''
+    if (this.#file === undefined || this.#file.bytesRead >= this.#bytes) return ''
     return `, ${Math.floor((this.#file.bytesRead / this.#bytes) * 100)}% of the list`
   }
 
-  /** Reads the list from its beginning. */
+  /**
+   * Reads the list from its beginning.
+   *
+   * @throws {CommandError} when the file cannot be read or decompressed.
+   */
   async *chunks(): AsyncGenerator<Uint8Array> {
     const begun = this.#begun
     this.#begun = undefined

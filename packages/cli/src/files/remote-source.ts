@@ -32,6 +32,11 @@ export interface RemoteSource extends Source {
   copy(pins: readonly PinToCopy[]): Promise<Error | undefined>
 }
 
+/**
+ * Finds out what kind of service has this URL. From now on, the messages of the command hide its token.
+ *
+ * @throws {SourceError} when the service does not respond, or refuses the token.
+ */
 export async function openRemoteSource(context: Context, url: string, tokenFile?: string): Promise<RemoteSource> {
   const { progress, signal } = context
   const token = await tokenFrom(tokenFile, context.io)
@@ -62,6 +67,7 @@ export async function copyPins(
     // Not every user may see the disk.
     storage: async () => (await client.id().catch(() => undefined))?.storage ?? undefined,
   }
+
   const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
     progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),
   ).catch((error: unknown) => {
@@ -69,6 +75,7 @@ export async function copyPins(
     throw error
   })
   if (bytes > 0) await endUpload(client, uploadId)
+
   progress.remove()
   if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)
   for (const line of someOf([...failures].map(([cid, reason]) => `${cid}: ${reason}`))) context.note(line)
