@@ -276,8 +276,9 @@ class Unpacker {
       throw new EntryError('it is a link to another machine or to a device')
     }
 
-    if (found?.isSymbolicLink() === true && readlinkSync(path, 'buffer').equals(target))
+    if (found?.isSymbolicLink() === true && readlinkSync(path, 'buffer').equals(target)) {
       return this.#count(0, 'present')
+    }
 
     if (found !== undefined) this.#remove(path)
     symlinkSync(target, path)

@@ -94,8 +94,9 @@ function changeText(before: MemberStatus | undefined, member: MemberStatus): str
   if (before === undefined) return `${nameOf(member)} has joined`
 
   const { obstacle, reachable } = member
-  if (obstacle !== undefined)
+  if (obstacle !== undefined) {
     return before.obstacle?.kind === obstacle.kind ? undefined : obstacleText(member, obstacle)
+  }
   if (before.reachable !== reachable) return `${nameOf(member)} ${reachable ? 'answers again' : 'does not answer'}`
   return before.obstacle === undefined ? undefined : `${nameOf(member)} keeps up again`
 }
