@@ -45,7 +45,7 @@ export function describeUnusedSettings(file: ConfigFile, env: Environment): read
     const rule = RULES.find(({ names, applies }) => names.includes(name) && applies(config))
     if (rule === undefined || from === 'default') return []
 
-    const remedy = from === 'file' ? `\`pinset config ${name} --unset\` removes it` : `it comes from ${variable}`
+    const remedy = from === 'file' ? `\`pinset config ${name} default\` removes it` : `it comes from ${variable}`
     return `The setting ${name} has no effect, because ${rule.reason}; ${remedy}`
   })
 }
