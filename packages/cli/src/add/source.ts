@@ -4,6 +4,7 @@
  * Names are bytes, and need not be UTF-8. So names and paths here are strings with one character for each byte.
  */
 import { type FileAttributes, isErrno } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import ignore from 'ignore'
 import fs, { type Stats } from 'node:fs'
 import { basename, resolve } from 'node:path'
@@ -18,6 +19,12 @@ const NOT_ASCII = /[^ -~]/u
 /** The longest tick of the timestamps of usual file systems, and of those that store whole seconds. */
 const TICK_MS = 20
 const COARSE_TICK_MS = 2000 + TICK_MS
+/** The unit of `Stats.blocks`. */
+const STAT_BLOCK_BYTES = 512
+/** Smaller holes fill no block of the usual size, so they save nothing. */
+const MIN_HOLE_BYTES = 256 << 10
+const MAX_SAMPLES = 64
+const ZERO_SAMPLE = Buffer.alloc(4096)
 
 /** A file, link or directory on this machine. */
 export interface Found {
@@ -178,6 +185,37 @@ export class Source {
       this.#matcher = ignore({ ignoreCase: false, allowRelativePaths: true }).add(exclude.join('\n'))
     }
     return this.#matcher.ignores(toText(path.slice(path.indexOf('/') + 1)) + (isDirectory ? '/' : ''))
+  }
+}
+
+/**
+ * The size of a file without its holes, which all become one block. `Stats.blocks` is also low on a file system that
+ * compresses, and 0 on some mounts. So it counts only as far as samples of the file are zeros.
+ */
+export function estimateDataBytes({ source, stats }: Found): number {
+  const allocatedBytes = stats.blocks * STAT_BLOCK_BYTES
+  if (stats.size - allocatedBytes < MIN_HOLE_BYTES) return stats.size
+
+  // A file that cannot be read is not added.
+  const dataShare = attempt(() => reading(source, (path) => sampleDataShare(path, stats.size))) ?? 0
+  return Math.max(allocatedBytes, Math.round(stats.size * dataShare))
+}
+
+/** The share of evenly spread samples that are not all zeros. */
+function sampleDataShare(path: string | Buffer, size: number): number {
+  const samples = Math.min(MAX_SAMPLES, Math.ceil(size / READ_BYTES))
+  const fd = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK)
+  try {
+    let withData = 0
+    for (let at = 0; at < samples; at += 1) {
+      const sample = Buffer.alloc(ZERO_SAMPLE.length)
+      // Disk images have their metadata at round offsets, so the samples avoid these.
+      fs.readSync(fd, sample, { position: Math.floor(((at + Math.SQRT1_2) * size) / samples) })
+      if (!sample.equals(ZERO_SAMPLE)) withData += 1
+    }
+    return withData / samples
+  } finally {
+    fs.closeSync(fd)
   }
 }
 

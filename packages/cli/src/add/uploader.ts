@@ -12,7 +12,16 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Context } from '../context.ts'
 import { transferReporter } from '../views/progress.ts'
 import { BlockSender } from './block-sender.ts'
-import { findPaths, type Found, NOT_A_FILE, type Omission, Source, type SourceOptions, toText } from './source.ts'
+import {
+  estimateDataBytes,
+  findPaths,
+  type Found,
+  NOT_A_FILE,
+  type Omission,
+  Source,
+  type SourceOptions,
+  toText,
+} from './source.ts'
 import { cacheDirectoryOf, StatCache } from './stat-cache.ts'
 import { TreeWalk, type WalkEvents } from './tree-walk.ts'
 
@@ -28,8 +37,6 @@ const PART_BYTES = [32 << 20, 4 << 20, 256 << 10]
 /** One smaller file is read faster than its cache. */
 const MIN_CACHED_BYTES = 1 << 20
 const MAX_ESTIMATED_ENTRIES = 500
-/** The unit of `Stats.blocks`. */
-const STAT_BLOCK_BYTES = 512
 
 export interface UploaderInit {
   readonly unixfs: UnixfsOptions
@@ -247,9 +254,8 @@ export class Uploader {
 
     let bytes = 0
     let entries = 0
-    for (const { stats } of this.#source.walk(paths)) {
-      // The holes of a sparse file become one block.
-      if (stats.isFile()) bytes += Math.min(stats.size, stats.blocks * STAT_BLOCK_BYTES)
+    for (const found of this.#source.walk(paths)) {
+      if (found.stats.isFile()) bytes += estimateDataBytes(found)
       entries += 1
       if (entries === maxEntries) break
     }
