@@ -78,8 +78,8 @@ export const garbageMutants: readonly Mutant[] = [
   },
   {
     id: 'content-gc-gives-up-a-waiting-fetch',
-    file: `${node}/blockstore/block-store.ts`,
-    find: '.filter(({ hasRoot }) => !hasRoot)',
+    file: `${node}/blockstore/batch-writer.ts`,
+    find: ".filter(({ kind }) => kind !== 'fetch')",
     replace: '',
     harm: 'An upload that does not fit deletes the sound files of an incomplete pin.',
     test: { file: 'packages/ipfs-node/test/garbage.test.ts', name: 'only waits for a lost block' },

@@ -161,7 +161,7 @@ export const soundLogMutants: readonly Mutant[] = [
   },
   {
     id: 'sound-log-no-room-for-a-snapshot',
-    file: 'packages/ipfs-node/src/blockstore/block-store.ts',
+    file: 'packages/ipfs-node/src/blockstore/store-space.ts',
     find: ' - (await this.#snapshotReserve.bytes())',
     replace: '',
     harm: 'A peer with a full store can never catch up.',

@@ -15,7 +15,7 @@ async function measure(peers: readonly TestPeer[], cids: readonly string[]): Pro
   }
   await until(() => peers.flatMap(({ node }) => [...node.pins.table.list()]).length === 2 * cids.length)
   await peers[0]?.admin.collectGarbage()
-  return await Promise.all(peers.map(async ({ node }) => (await node.store.usage()).bytes / NAME_BYTES))
+  return await Promise.all(peers.map(async ({ node }) => (await node.store.space.usage()).bytes / NAME_BYTES))
 }
 
 describe('the versions of a name', () => {

@@ -2,7 +2,7 @@
 import { createClient } from '@pinset/client'
 import { type Block, cidOf } from '@pinset/dag'
 import { randomBytes } from 'node:crypto'
-import { afterAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { dagPb } from '../../packages/dag/src/codecs/ipld-codecs.ts'
 import { leaf } from '../../packages/ipfs-connector/test/conformance/blocks.ts'
@@ -150,6 +150,7 @@ describe('a pin', () => {
 
     await peer.run(['recover', film])
     await until(async () => (await untilRefused(film))?.includes('needs') === false)
+    expect(await untilRefused(film)).toContain('removed content; see `pinset ipfs gc')
     expect(await peer.admin.has([thesis])).toEqual([true])
   })
 
@@ -168,14 +169,27 @@ describe('a pin', () => {
 
   it('deletes no removed content, and fails only for now, if another fetch has reserved the room', async () => {
     using other = peer.node.store.begin(leaf(KB).cid)
-    await other.reserve(1200 * KB)
+    other.reserve(1200 * KB)
     const film = await pinFolder({ film: randomBytes(1800 * KB) })
 
     await until(async () => {
-      await other.reserve(1200 * KB) // Otherwise, it counts as stalled on a slow machine.
+      for (const each of peer.node.store.transfers.list()) each.activeMs = performance.now() // The machine may be slow.
       return (await peer.admin.status(film)).peers.some(({ error }) => error?.includes('Other downloads'))
     })
     expect(await peer.admin.has([thesis])).toEqual([true])
+  })
+
+  it('reserves only the new part of a next version', async () => {
+    const old = randomBytes(600 * KB)
+    await peer.untilPinned(await pinFolder({ 'a/old': old }))
+    for (const _ of [1, 2, 3]) await addAndRemove(peer)
+    using other = peer.node.store.begin(leaf(KB).cid)
+    other.reserve(700 * KB)
+    using reserve = vi.spyOn(peer.node.store.transfers, 'reserve')
+
+    await peer.untilPinned(await pinFolder({ 'a/old': old, 'a/new': randomBytes(400 * KB) }))
+
+    expect(reserve.mock.calls.map(([, bytes]) => bytes)).toEqual([expect.closeTo(400 * KB, -4)])
   })
 
   it('gives up its blocks if it declares too little', async () => {

@@ -19,8 +19,24 @@ export interface DagSpaceComponents {
   has(cids: readonly CID[]): Promise<readonly boolean[]>
   /** Gets a block from any source. Undefined: it has not come, so the DAG is not refused. */
   read(cid: CID): Promise<Uint8Array | undefined>
-  /** Gets each better estimate of the bytes to fetch. It may be too high. */
-  onEstimate?(bytes: number): void
+}
+
+type DagReader = Pick<DagSpaceComponents, 'has' | 'read'>
+
+interface DagSpace {
+  /** Undefined if the DAG fits, or if this is not known. */
+  readonly refusal?: NoSpaceError | undefined
+  /** The size of the whole DAG, if it is known or declared. */
+  readonly bytes?: number
+  /** The bytes to fetch, if the check had to search for stored parts. It may be too high. */
+  readonly missingBytes?: number
+}
+
+/** What a search has found so far. */
+interface Estimate {
+  readonly missingBytes: number
+  readonly storedBytes: number
+  readonly lastMissing: CID
 }
 
 /** A DAG and its declared size. */
@@ -33,27 +49,39 @@ interface Part {
 const MAX_FRUITLESS = { blocks: 16, bytes: 1 << 20 }
 const MAX_LINKS = 200_000
 
-/** @returns undefined if the DAG fits, or its size is not known. */
-export async function findDagRefusal(
+/** Returns whether the DAG fits, and how much it needs. Reads below the root only if the DAG looks too large. */
+export async function checkDagSpace(
   node: DagSpaceComponents,
   root: CID,
   { knownBytes, estimatedBytes, ignoresDeclared = false }: ExpectedSize = {},
-): Promise<NoSpaceError | undefined> {
+): Promise<DagSpace> {
   const usesDeclared = root.code === dagPb.code && !ignoresDeclared
   let bytes = knownBytes ?? estimatedBytes
   if (bytes === undefined && usesDeclared) {
     const block = await node.read(root)
     bytes = block && sumDeclaredBytes(root, block)
   }
-  if (bytes === undefined) return undefined
+  if (bytes === undefined) return {}
 
-  node.onEstimate?.(bytes)
   const storage = await node.measure(bytes)
-  if (storage === undefined || findSpaceRefusal(storage, bytes) === undefined) return undefined
-  if ((await node.has([root]))[0] === true) return undefined
+  if (storage === undefined || findSpaceRefusal(storage, bytes) === undefined) return { bytes }
+  if ((await node.has([root]))[0] === true) return { bytes, missingBytes: 0 }
 
-  const certain = findSpaceRefusal(storage, knownBytes ?? 0, root.code === RAW ? 0 : Infinity)
-  return certain ?? (usesDeclared ? await searchTop(node, { cid: root, bytes }, storage) : undefined)
+  const refusal = findSpaceRefusal(storage, knownBytes ?? 0, root.code === RAW ? 0 : Infinity)
+  if (refusal !== undefined || !usesDeclared) return { bytes, refusal }
+  return { bytes, ...(await searchUntilItFits(node, root, storage)) }
+}
+
+/** Returns the declared size of the parts below the root that the node has. The search may miss some. */
+export async function sumStoredBytes(node: DagReader, root: CID): Promise<number> {
+  if (root.code !== dagPb.code) return 0
+
+  let storedBytes = 0
+  for await (const estimate of searchTop(node, root)) {
+    if (estimate === 'unreadable') break
+    storedBytes = estimate.storedBytes
+  }
+  return storedBytes
 }
 
 /** The size of a block and of the DAGs below it. Only dag-pb declares these, and nothing proves them. */
@@ -61,25 +89,41 @@ export function sumDeclaredBytes(cid: CID, block: Uint8Array): number {
   return readParts(cid, block).reduce((sum, { bytes }) => sum + bytes, block.length)
 }
 
-/**
- * Replaces the largest missing part with its links, until the rest fits. Below a block with only new links, it goes
- * deeper first. Otherwise, the tops of many similar folders would use up `MAX_FRUITLESS`.
- */
-async function searchTop(
-  node: DagSpaceComponents,
-  root: Part,
-  storage: IpfsStorage,
-): Promise<NoSpaceError | undefined> {
-  const seen = new CidSet()
-  const unread = [root]
-  const sum = { missingBytes: root.bytes, storedBytes: 0, links: 0 }
-  let fruitless = { blocks: 0, bytes: 0 }
+async function searchUntilItFits(node: DagReader, root: CID, storage: IpfsStorage): Promise<DagSpace> {
+  let last: Estimate | undefined
   let refusal: NoSpaceError | undefined
+  for await (const estimate of searchTop(node, root)) {
+    if (estimate === 'unreadable') return {}
+
+    const { missingBytes } = estimate
+    const storedBytes = Math.min(estimate.storedBytes, storage.usedBytes)
+    refusal = findSpaceRefusal(storage, missingBytes + storedBytes, storedBytes)
+    if (refusal === undefined) return { missingBytes }
+    last = estimate
+  }
+
+  // A DAG whose other blocks are lost needs no room, and the node may have the last copy of its stored part.
+  const isLost = last !== undefined && last.storedBytes > 0 && (await node.read(last.lastMissing)) === undefined
+  return isLost ? {} : { refusal }
+}
+
+/**
+ * Replaces the largest missing part with its links, and yields a better estimate each time. Below a block with only new
+ * links, it goes deeper first. Otherwise, the tops of many similar folders would use up `MAX_FRUITLESS`.
+ */
+async function* searchTop(node: DagReader, root: CID): AsyncGenerator<Estimate | 'unreadable'> {
+  const seen = new CidSet()
+  const unread: Part[] = [{ cid: root, bytes: 0 }]
+  const sum = { missingBytes: 0, storedBytes: 0, links: 0 }
+  let fruitless = { blocks: 0, bytes: 0 }
   let lastMissing = root
 
-  for (let part = unread.pop(); part !== undefined; part = unread.pop()) {
+  for (let part = unread.pop(); part !== undefined && sum.links <= MAX_LINKS; part = unread.pop()) {
     const block = await node.read(part.cid)
-    if (block === undefined) return undefined
+    if (block === undefined) {
+      yield 'unreadable'
+      return
+    }
 
     const links = readParts(part.cid, block)
     const { missing, storedBytes } = await findMissing(
@@ -87,13 +131,10 @@ async function searchTop(
       links.filter(({ cid }) => seen.add(cid)),
     )
     sum.missingBytes += missing.reduce((all, { bytes }) => all + bytes, block.length) - part.bytes
-    sum.storedBytes = Math.min(sum.storedBytes + storedBytes, storage.usedBytes)
+    sum.storedBytes += storedBytes
     sum.links += links.length
-    lastMissing = missing.at(-1) ?? lastMissing
-    node.onEstimate?.(sum.missingBytes)
-
-    refusal = findSpaceRefusal(storage, sum.missingBytes + sum.storedBytes, sum.storedBytes)
-    if (refusal === undefined || sum.links > MAX_LINKS) break
+    lastMissing = missing.at(-1)?.cid ?? lastMissing
+    yield { ...sum, lastMissing }
 
     fruitless =
       missing.length < links.length
@@ -105,14 +146,10 @@ async function searchTop(
     for (const link of below) unread.push(link)
     if (fruitless.blocks === 0 || below.length === 0) unread.sort((a, b) => a.bytes - b.bytes)
   }
-
-  // A DAG whose other blocks are lost needs no room, and the node may have the last copy of its stored part.
-  const mayBeLost = refusal !== undefined && sum.storedBytes > 0
-  return mayBeLost && (await node.read(lastMissing.cid)) === undefined ? undefined : refusal
 }
 
 async function findMissing(
-  node: DagSpaceComponents,
+  node: DagReader,
   parts: readonly Part[],
 ): Promise<{ readonly missing: readonly Part[]; readonly storedBytes: number }> {
   const missing: Part[] = []

@@ -41,7 +41,7 @@ describe('the garbage collector', () => {
           await beforeEnd
           return { oldestMs: Infinity, lackingBytes: neededBytes }
         },
-        store: { lackingBytes: async () => (isAlmostFull ? 1 : 0), db: { nowMs: () => performance.now() } },
+        store: { space: { lackingBytes: async () => (isAlmostFull ? 1 : 0) }, db: { nowMs: () => performance.now() } },
         table: { damaged: () => [] },
         logger: silentLogger,
       },

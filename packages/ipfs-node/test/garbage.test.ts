@@ -177,7 +177,7 @@ async function play(
   // An aborted pin may still write the block that it was waiting for.
   await until(async () => {
     await collect()
-    return (await store.usage()).blocks === checkDisk(blocks, parts)
+    return (await store.space.usage()).blocks === checkDisk(blocks, parts)
   })
   expect(packedBlocks(parts.directory)).toHaveLength(checkDisk(blocks, parts))
 }

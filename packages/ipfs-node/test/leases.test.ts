@@ -114,7 +114,7 @@ describe('a write that does not fit', () => {
     const thesis = await pin(createDag(1800 * KB))
     await upload(createDag(150 * KB).blocks)
     for await (const _ of node.garbage.collect({ signal }));
-    expect((await node.store.usage()).bytes, 'too little garbage for a compaction').toBeGreaterThan(1950 * KB)
+    expect((await node.store.space.usage()).bytes, 'too little garbage for a compaction').toBeGreaterThan(1950 * KB)
     remove(thesis)
     expect(await node.garbage.freeUpSpace(100 * KB)).toBe(true)
     expect(areComplete(thesis)).toEqual([true])
@@ -140,21 +140,66 @@ describe('a reservation', () => {
     const [removed, first, second] = [remove(await pin(createDag(200 * KB))), createDag(600 * KB), createDag(600 * KB)]
     using early = node.store.begin(first.cid)
     using late = node.store.begin(second.cid)
-    await Promise.all([early.reserve(600 * KB), late.reserve(600 * KB)])
+    early.reserve(600 * KB)
+    late.reserve(600 * KB)
     await Promise.allSettled([upload(first.blocks.toReversed(), early), upload(second.blocks.toReversed(), late)])
 
     expect(areComplete(removed, first, second)).toEqual([true, true, false])
   })
 
-  it('does not count while its fetch stalls', async () => {
+  /** 600 kB are free and 400 kB are removed. One fetch reserves 500 kB, and a later fetch 600 kB. */
+  async function overbook() {
     await start({ maxBytes: 1000 * KB })
-    using stalled = node.store.begin(createLeaf().cid)
-    using next = node.store.begin(createLeaf().cid)
-    await stalled.reserve(600 * KB)
-    skippedMs += MINUTE_MS
-    await next.reserve(600 * KB)
+    const [removed, first, second] = [remove(await pin(createDag(400 * KB))), createDag(500 * KB), createDag(600 * KB)]
+    const [early, late] = [node.store.begin(first.cid), node.store.begin(second.cid)]
+    early.reserve(500 * KB)
+    late.reserve(600 * KB)
 
-    expect(next.isOverbooked()).toBe(false)
+    const rest = second.blocks.toReversed()
+    for (const { cid, bytes } of rest.splice(0, 46)) await late.put(cid, bytes)
+    await late.flush()
+    return { removed, first, second, early, late, rest }
+  }
+
+  it('keeps removed content while the later fetch pauses', async () => {
+    const { removed, first, early, late, rest } = await overbook()
+    const looks = vi.spyOn(node.store, 'size')
+    const fetching = upload(first.blocks.toReversed(), early)
+    await vi.waitUntil(() => looks.mock.calls.length > 0, { timeout: 20_000 }) // Space has run out.
+
+    await expect(upload(rest, late)).rejects.toThrow('Other downloads')
+    await fetching
+    expect(areComplete(removed, first)).toEqual([true, true])
+  })
+
+  it('leaves a stalled later fetch its blocks, which may be the last copy', async () => {
+    const { first, second, early } = await overbook()
+    skippedMs += MINUTE_MS
+    await upload(first.blocks.toReversed(), early)
+
+    expect(countStored(second.blocks)).toBe(46)
+  })
+
+  it.each(['stalled', 'ended'])('does not count after its fetch has %s', async (state) => {
+    const { second, early, late, rest } = await overbook()
+    if (state === 'ended') early[Symbol.dispose]()
+    else skippedMs += MINUTE_MS
+    await upload(rest, late)
+
+    expect(areComplete(second)).toEqual([true])
+  })
+
+  it('keeps removed content from the later fetch after the earlier fetch has taken the room', async () => {
+    await start({ maxBytes: 1000 * KB })
+    const [removed, first, second] = [remove(await pin(createDag(200 * KB))), createDag(600 * KB), createDag(600 * KB)]
+    const [early, late] = [node.store.begin(first.cid), node.store.begin(second.cid)]
+    early.reserve(600 * KB)
+    late.reserve(600 * KB)
+    await pin(first)
+    early.endAsPinned()
+
+    await expect(upload(second.blocks.toReversed(), late)).rejects.toThrow('Other downloads')
+    expect(areComplete(removed)).toEqual([true])
   })
 })
 
@@ -162,7 +207,7 @@ describe('the reclaimable bytes', () => {
   /** In kB, without the bytes of roots and headers. */
   async function report(): Promise<number> {
     skippedMs += MINUTE_MS
-    const { reclaimableBytes = 0 } = await node.store.reportStorage()
+    const { reclaimableBytes = 0 } = await node.store.space.reportStorage()
     return 10 * Math.floor(reclaimableBytes / (10 * KB))
   }
 
@@ -195,7 +240,8 @@ describe('the reclaimable bytes', () => {
 
   it('are counted once for many refusals, and again after an unpin', async () => {
     await start({ maxBytes: 1000 * KB })
-    const measure = async (): Promise<number | undefined> => (await node.store.measure(2000 * KB))?.reclaimableBytes
+    const measure = async (): Promise<number | undefined> =>
+      (await node.store.space.measure(2000 * KB))?.reclaimableBytes
     const pinned = await pin(createDag(50 * KB))
     remove(await pin(createDag(30 * KB)))
     await measure()
@@ -249,7 +295,7 @@ describe('an almost full disk', () => {
     expect(areComplete(old, young)).toEqual([true, true])
     await pass(10 * MINUTE_MS)
     expect(areComplete(old, young)).toEqual([false, true])
-    expect(await node.store.lackingBytes()).toBe(0)
+    expect(await node.store.space.lackingBytes()).toBe(0)
   })
 })
 
@@ -262,7 +308,7 @@ describe('a lease', () => {
     await pass(6.9 * DAY_MS)
     expect(areComplete(dag)).toEqual([true])
     await pass(0.2 * DAY_MS)
-    expect(await node.store.usage()).toMatchObject({ blocks: 0, bytes: 0 })
+    expect(await node.store.space.usage()).toMatchObject({ blocks: 0, bytes: 0 })
   })
 
   it('begins when a recursive pin becomes direct', async () => {

@@ -2,6 +2,7 @@ import { cidOf, dagCbor } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
+import { dagPb } from '../../dag/src/codecs/ipld-codecs.ts'
 import { copyContent, type Destination, type PinToCopy } from '../src/index.ts'
 
 const hashText = (text: string): CID => cidOf(Buffer.from(text), 'raw', 'sha2-256', 1)
@@ -54,6 +55,34 @@ describe('copyContent for a sharded pin', () => {
 
   it('passes the pin on if its shard is a pin of the same batch', async () => {
     expect((await copy([pin, { ...pin, cid: shard }])).isPassedOn).toBe(true)
+  })
+
+  it('expects no bytes for the stored files deep in many changed folders', async () => {
+    const blocks = new Map<string, Uint8Array>()
+    const link = (cids: readonly CID[], Tsize: number): CID => {
+      const bytes = dagPb.encode({ Links: cids.map((Hash) => ({ Hash, Tsize })) })
+      const cid = cidOf(bytes, 'dag-pb', 'sha2-256', 1)
+      blocks.set(String(cid), bytes)
+      return cid
+    }
+    const folders = Array.from({ length: 20 }, (_, at) => link([link([hashText(`${at}`)], 5e6)], 5e6 + 50))
+    const top = link(folders, 5e6 + 100)
+
+    let expectedBytes: number | undefined
+    const destination: Destination = {
+      retry: async () => [top, shard],
+      has: async (cids) => cids.map((cid) => expectedBytes !== undefined || !blocks.has(String(cid))),
+      find: async () => ({ allocations: ['member'], replicationFactorMin: 1 }) as never,
+      storage: async () => undefined,
+      async store(car, route) {
+        await Array.fromAsync(car)
+        expectedBytes ??= route?.expectedBytes
+      },
+    }
+    const getBlock = async (cid: CID): Promise<Uint8Array> => blocks.get(String(cid)) ?? new Uint8Array()
+    await copyContent({ title: 'the source', getBlock }, [{ ...pin, cid: top }], destination)
+
+    expect(expectedBytes).toBeLessThan(10_000)
   })
 
   it('keeps the upload alive while the source is silent @long', { timeout: 60_000 }, async () => {

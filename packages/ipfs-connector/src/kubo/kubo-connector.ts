@@ -2,7 +2,7 @@
  * The adapter for a Kubo, which may also have other users. Kubo has no batches, so most methods make one call of its
  * RPC API for each item.
  */
-import { type DagSpaceComponents, findDagRefusal } from '@pinset/dag'
+import { checkDagSpace, type DagSpaceComponents } from '@pinset/dag'
 import {
   type AbortOptions,
   type CollectGarbageOptions,
@@ -280,7 +280,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       has: (cids) => this.has(cids, { signal }),
       read: (cid) => readAnywhere(this.#parts, this.gateways, { ...pin, cid }, signal),
     }
-    return pin.size && (await findDagRefusal(node, pin.cid, pin.size))
+    return pin.size && (await checkDagSpace(node, pin.cid, pin.size)).refusal
   }
 
   async #fetchOne(pin: FetchedPin, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {

@@ -24,7 +24,7 @@ export interface LimitedPin<Result> extends AbortOptions {
   readonly undo: () => Promise<void>
   readonly expectedBytes?: number | undefined
   readonly hasFirstBlock: (signal: AbortSignal) => Promise<boolean>
-  /** See `findDagRefusal`. */
+  /** See `checkDagSpace`. */
   readonly findRefusal: (signal: AbortSignal) => Promise<NoSpaceError | undefined>
 }
 

@@ -243,7 +243,7 @@ class Collection {
     const { db, diskCheck } = this.#store
     const oldest = db.get<Lease>(OLDEST)
     db.run('DELETE FROM garbage')
-    await this.#store.createBallast()
+    await this.#store.space.createBallast()
     if (this.#failures.length > 0) {
       diskCheck.suspect()
       throw this.#failures[0]
@@ -276,7 +276,8 @@ function countLiveBytes({ bytes, deadBytes }: PackRow): number {
  * and have lost no pin or parent since. This can only keep a block, and never delete one.
  */
 async function findLeases(store: BlockStore, { neededBytes = 0, signal }: CollectOptions): Promise<void> {
-  const { db, index, recentParts } = store
+  const { db, index, transfers } = store
+  const { recentParts } = transfers
   db.run('DELETE FROM garbage')
   const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
   // On a full disk, a failed commit may have undone pins and links.
@@ -295,7 +296,7 @@ async function findLeases(store: BlockStore, { neededBytes = 0, signal }: Collec
 
   if (neededBytes === Infinity) {
     const sql = 'UPDATE garbage SET endsFirst = 0 WHERE id NOT IN (SELECT value FROM json_each(?))'
-    db.run(sql, JSON.stringify(store.listFailedRows()))
+    db.run(sql, JSON.stringify(transfers.listFailedRows()))
   } else if (recentParts !== undefined) {
     // Otherwise, each part of an upload would push out the parts before it.
     db.run('UPDATE garbage SET endsFirst = 0 WHERE leasedMs BETWEEN ? AND ?', recentParts.fromMs, recentParts.toMs)
@@ -332,7 +333,7 @@ async function runStep(store: BlockStore, next: NextLease, findWanted: CollectOp
   const plan = store.db.dryRun(() => planStep(store, next))
 
   const asked = plan.filter(canBePinned)
-  const tooLarge = asked.filter((block) => store.hasNotFitted(block))
+  const tooLarge = asked.filter((block) => store.transfers.hasNotFitted(block))
   const modes = asked.length === 0 ? [] : await findWanted?.(asked.map(cidOfRow), tooLarge.map(cidOfRow))
   const wanted = new Map(asked.map(({ id }, at) => [id, modes?.[at]]))
 

@@ -72,7 +72,7 @@ export function createBlockHandlers(
       for (const lease of request.leases) leases.release(lease)
     },
     async importBlocks({ lease, expectedBytes }, call) {
-      if (expectedBytes !== undefined) await store.admitUpload(expectedBytes)
+      if (expectedBytes !== undefined) await store.space.admitUpload(expectedBytes)
 
       using _ = await node.blockLists.admitBlocks()
       using transfer = store.begin()
@@ -149,7 +149,7 @@ function beginRead(store: BlockStore): Transfer {
   let spareBytes: Promise<number> | undefined
   let fetchedBytes = 0
   const put: Transfer['put'] = async (cid, bytes) => {
-    spareBytes ??= store.spareBytes().catch(() => 0)
+    spareBytes ??= store.space.spareBytes().catch(() => 0)
     fetchedBytes += bytes.byteLength
     if (!isLeaf(cid, bytes) || fetchedBytes <= (await spareBytes)) await transfer.put(cid, bytes)
   }

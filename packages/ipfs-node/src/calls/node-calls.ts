@@ -45,7 +45,7 @@ export function createStoreHandlers(
       await store.check()
       if (lastIndexAtStart !== undefined) checkPeerStart(store.db, lastIndexAtStart)
 
-      const storage = await store.reportStorage()
+      const storage = await store.space.reportStorage()
       const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => parseCid(text))
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
       const { indexId, count } = pins.table.countChanges()

@@ -18,9 +18,9 @@ import { Worker } from '@pinset/resources'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { raceSignal } from 'race-signal'
 
-import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Collected, CollectOptions } from '../blockstore/collect-garbage.ts'
 import type { Database } from '../blockstore/database.ts'
+import type { StoreSpace } from '../blockstore/store-space.ts'
 import { NodeError } from '../errors.ts'
 import type { NodeSettings } from '../settings.ts'
 import type { PinTable } from './pin-table.ts'
@@ -45,7 +45,7 @@ type Permit = Pick<CollectOptions, 'findWanted' | 'signal'>
 
 export interface GarbageCollectorComponents {
   readonly collect: (options: CollectOptions) => AsyncGenerator<MultihashDigest, Collected>
-  readonly store: Pick<BlockStore, 'lackingBytes'> & { readonly db: Pick<Database, 'nowMs'> }
+  readonly store: { readonly space: Pick<StoreSpace, 'lackingBytes'>; readonly db: Pick<Database, 'nowMs'> }
   readonly table: Pick<PinTable, 'damaged'>
   readonly logger: Logger
 }
@@ -145,7 +145,7 @@ export class GarbageCollector {
   }
 
   /**
-   * See `BlockStoreInit.freeUpSpace`.
+   * See `BatchWriterInit.freeUpSpace`.
    *
    * @returns true if space was freed. The write may need more, so call this again.
    */
@@ -169,7 +169,7 @@ export class GarbageCollector {
     const { logger, store } = this.#components
     try {
       if (!this.#isRested) return
-      const neededBytes = await store.lackingBytes()
+      const neededBytes = await store.space.lackingBytes()
       const nowMs = store.db.nowMs()
       const ageMs = nowMs - this.#oldestMs
       const isDue = ageMs >= this.#leaseMs * (1 + LATE_SHARE) || (neededBytes > 0 && ageMs >= MIN_LEASE_MS)

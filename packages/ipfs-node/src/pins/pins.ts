@@ -4,7 +4,7 @@
  * A pin is written only after all its blocks are synced. If blocks are lost later, the pin stays and keeps the other
  * blocks. Pinning it again fetches the lost blocks.
  */
-import { CidSet, type DagSpaceComponents, findDagRefusal, RAW, storedLinks } from '@pinset/dag'
+import { checkDagSpace, CidSet, type DagSpaceComponents, RAW, storedLinks, sumStoredBytes } from '@pinset/dag'
 import {
   type CompleteCopy,
   type ExpectedSize,
@@ -32,8 +32,9 @@ import { walkDag } from './walk-dag.ts'
 const FETCH_CONCURRENCY = 256
 const STALL_MS = 120_000
 const ASK_ORIGINS_MS = 2_000
+/** A lost block must not keep a fetch from its other blocks. */
+const SEARCH_STORED_MS = 5_000
 const FOUND = new Error('a member has the block')
-const OVERBOOKED = 'Other downloads need the room on the IPFS node. This pin is tried again later.'
 
 /** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
@@ -261,9 +262,8 @@ export class Pins {
       return copy
     } catch (err) {
       // After a pin that does not fit, the caller measures the free space.
-      if (!signal.aborted) await store.settled()
-      // The other fetches may need less than they have reserved, so this failure is not final.
-      throw err instanceof NoSpaceError && transfer.isOverbooked() ? new Error(OVERBOOKED, { cause: err }) : err
+      if (!signal.aborted) await store.writer.settled()
+      throw err
     }
   }
 
@@ -291,7 +291,7 @@ export class Pins {
    * Without given sources, lets Bitswap find a node with the root. Then checks the size. Nothing is deleted for the
    * blocks that this needs.
    *
-   * @throws {NoSpaceError}
+   * @throws {NoSpaceError} when the DAG does not fit.
    */
   async #prepare(root: CID, size: ExpectedSize | undefined, fetch: Fetch): Promise<void> {
     const { store, bitswap } = this.#components
@@ -302,25 +302,37 @@ export class Pins {
     await transfer.flush()
     if (size === undefined) return
 
-    let missingBytes = 0
-    const node: DagSpaceComponents = {
-      onEstimate(bytes) {
-        missingBytes = bytes
-      },
-      measure: (bytes) => store.measure(bytes),
-      has: async (cids) => cids.map((cid) => store.isComplete(cid)),
-      async read(cid) {
-        const block = await bitswap.get(cid, { ...fetch, transfer })
-        await transfer.flush()
-        return block
-      },
+    const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {
+      const block = await bitswap.get(cid, { ...fetch, transfer, signal })
+      await transfer.flush()
+      return block
     }
-    const refusal = await findDagRefusal(node, root, size)
-    if (refusal !== undefined) throw refusal
+    const node: DagSpaceComponents = {
+      measure: (bytes) => store.space.measure(bytes),
+      has: async (cids) => cids.map((cid) => store.isComplete(cid)),
+      read: (cid) => read(cid, fetch.signal),
+    }
+    const checked = await checkDagSpace(node, root, size)
+    if (checked.refusal !== undefined) throw checked.refusal
 
-    const ignored = size.ignoresDeclared && (await findDagRefusal(node, root, { ...size, ignoresDeclared: false }))
-    if (ignored instanceof NoSpaceError) fetch.transfer.makeTentative()
-    else await fetch.transfer.reserve(missingBytes)
+    const declared = size.ignoresDeclared
+      ? await checkDagSpace(node, root, { ...size, ignoresDeclared: false })
+      : checked
+    if (declared.refusal !== undefined) {
+      fetch.transfer.makeTentative()
+      return
+    }
+
+    // The check ends as soon as the DAG fits. But a next version or a resumed fetch may need much less.
+    const { bytes = 0, missingBytes = bytes } = declared
+    let storedBytes = 0
+    if (await store.space.isScarce(missingBytes)) {
+      const deadline = AbortSignal.timeout(SEARCH_STORED_MS)
+      const readInTime = (cid: CID): Promise<Uint8Array | undefined> =>
+        read(cid, AbortSignal.any([fetch.signal, deadline])).catch(() => undefined)
+      storedBytes = await sumStoredBytes({ ...node, read: readInTime }, root)
+    }
+    fetch.transfer.reserve(Math.max(0, Math.min(missingBytes, bytes - storedBytes)))
   }
 
   /**

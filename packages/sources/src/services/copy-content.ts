@@ -7,7 +7,15 @@
  *
  * The peer passes shards on to other members, and also the pins with a replication factor for which it has no room.
  */
-import { carHeader, carSection, cidOf, type DagSpaceComponents, findDagRefusal, IDENTITY } from '@pinset/dag'
+import {
+  carHeader,
+  carSection,
+  checkDagSpace,
+  cidOf,
+  type DagSpaceComponents,
+  IDENTITY,
+  sumStoredBytes,
+} from '@pinset/dag'
 import {
   type HasOptions,
   type IpfsStorage,
@@ -21,7 +29,6 @@ import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { Source } from './open-source.ts'
-import { sumStoredBytes } from './stored-bytes.ts'
 import { type BlockSource, type CopyProgress, type PinToCopy, readChecked, type Sink, Walk } from './walk.ts'
 
 /** The API ends a silent upload. So an upload that waits for its source sends the empty block this often. */
@@ -156,7 +163,7 @@ async function copyFitting(copy: Copy, pins: readonly PinToCopy[]): Promise<read
       read: (cid) => readChecked(source, cid, pin.cid),
     }
 
-    const refusal = await findDagRefusal(node, pin.cid)
+    const { refusal } = await checkDagSpace(node, pin.cid)
     if (refusal === undefined) {
       const alone = new Walk(source, destination, progress, [pin])
       while (await alone.step()) onProgress(progress)
@@ -278,11 +285,11 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
   if (allocations.length === 0) return { pin, expectedBytes: 0 }
 
-  const storedBytes = await sumStoredBytes(root, {
+  const members: Pick<DagSpaceComponents, 'has' | 'read'> = {
     has: (cids) => destination.has(cids, { members: true }),
-    hasBlocks: (cids) => destination.has(cids, STORED_ANYWHERE),
     read: (cid) => readChecked(source, cid, root),
-  })
+  }
+  const storedBytes = await sumStoredBytes(members, root)
   return { pin, expectedBytes: Math.max(0, (bytes ?? declaredBytes) - storedBytes) }
 }
 

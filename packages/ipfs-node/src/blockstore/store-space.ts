@@ -1,0 +1,206 @@
+/**
+ * Measures the space of the store, and says what fits. Blocks never use the last `reservedBytes` of the disk, so that
+ * pins can still be removed when the disk is full.
+ */
+import type { Block } from '@pinset/dag'
+import type { IpfsStorage, NoSpaceError } from '@pinset/interface'
+import { limitText } from '@pinset/ipfs-connector'
+import { createNoSpaceError, findSpaceRefusal, spaceOf } from '@pinset/model'
+import { statfs } from 'node:fs/promises'
+
+import { type BlockDisk, MAX_PACK_BYTES } from './block-disk.ts'
+import type { BlockIndex } from './block-index.ts'
+import type { Database } from './database.ts'
+import { SnapshotReserve } from './snapshot-reserve.ts'
+import { SpaceMeter } from './space-meter.ts'
+import { countReservedBytes, isBegunFetch, type Transfers, type TransferState } from './transfers.ts'
+
+const RESERVED_BYTES = 64 << 20
+/** Check the free space again after writing this many bytes. */
+const LOOK_AGAIN_BYTES = 16 << 20
+/** The disk is almost full if it has less free space than one of these. Alerts and the web page use the same limits. */
+const ALMOST_FULL_BYTES = 1e9
+const ALMOST_FULL_SHARE = 0.05
+/**
+ * A collection that needs space frees this share of the store in addition, because each collection reads the whole
+ * index.
+ */
+const SPARE_SHARE = 0.01
+/**
+ * Compaction moves a whole pack. So a write that does not fit frees at least a tenth of a pack, or of a smaller store.
+ */
+const SPARE_PACK_SHARE = 0.1
+
+export interface StoreSpaceInit {
+  /** Created if it is missing. Its parent must exist. */
+  readonly directory: string
+  /**
+   * The most bytes that the blocks may use.
+   *
+   * @default no limit
+   */
+  readonly maxBytes?: number | undefined
+  /**
+   * Space on the disk that blocks must not use.
+   *
+   * @default 64 MiB
+   */
+  readonly reservedBytes?: number
+  /** The databases of the peer. Blocks leave room for a second copy of them. */
+  readonly stateDirectory?: string | undefined
+}
+
+export class StoreSpace {
+  readonly #db: Database
+  readonly #disk: BlockDisk
+  readonly #index: BlockIndex
+  readonly #transfers: Transfers
+  readonly #init: StoreSpaceInit
+  readonly #snapshotReserve: SnapshotReserve
+  readonly #meter: SpaceMeter
+  /** Bytes that may be written before the next check of the free space. */
+  #grantedBytes = 0
+
+  constructor(db: Database, disk: BlockDisk, transfers: Transfers, init: StoreSpaceInit) {
+    this.#db = db
+    this.#disk = disk
+    this.#index = disk.index
+    this.#transfers = transfers
+    this.#init = init
+    this.#snapshotReserve = new SnapshotReserve(init.directory, init.stateDirectory)
+    this.#meter = new SpaceMeter({
+      db,
+      index: disk.index,
+      // The peer reports only the rest of a running fetch as coming, so the part that has arrived is not reclaimable.
+      isHeld: (row) => transfers.findHolders(row).some(isBegunFetch),
+      countHeldBytes: () =>
+        transfers.list().reduce((sum, each) => sum + (isBegunFetch(each) ? each.writtenBytes : 0), 0),
+    })
+  }
+
+  /** `freeBytes` includes `reservedBytes`, but not the room for a snapshot. */
+  async usage(): Promise<{ readonly blocks: number; readonly bytes: number; readonly freeBytes: number }> {
+    const { maxBytes = Infinity } = this.#init
+    const diskBytes = await this.#diskBytes()
+    const { blocks, bytes } = this.#index.usage()
+    return { blocks, bytes, freeBytes: Math.max(0, Math.min(diskBytes, maxBytes - bytes)) }
+  }
+
+  /** The space for content. Cheap enough for every health check; see `SpaceMeter.report`. */
+  async reportStorage(): Promise<IpfsStorage> {
+    const reclaimableBytes = await this.#meter.report()
+    const storage = await this.#readStorage()
+    return { ...storage, reclaimableBytes: Math.min(reclaimableBytes, storage.usedBytes) }
+  }
+
+  /** The present space for content. It is exact only if these bytes do not fit. Undefined: they are free. */
+  async measure(bytes: number): Promise<IpfsStorage | undefined> {
+    if (bytes <= this.#grantedBytes) return undefined
+    const storage = await this.#readStorage()
+    if (bytes <= storage.freeBytes) return undefined
+    return { ...storage, reclaimableBytes: await this.#meter.count(bytes - storage.freeBytes) }
+  }
+
+  /**
+   * Checks an upload before its first byte. Any of its blocks may be stored already, and the peer may have unpins that
+   * have not come yet. So only `Transfer.expect` stops an upload that is smaller than the whole store.
+   *
+   * @throws {NoSpaceError} when the upload is larger than the whole store.
+   */
+  async admitUpload(bytes: number): Promise<void> {
+    if (bytes <= this.#grantedBytes || findSpaceRefusal(await this.#readStorage(), bytes, Infinity) === undefined)
+      return
+    throw await this.createError(bytes)
+  }
+
+  /** The bytes that can be stored before the disk is almost full. Negative if it is. */
+  async spareBytes(): Promise<number> {
+    const { bytes, freeBytes } = await this.usage()
+    return Math.min(freeBytes - ALMOST_FULL_SHARE * (bytes + freeBytes), (await this.#diskBytes()) - ALMOST_FULL_BYTES)
+  }
+
+  /** The bytes to free so that the disk is no longer almost full. 0 if it is not, or a tentative fetch fills it. */
+  async lackingBytes(): Promise<number> {
+    const spareBytes = await this.spareBytes()
+    if (spareBytes >= 0 || (await this.findTentative()).length > 0) return 0
+    return SPARE_SHARE * this.#index.usage().bytes - spareBytes
+  }
+
+  /** What a collection for a write frees in addition, so that the next writes need no collection. */
+  extraBytes(): number {
+    const { bytes } = this.#index.usage()
+    return Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
+  }
+
+  /** Whether these bytes exceed the free space, and also what one collection frees in addition. */
+  async isScarce(bytes: number): Promise<boolean> {
+    return bytes > this.#grantedBytes && bytes > this.extraBytes() && bytes > (await this.#readStorage()).freeBytes
+  }
+
+  /**
+   * The fetches that take space, but are not expected to fit: either from their start, or because the present room is
+   * too small for their rest and the earlier reservations. The latest comes last.
+   */
+  async findTentative(): Promise<TransferState[]> {
+    const candidates: { readonly fetch: TransferState; readonly neededBytes: number }[] = []
+    let neededBytes = 0
+    for (const fetch of this.#transfers.list()) {
+      neededBytes += countReservedBytes(fetch)
+      if (!isBegunFetch(fetch) || fetch.failure !== undefined) continue
+      if (fetch.claim.kind === 'competing') candidates.push({ fetch, neededBytes })
+      if (fetch.claim.kind === 'tentative') candidates.push({ fetch, neededBytes: Infinity })
+    }
+    if (candidates.length === 0) return []
+
+    const storage = await this.measure(neededBytes)
+    const roomBytes = storage === undefined ? neededBytes : spaceOf(storage).roomBytes
+    return candidates.filter((each) => each.neededBytes > roomBytes).map(({ fetch }) => fetch)
+  }
+
+  /**
+   * Takes free space for a write.
+   *
+   * @param bytes - at least the size of the blocks.
+   * @returns the bytes that are lacking, or 0 if the blocks fit.
+   */
+  async take(blocks: readonly Block[], bytes: number): Promise<number> {
+    const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
+    this.#grantedBytes -= bytes
+    if (this.#grantedBytes >= 0) return 0
+
+    const freeBytes = Math.min((await this.#diskBytes()) - reservedBytes, maxBytes - this.#index.usage().bytes)
+    // Stored blocks need no space. Look them up only if this matters.
+    const counted = bytes > freeBytes ? this.#disk.absent(blocks) : blocks
+    const neededBytes = counted.reduce((sum, block) => sum + block.bytes.byteLength, 0)
+    if (neededBytes > 0 && neededBytes > freeBytes) return neededBytes - freeBytes
+
+    this.#grantedBytes = Math.min(freeBytes - neededBytes, LOOK_AGAIN_BYTES)
+    return 0
+  }
+
+  /** See `Database.createBallast`. Does nothing while the disk is full. */
+  async createBallast(): Promise<void> {
+    if ((await this.#diskBytes()) > RESERVED_BYTES) this.#db.createBallast()
+  }
+
+  /** The error for content that does not fit. It names the sizes if `expectedBytes` exceeds the room. */
+  async createError(expectedBytes = 0): Promise<NoSpaceError> {
+    const storage = (await this.measure(expectedBytes)) ?? (await this.#readStorage())
+    return findSpaceRefusal(storage, expectedBytes) ?? createNoSpaceError(storage)
+  }
+
+  /** Without `reclaimableBytes`. */
+  async #readStorage(): Promise<IpfsStorage> {
+    const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
+    const diskBytes = (await this.#diskBytes()) - reservedBytes
+    const usedBytes = this.#index.usage().bytes
+    const freeBytes = Math.max(0, Math.min(diskBytes, maxBytes - usedBytes))
+    return { usedBytes, freeBytes, ...(maxBytes - usedBytes <= diskBytes && { limit: limitText(maxBytes) }) }
+  }
+
+  /** The free space, without the room for a snapshot. */
+  async #diskBytes(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.#init.directory)
+    return bavail * bsize - (await this.#snapshotReserve.bytes())
+  }
+}
