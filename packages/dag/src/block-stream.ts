@@ -56,6 +56,7 @@ export function createBlockReader(init: BlockReaderInit): GetBlock {
   const { requestUnchecked, unreadable } = init
   const getChecked = joinReads(init)
   if (requestUnchecked === undefined) return getChecked
+
   const getBlock = joinReads({ request: requestUnchecked, unreadable, broken: () => MISMATCH })
   return (cid) =>
     getBlock(cid).catch((err: unknown) => (err === MISMATCH ? getChecked(cid) : Promise.reject(err as Error)))
@@ -64,6 +65,7 @@ export function createBlockReader(init: BlockReaderInit): GetBlock {
 function joinReads(init: BlockReaderInit): GetBlock {
   const queue = new Map<string, Read>()
   let queuedBytes = 0
+
   const flush = (): void => {
     const reads = [...queue.values()]
     queue.clear()
@@ -71,13 +73,17 @@ function joinReads(init: BlockReaderInit): GetBlock {
     if (reads.length === 0) return
     receive(reads, init).catch((err: unknown) => reads.forEach(({ reject }) => reject(err)))
   }
+
   return (cid) => {
     if (cid.multihash.code === IDENTITY) return Promise.resolve(cid.multihash.digest)
+
     const key = multihashKey(cid.multihash)
     const read: Read = queue.get(key) ?? { cid, ...Promise.withResolvers<Uint8Array>() }
     read.isShared = queue.has(key)
     if (read.isShared) return read.promise
-    if (queue.set(key, read).size === 1) setImmediate(flush)
+
+    queue.set(key, read)
+    if (queue.size === 1) setImmediate(flush)
     queuedBytes += key.length + 2
     if (queuedBytes >= MAX_REQUEST_BYTES || queue.size === MAX_REQUEST_BLOCKS) flush()
     return read.promise
@@ -91,11 +97,13 @@ async function receive(reads: readonly Read[], init: BlockReaderInit): Promise<v
     const length = (await reader.bytes(LENGTH_BYTES)).readUint32BE()
     if (length > MAX_BLOCK_BYTES) throw broken()
     const bytes = await reader.bytes(length)
+
     // The CID of a link is a view of its block.
     if (isShared === true || !isLeaf(cid, bytes)) share(bytes)
     if ((isChecked && length > 0) || isBlockOf(cid, bytes)) resolve(bytes)
     else reject(length === 0 ? unreadable(cid) : broken())
   }
+
   // After a complete response, the connection can be used again.
   await reader.hasMore()
 }
@@ -113,12 +121,14 @@ export async function* writeBlockStream(
   { waitMs, signal }: { readonly waitMs: number; readonly signal?: AbortSignal | undefined },
 ): AsyncGenerator<Uint8Array> {
   signal?.throwIfAborted()
+
   for (let start = 0, count = FIRST_GROUP_BLOCKS; start < cids.length;) {
     const group = new AbortController()
     setMaxListeners(0, group.signal)
     const abort = (): void => group.abort()
     const timer = setTimeout(abort, waitMs)
     signal?.addEventListener('abort', abort)
+
     let pending = 0
     try {
       const wanted = cids.slice(start, start + count)
@@ -136,12 +146,14 @@ export async function* writeBlockStream(
         }
       })
       for (const block of blocks) block.catch(() => {}) // thrown below
+
       const frames: Uint8Array[] = []
       count = MAX_REQUEST_BLOCKS
       for (const promise of blocks) {
         const block = (await promise) ?? new Uint8Array(0)
         signal?.throwIfAborted()
         frames.push(...blockFrame(block))
+
         if (block.byteLength < LARGE_BYTES) continue
         count = FIRST_GROUP_BLOCKS
         yield* joinSmall(frames.splice(0))

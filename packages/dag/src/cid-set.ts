@@ -19,6 +19,7 @@ export class CidSet {
   has({ version, code, multihash }: CID): boolean {
     const shard = this.#shards[shardOf(multihash)]
     if (shard === undefined) return false
+
     const codec = version === 0 ? VERSION_0 : code
     const block = multihashKey(multihash)
     const firstCodec = shard.get(block)
@@ -30,10 +31,12 @@ export class CidSet {
     const shardIndex = shardOf(multihash)
     this.#shards[shardIndex] ??= new Map()
     const shard = this.#shards[shardIndex]
+
     const codec = version === 0 ? VERSION_0 : code
     const block = multihashKey(multihash)
     const firstCodec = shard.get(block)
     if (firstCodec === codec) return false
+
     const key = firstCodec === undefined ? block : `${block}/${codec}`
     if (shard.has(key)) return false
     shard.set(key, codec)

@@ -65,6 +65,7 @@ const REPAIR_AFTER_LOSS_MS = 1_000
 const MAX_LOST_LISTED = 1_000
 const NOTHING: CheckedDag = { bytes: 0, checkedMs: Infinity }
 
+/** One check. Call `run`, and then read the counts. */
 export class DagCheck {
   /** Blocks that were read. */
   blocks = 0
@@ -92,14 +93,21 @@ export class DagCheck {
     this.#repairTimeoutMs = init.repairTimeoutMs
   }
 
-  /** The sum of these DAGs. Undefined if one is incomplete. */
+  /**
+   * Checks and repairs these DAGs.
+   *
+   * @returns their total size and their oldest check, or undefined if a DAG is incomplete.
+   * @throws when the signal aborts, or the store fails.
+   */
   async run(roots: readonly CID[], parent?: CID): Promise<CheckedDag | undefined> {
     const { batchBlocks } = this.#init
     const seen = new CidSet()
     const distinct = roots.filter((cid) => seen.add(cid.toV1()))
+
     let sum: CheckedDag | undefined = NOTHING
     for (let at = 0; at < distinct.length; at += batchBlocks) {
       if (this.#hasGivenUp) return undefined
+
       const due: CID[] = []
       for (const cid of distinct.slice(at, at + batchBlocks)) {
         const known = this.#recall(cid)
@@ -116,10 +124,12 @@ export class DagCheck {
       cids.map(async (cid) => this.#readAhead.get(dagKey(cid)) ?? (await this.#read(cid, parent))),
     )
     await this.#throttle()
+
     const blocks = read.filter((block) => block !== undefined)
     const parents = blocks.filter(({ links }) => links.length > 0)
     const leaves = this.#record(blocks.filter(({ links }) => links.length === 0))
     let sum = blocks.length === read.length ? leaves : undefined
+
     for (const block of parents) this.#readAhead.set(dagKey(block.cid), block)
     for (const block of parents) {
       // The walk below an earlier sibling may have followed the links of this block already.
@@ -149,7 +159,7 @@ export class DagCheck {
     return areComplete.includes(false) ? undefined : dags.reduce<CheckedDag | undefined>(add, NOTHING)
   }
 
-  /** A time in the future comes from a clock that was wrong. */
+  /** The last check, if it is recent enough. A time in the future comes from a wrong clock, and does not count. */
   #recall(cid: CID): CheckedDag | undefined {
     const known = this.#store.recall(cid)
     return known && known.checkedMs > this.#sinceMs && known.checkedMs <= this.#nowMs() ? known : undefined
@@ -167,6 +177,7 @@ export class DagCheck {
     const bytes = (await this.#store.read(cid, parent)) ?? (await this.#repair(cid))
     this.blocks += 1
     if (bytes === undefined) return undefined
+
     this.#bytes += bytes.byteLength
     this.#init.onProgress?.({ blocks: this.blocks, bytes: this.#bytes })
     const block = { cid, bytes: bytes.byteLength, checkedMs, links: await this.#store.links(cid, bytes) }

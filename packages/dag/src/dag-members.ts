@@ -29,6 +29,7 @@ export interface DagMembersInit {
   readonly maxSearchedBlocks?: number
 }
 
+/** Knows which blocks belong to which root. Many readers can share one instance. */
 export class DagMembers {
   readonly #maxSearchedBlocks: number
   readonly #links: LinkCache<true>
@@ -48,9 +49,11 @@ export class DagMembers {
       [...wanted].filter((key) => key !== keyOf(root, root) && this.#links.get(key) === undefined),
     )
     if (unknown.size > 0) await this.#search(root, unknown, read)
+
     return async (cid) => {
       const key = keyOf(root, cid)
       if (!wanted.has(key) || unknown.has(key)) return undefined
+
       const block = await read(cid)
       this.#remember(root, cid, readableLinks(cid, block))
       return block

@@ -67,7 +67,7 @@ export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
   /**
    * Adds the links of the last block. They come next, in this order.
    *
-   * @throws {DagLimitError}
+   * @throws {DagLimitError} when the waiting links need more than `maxPendingBytes`.
    */
   add(steps: readonly Step[]): void {
     // A CID shares the memory of its block, so the block counts until its last link is visited.
@@ -80,6 +80,7 @@ export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
       // A long CID counts until the end, because callers remember CIDs.
       this.#pendingBytes += Math.max(0, step.cid.multihash.digest.byteLength - MAX_USUAL_DIGEST_BYTES)
     }
+
     if (this.#pendingBytes > this.#maxPendingBytes) {
       throw new DagLimitError('the content is nested too deeply; `pinset get` can save it')
     }
@@ -94,6 +95,7 @@ export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
     await pause()
     for (let next = this.#pop(); next !== undefined; next = this.#pop()) {
       if (this.#skip(next.step)) continue
+
       const reading = next.block ?? this.#getBlock(next.step.cid)
       this.#readAhead()
       const block = await reading
@@ -119,11 +121,13 @@ export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
   #readAhead(): void {
     const allowedBytes = Math.max(MIN_AHEAD_BYTES, READ_AHEAD_BYTES - (allAheadBytes - this.#aheadBytes))
     if (this.#aheadBytes >= allowedBytes) return
+
     const guessedBytes = Math.max(this.#lastBlockBytes, USUAL_BLOCK_BYTES)
     const count = Math.min(BURST_BLOCKS, Math.ceil(allowedBytes / guessedBytes))
     const window = this.#stack.slice(-count).toReversed()
     const isUnread = ({ step, block }: Pending<Step>): boolean => block === undefined && !this.#skip(step)
     if (!window.slice(0, Math.ceil(count / 2)).some(isUnread)) return
+
     for (const each of window.filter(isUnread)) {
       this.#count(each, guessedBytes)
       each.block = this.#getBlock(each.step.cid)

@@ -8,8 +8,10 @@ import { readRootList } from './known-blocks/root-list.ts'
 import { blockLinks } from './links.ts'
 
 /**
- * A CAR file of any DAG, without limits. Each block comes once, after a block that links to it, depth first, in the
- * order of Kubo. A root list is left out, and the header names its roots.
+ * Yields a CAR file of any DAG, without limits. Each block comes once, after a block that links to it, depth first, in
+ * the order of Kubo. A root list is left out, and the header names its roots.
+ *
+ * @throws when `getBlock` fails, or a block cannot be decoded.
  */
 export async function* exportDag(getBlock: GetBlock, root: CID): AsyncGenerator<Uint8Array> {
   const visited = new CidSet()

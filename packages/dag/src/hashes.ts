@@ -54,8 +54,9 @@ const MIN_DIGEST_BYTES = 20
 const MAX_DIGEST_BYTES = 128
 
 /**
- * @throws {Error} when this node cannot check the hash of the block or represent its codec, or a Kubo would refuse the
- *   CID.
+ * Checks that a node can store a block under this CID. Reads no block.
+ *
+ * @throws {Error} when the hash function is unknown, the digest is too short or too long, or the codec is too large.
  */
 export function checkHash(cid: CID): void {
   const { code, digest } = cid.multihash
@@ -66,6 +67,7 @@ export function checkHash(cid: CID): void {
     )
   }
   if (code === IDENTITY) return
+
   if (digest.length < MIN_DIGEST_BYTES) {
     throw new Error(
       `block ${cid.toString()} has a hash of ${digest.length} bytes, which is not safe; it must have ${MIN_DIGEST_BYTES} or more`,
@@ -85,6 +87,7 @@ export function checkHash(cid: CID): void {
 export function isBlockOf(cid: CID, bytes: Uint8Array): boolean {
   const { code, digest } = cid.multihash
   if (code === IDENTITY) return Buffer.compare(bytes, digest) === 0
+
   const known = HASHES.get(code)
   return (
     known !== undefined &&
@@ -94,7 +97,7 @@ export function isBlockOf(cid: CID, bytes: Uint8Array): boolean {
 }
 
 /**
- * Undefined if this node cannot compute the hash function.
+ * Hashes the bytes. Returns undefined if this node cannot compute the hash function.
  *
  * @param length - of the digest, in bytes.
  */
@@ -103,10 +106,15 @@ export function multihashOf(code: number, bytes: Uint8Array, length: number): Mu
   return known === undefined ? undefined : Digest.create(code, known.digest(bytes, length).subarray(0, length))
 }
 
-/** @param key - the name or the code of the codec in the table of multicodecs. */
+/**
+ * Returns the codec with this name or code in the table of multicodecs.
+ *
+ * @throws {Error} when the codec is unknown, or Pinset can only read its links.
+ */
 export function codecOf(key: string | number): Codec {
   const codec = [...CODECS.values()].find(({ code, name }) => code === key || name === key)
   if (codec !== undefined) return codec
+
   const other = OTHER_CODECS.find(({ code, name }) => code === key || name === key)
   throw new Error(
     other === undefined
@@ -115,14 +123,19 @@ export function codecOf(key: string | number): Codec {
   )
 }
 
-/** The CID of some bytes. The codec and the hash function have their names in the table of multicodecs. */
+/**
+ * Returns the CID of some bytes. The codec and the hash function have their names in the table of multicodecs.
+ *
+ * @throws {Error} when a name is unknown, or version 0 is used with another codec than dag-pb.
+ */
 export function cidOf(bytes: Uint8Array, codec: string, hashName: string, version: 0 | 1): CID {
   const { code } = OTHER_CODECS.find(({ name }) => name === codec) ?? codecOf(codec)
   return CID.create(version, code, hasherOf(hashName)(bytes))
 }
 
 /**
- * @param name - of a hash function in the table of multicodecs.
+ * Returns the hash function with this name in the table of multicodecs.
+ *
  * @throws {Error} when this node cannot compute it.
  */
 export function hasherOf(name: string): (bytes: Uint8Array) => MultihashDigest {

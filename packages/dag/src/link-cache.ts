@@ -25,24 +25,29 @@ export class LinkCache<Value> {
     this.#maxLinks = maxLinks
   }
 
-  /** The value of a block that links to this block. */
+  /** Returns the value of a block that links to this block, or undefined if the cache has no such block. */
   get(key: string): Value | undefined {
     const parent = this.#parents.get(key)
     if (parent === undefined) return undefined
+
     this.#touch(parent)
     return this.#blocks.get(parent)?.value
   }
 
   /**
+   * Remembers a block with its links.
+   *
    * @param findLinks - not called if the cache has the block.
    * @returns the keys of the links.
    */
   add(key: string, value: Value, findLinks: () => readonly string[]): readonly string[] {
     const links = this.#blocks.get(key)?.links ?? findLinks()
     if (links.length === 0) return links
+
     if (!this.#blocks.has(key)) this.#links += links.length
     this.#blocks.set(key, { links, value })
     for (const link of links) this.#parents.set(link, key)
+
     this.#touch(key)
     if (this.#links > this.#maxLinks) this.#evict()
     return links

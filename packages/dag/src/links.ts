@@ -37,6 +37,7 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
       `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; recursive=false pins this block, but no blocks that it may link to`,
     )
   }
+
   try {
     if ('links' in codec) return codec.links(bytes)
     if (cid.code !== dagPb.code) return linksIn(codec.decode(bytes), cid.code, [])
@@ -53,8 +54,10 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
 }
 
 /**
- * As `blockLinks`, but an identity CID contains its block, so the links of this block take its place.
- * An identity CID with too much data stays in the list. No node stores it, so its DAG is never complete.
+ * As `blockLinks`, but an identity CID contains its block, so the links of this block take its place. An identity CID
+ * with too much data stays in the list. No node stores it, so its DAG is never complete.
+ *
+ * @throws {Error} when `blockLinks` fails, or a link has a codec that is too large.
  */
 export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   const stored: CID[] = []

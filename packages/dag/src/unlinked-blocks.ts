@@ -1,5 +1,5 @@
 /** Finds the blocks of CAR files that their roots do not link to. A pin does not keep such blocks. */
-import { splitCid } from '@pinset/model'
+import { attempt, splitCid } from '@pinset/model'
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 
@@ -23,8 +23,8 @@ export interface UnlinkedCounts {
 }
 
 export class UnlinkedBlocks implements Disposable {
-  /** The links of each block. Null: there are too many. */
-  #links: Map<string, readonly string[]> | null = new Map()
+  /** The links of each block. */
+  #links: Map<string, readonly string[]> | 'too-many' = new Map()
   #keys = 0
   #blocks = 0
 
@@ -45,10 +45,11 @@ export class UnlinkedBlocks implements Disposable {
     }
   }
 
-  /** Call this once, after the last section. */
+  /** Counts the blocks that these roots do not reach. Call this once, after the last section. */
   count(roots: readonly CID[]): UnlinkedCounts {
     const rest = this.#links
-    if (rest === null) return { uncheckedBlocks: this.#blocks }
+    if (rest === 'too-many') return { uncheckedBlocks: this.#blocks }
+
     const stored = roots.flatMap((cid) =>
       cid.multihash.code === IDENTITY ? readableLinks(cid, cid.multihash.digest) : cid,
     )
@@ -58,6 +59,7 @@ export class UnlinkedBlocks implements Disposable {
       for (const link of rest.get(key) ?? []) reached.add(link)
       if (!rest.delete(key)) isWhole = false
     }
+
     if (rest.size === 0) return {}
     return isWhole ? { droppedBlocks: rest.size } : { uncheckedBlocks: rest.size }
   }
@@ -65,27 +67,21 @@ export class UnlinkedBlocks implements Disposable {
   [Symbol.dispose](): void {
     usedKeys -= this.#keys
     this.#keys = 0
-    this.#links = null
+    this.#links = 'too-many'
   }
 
   #add(section: Uint8Array): void {
     this.#blocks += 1
-    if (this.#links === null) return
-    const cid = tryCid(section)
+    if (this.#links === 'too-many') return
+
+    // The IPFS node refuses a section with a damaged CID.
+    const cid = attempt(() => splitCid(section)[0])
     if (cid === undefined || cid.multihash.code === IDENTITY) return
     const links = cid.code === RAW ? [] : readableLinks(cid, section.subarray(cid.bytes.length))
+
     this.#keys += 1 + links.length
     usedKeys += 1 + links.length
     if (usedKeys > MAX_KEYS) this[Symbol.dispose]()
     else this.#links.set(dagKey(cid), links.map(dagKey))
-  }
-}
-
-/** Undefined: the section is damaged. The IPFS node refuses it. */
-function tryCid(section: Uint8Array): CID | undefined {
-  try {
-    return splitCid(section)[0]
-  } catch {
-    return undefined
   }
 }

@@ -32,13 +32,19 @@ export class BlockWriter {
     this.#hash = hasherOf(settings.hash)
   }
 
-  /** @param bytes - the encoded node, if the caller has it already. */
+  /**
+   * Writes a dag-pb block, and returns its CID and the size of its DAG.
+   *
+   * @param bytes - the encoded node, if the caller has it already.
+   * @throws {InvalidRequestError} when the block has more than `MAX_BLOCK_BYTES`.
+   */
   async node(node: UnixfsNode, bytes = encodeNode(node)): Promise<Built> {
     if (bytes.length > MAX_BLOCK_BYTES) {
       throw new InvalidRequestError(
         `a block would have ${bytes.length} bytes, but IPFS nodes exchange at most ${MAX_BLOCK_BYTES}; use a lower max-file-links or max-hamt-fanout, or shorter names`,
       )
     }
+
     const cid = CID.create(this.settings.cidVersion, DAG_PB, this.#hash(bytes))
     const dagBytes = (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length)
     await this.#put({ cid, bytes })

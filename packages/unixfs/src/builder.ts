@@ -39,6 +39,7 @@ export interface Builder {
 export function createBuilder(options: UnixfsOptions, put: PutBlock): Builder {
   const settings = resolveOptions(options)
   const writer = new BlockWriter(settings, put)
+
   const stored = (
     attributes: FileAttributes | undefined,
     mode: number | undefined,
@@ -46,6 +47,7 @@ export function createBuilder(options: UnixfsOptions, put: PutBlock): Builder {
     if (attributes === undefined || !(settings.preserveMtime || settings.preserveMode)) return undefined
     return { ...(settings.preserveMtime && attributes), mode: settings.preserveMode ? mode : undefined }
   }
+
   return {
     // Kubo stores the permissions 0 for a directory, but not for a file.
     file: (content, attributes) =>

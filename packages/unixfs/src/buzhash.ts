@@ -48,6 +48,7 @@ export function buzhashCut(bytes: Uint8Array): number {
   for (let at = MIN_BYTES - WINDOW_BYTES; at < Math.min(MIN_BYTES, bytes.length); at += 1) {
     hash = rotated(hash) ^ numberOf(bytes, at)
   }
+
   for (let end = MIN_BYTES; end < bytes.length; end += 1) {
     if ((hash & MASK) === 0) return end
     hash = rotated(hash) ^ numberOf(bytes, end - WINDOW_BYTES) ^ numberOf(bytes, end)

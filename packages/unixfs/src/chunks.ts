@@ -7,13 +7,14 @@ import { rabinCut } from './rabin.ts'
 export type Content = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
 /**
- * A chunk is valid only until the next one is requested. The same holds for the pieces of `content`. An empty file has
- * no chunks.
+ * Yields the chunks of a file. An empty file has none. A chunk is valid only until the next chunk is requested, and
+ * `content` may reuse its pieces in the same way.
  */
 export async function* chunksOf(content: Content, chunker: Chunker): AsyncGenerator<Uint8Array, undefined> {
   const { maxBytes, cut } = cutterOf(chunker)
   let buffer = Buffer.alloc(0)
   let length = 0
+
   for await (let piece of content) {
     while (piece.length > 0) {
       if (length === 0 && piece.length >= maxBytes) {
@@ -22,6 +23,7 @@ export async function* chunksOf(content: Content, chunker: Chunker): AsyncGenera
         piece = piece.subarray(end)
         continue
       }
+
       const taken = piece.subarray(0, maxBytes - length)
       piece = piece.subarray(taken.length)
       if (length + taken.length > buffer.length) {
@@ -33,12 +35,14 @@ export async function* chunksOf(content: Content, chunker: Chunker): AsyncGenera
       buffer.set(taken, length)
       length += taken.length
       if (length < maxBytes) continue
+
       const end = cut(buffer)
       yield buffer.subarray(0, end)
       buffer.copyWithin(0, end)
       length -= end
     }
   }
+
   for (let rest = buffer.subarray(0, length); rest.length > 0;) {
     const end = cut(rest)
     yield rest.subarray(0, end)

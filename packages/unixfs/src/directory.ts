@@ -24,6 +24,7 @@ interface Hashed {
   readonly hash: Uint8Array
 }
 
+/** See `Builder.directory`. */
 export async function buildDirectory(
   writer: BlockWriter,
   entries: readonly DirectoryEntry[],
@@ -38,6 +39,7 @@ export async function buildDirectory(
     const bytes = encodeNode(node)
     if (directorySize === 'links' || bytes.length <= MAX_DIRECTORY_BYTES) return await writer.node(node, bytes)
   }
+
   const hashed: Hashed[] = []
   for (const entry of entries) {
     checkName(entry.name, undefined)
@@ -63,6 +65,7 @@ async function buildShard(
       `the names ${quoted(one)} and ${quoted(other)} cannot be in one large directory; rename one`,
     )
   }
+
   const buckets = Map.groupBy(entries, ({ hash }) => bitsOf(hash, usedBits, bits))
   const slots: Slot[] = []
   for (const [position, bucket] of [...buckets].toSorted(([one], [other]) => one - other)) {

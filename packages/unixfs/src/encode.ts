@@ -34,6 +34,7 @@ export interface UnixfsNode {
 /** An encoded protobuf message, in pieces. A number is one byte. */
 type Message = (number | Uint8Array)[]
 
+/** Returns the bytes of a dag-pb block. The caller may `release` them. */
 export function encodeNode(node: UnixfsNode): Uint8Array {
   const message: Message = []
   for (const { name, cid, dagBytes } of node.links ?? []) {
@@ -44,11 +45,13 @@ export function encodeNode(node: UnixfsNode): Uint8Array {
     addBytes(message, 2, link)
   }
   addBytes(message, 1, unixfsData(node))
+
   const bytes = allocate(lengthOf(message))
   let at = 0
   for (const piece of message) {
     if (typeof piece === 'number') {
-      bytes[at++] = piece
+      bytes[at] = piece
+      at += 1
     } else {
       bytes.set(piece, at)
       at += piece.length
@@ -67,6 +70,7 @@ function unixfsData({ type, data, fileBytes, blockSizes = [], fanout, attributes
     addNumber(message, 5, MURMUR3_X64_64)
     addNumber(message, 6, fanout)
   }
+
   const { mode, mtimeMs, mtimeNanoseconds = 0 } = attributes
   if (mode !== undefined) addNumber(message, 7, mode)
   if (mtimeMs !== undefined) addBytes(message, 8, unixTime(Math.floor(mtimeMs / 1000), mtimeNanoseconds))

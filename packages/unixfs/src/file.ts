@@ -15,7 +15,7 @@ interface Subtree extends Built {
   readonly fileBytes: number
 }
 
-/** @param attributes - are stored in the root. */
+/** Writes all blocks of a file, and returns its root, which has the attributes. */
 export async function buildFile(writer: BlockWriter, content: Content, attributes: Attributes): Promise<Built> {
   const chunks = chunksOf(content, writer.settings.chunker)
   try {
@@ -59,6 +59,7 @@ class FileTree {
     while (children.length < this.#writer.settings.maxFileLinks && !this.#isAtEnd()) {
       children.push(await this.#leaf('raw'))
     }
+
     for (let depth = 1; depth < maxDepth && !this.#isAtEnd(); depth += 1) {
       for (let count = 0; count < TRICKLE_REPEATS && !this.#isAtEnd(); count += 1) {
         children.push(await this.trickle(depth))
@@ -87,6 +88,7 @@ class FileTree {
   /** The first leaf is the root if no other chunk follows. */
   async #firstLeaf(attributes: Attributes): Promise<Subtree> {
     if (attributes === undefined) return await this.#leaf('file')
+
     const data = Buffer.from(this.#chunk ?? EMPTY)
     this.#chunk = (await this.#chunks.next()).value
     const node = { type: 'file', data, fileBytes: data.length } as const

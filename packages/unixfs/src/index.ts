@@ -1,4 +1,4 @@
-/** Builds the blocks of files and directories, with the same CIDs as Kubo. */
+/** Builds and reads the blocks of files and directories, with the same CIDs as Kubo. */
 export type { Built, PutBlock } from './blocks.ts'
 export { type Builder, createBuilder } from './builder.ts'
 export { createShard, type DirectoryEntry, hashName } from './directory.ts'

@@ -43,7 +43,7 @@ export class PendingEntries {
     return this.#entries.splice(0, stored)
   }
 
-  /** Call this when the node has the whole upload. */
+  /** Removes and returns all entries. Call this when the node has the whole upload. */
   takeAll(): readonly AddedEntry[] {
     return this.#entries.splice(0)
   }

@@ -34,6 +34,7 @@ export function rabinCut(bytes: Uint8Array, min: number, average: number): numbe
   window[(min - 1) & (WINDOW_BYTES - 1)] = 1
   let high = 0
   let low = 1
+
   for (let at = min - WINDOW_BYTES; at < bytes.length; at += 1) {
     const byte = bytes[at] as number
     const position = at & (WINDOW_BYTES - 1)

@@ -58,8 +58,9 @@ export function resolveOptions(options: UnixfsOptions): Settings {
   const { maxFileLinks = profile.maxFileLinks, maxDirectoryLinks = 0, maxHamtFanout = 256 } = options
   const { cidVersion = hash === 'sha2-256' ? profile.cidVersion : 1 } = options
   const hasAttributes = preserveMtime || preserveMode
-  const { rawLeaves = !hasAttributes && (options.profile === undefined ? cidVersion === 1 : profile.rawLeaves) } =
-    options
+  const prefersRawLeaves = options.profile === undefined ? cidVersion === 1 : profile.rawLeaves
+  const { rawLeaves = prefersRawLeaves && !hasAttributes } = options
+
   if (hash !== 'sha2-256' && cidVersion === 0) {
     throw new InvalidRequestError(`CIDs of version 0 have the hash function sha2-256; use cid-version=1 for ${hash}`)
   }
@@ -77,6 +78,7 @@ export function resolveOptions(options: UnixfsOptions): Settings {
   if (!FANOUTS.includes(maxHamtFanout)) {
     throw new InvalidRequestError(`max-hamt-fanout must be one of ${FANOUTS.join(', ')}`)
   }
+
   const chunker = parseChunker(options.chunker ?? profile.chunker)
   const limits = { maxFileLinks, maxDirectoryLinks, maxHamtFanout, directorySize: profile.directorySize }
   const attributes = { preserveMtime, preserveMode, separateAttributes: options.separateAttributes ?? false }

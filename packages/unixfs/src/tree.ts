@@ -56,6 +56,7 @@ export async function* buildTree(
     signal?.throwIfAborted()
     return put(block)
   })
+
   const top: Directory = { children: new Map() }
   for await (const entry of entries) {
     const { content, linkTarget, attributes } = entry
@@ -63,11 +64,13 @@ export async function* buildTree(
       directoryAt(top, namesOf(entry.path), entry.path).attributes ??= attributes
       continue
     }
+
     const names = entry.path === '' ? [] : namesOf(entry.path)
     const { children } = directoryAt(top, names.slice(0, -1), entry.path)
     if (children.has(names.at(-1) ?? '')) {
       throw new InvalidRequestError(`cannot add ${JSON.stringify(entry.path)} twice`)
     }
+
     const { cid, dagBytes, contentBytes } = await buildLeaf(builder, entry, options)
     const name = names.at(-1) ?? cid.toString()
     children.set(name, { cidBase64: Buffer.from(cid.bytes).toString('base64'), dagBytes, contentBytes })
@@ -75,10 +78,14 @@ export async function* buildTree(
       yield { path: entry.path || name, cid, dagBytes, contentBytes, isRoot: false }
     }
   }
+
   const finishing = { builder, keepsEmpty: options.emptyDirectories ?? true }
   if (wrapWithDirectory) {
-    return yield { path: '', ...(yield* finish(top, '', finishing)), contentBytes: 0, isRoot: true }
+    const wrapper = yield* finish(top, '', finishing)
+    yield { path: '', ...wrapper, contentBytes: 0, isRoot: true }
+    return
   }
+
   const roots: BuiltEntry[] = []
   for (const [path, child] of top.children) {
     await pause()
@@ -95,6 +102,7 @@ async function buildLeaf(
 ): Promise<Built & { readonly contentBytes: number }> {
   let contentBytes = 0
   if (content === undefined) return { ...(await builder.symlink(pathToBytes(linkTarget), attributes)), contentBytes }
+
   async function* counted(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     let reported = 0
     for await (const piece of pieces) {

@@ -39,11 +39,12 @@ export async function readCar(chunks: AsyncIterable<Uint8Array>): Promise<Car> {
 }
 
 /**
- * Reads the header of an uploaded CAR file, and the rest as fast as the caller takes it. Does not check hashes.
- * The sections of several files, after any header, are a valid file again.
+ * Reads the header of an uploaded CAR file, and the rest as fast as the caller takes it. Does not check hashes. The
+ * sections of several files, after any header, are a valid file again.
  *
- * @param toError - makes the error for a refused file, from a text that follows the name of the file. Errors of
- *   `chunks` pass unchanged.
+ * @param toError - makes the error for a refused file, from a text that follows the name of the file.
+ * @throws the result of `toError` when the file is malformed or has a block that is too large. `sections` throws too.
+ *   Errors of `chunks` pass unchanged.
  */
 export async function splitCar(chunks: AsyncIterable<Uint8Array>, toError: (text: string) => Error): Promise<SplitCar> {
   const source = new CarSource(chunks)
@@ -108,7 +109,7 @@ async function readCheckedHead(source: CarSource): ReturnType<typeof readBlockHe
   return head
 }
 
-/** @returns also the position at which the blocks end. In version 2, an index follows them. */
+/** Returns the roots, and the position at which the blocks end. In version 2, an index follows them. */
 async function readRoots(source: CarSource): Promise<{ readonly roots: readonly CID[]; readonly end: number }> {
   const header = await readHeader(acceptNullRoots(source))
   if (!header.roots.every((root) => root instanceof CID)) throw new TypeError('a root is not a CID')

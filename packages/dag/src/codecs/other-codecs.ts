@@ -32,6 +32,7 @@ function joseLinks(bytes: Uint8Array): CID[] {
   if (link instanceof CID) return [link as CID]
   if (payload === undefined) return []
   if (!(payload instanceof Uint8Array)) throw new Error('the payload is not bytes')
+
   return [cidFromBytes(payload)]
 }
 
@@ -47,6 +48,7 @@ function gitLinks(bytes: Uint8Array): CID[] {
   if (type === undefined) throw new Error('the object has no header')
   if (type === 'blob') return []
   if (type === 'tree') return treeLinks(body)
+
   const [fields = ''] = body.toString('latin1').split('\n\n', 1)
   const linking = type === 'tag' ? /^object ([\da-f]{40})$/i : /^(?:tree|parent|mergetag object) ([\da-f]{40})$/i
   return fields

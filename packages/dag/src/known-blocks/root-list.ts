@@ -7,7 +7,7 @@ import { dagCbor } from '../codecs/ipld-codecs.ts'
 import { cidOf } from '../hashes.ts'
 import { blockLinks } from '../links.ts'
 
-/** The same roots in the same order give the same CID. */
+/** Returns the block that links to these roots. The same roots in the same order give the same CID. */
 export function createRootList(roots: readonly CID[]): Block {
   const bytes = dagCbor.encode({ type: 'pinset-roots', roots })
   return { cid: cidOf(bytes, 'dag-cbor', 'sha2-256', 1), bytes }

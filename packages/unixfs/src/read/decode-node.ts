@@ -66,14 +66,17 @@ type Fields = ((Buffer | number)[] | undefined)[]
 const TYPE = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 }
 /** The first bytes of the protobuf fields of a link. */
 const KEY = { link: 0x12, hash: 0x0a, name: 0x12 }
+/** The wire types of protobuf. */
+const WIRE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const
+const FIXED_BYTES: Readonly<Record<number, number>> = { [WIRE.fixed64]: 8, [WIRE.fixed32]: 4 }
 const MAX_FANOUT = 1024
 const MAX_FIELD = 8
 const EMPTY = Buffer.alloc(0)
 
 /**
- * The result shares its memory with `block`.
+ * Decodes one block of a file, directory or symbolic link. The result shares its memory with `block`.
  *
- * @throws {UnixfsError}
+ * @throws {UnixfsError} when the block is malformed, or is neither raw nor dag-pb.
  */
 export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
   const { byteLength: bytes } = block
@@ -89,6 +92,7 @@ export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
       mtimeSeconds: undefined,
     }
   }
+
   try {
     if (cid.code !== DAG_PB) throw new Error('it has another codec')
     return decodeDagPb(Buffer.from(block.buffer, block.byteOffset, bytes))
@@ -110,11 +114,13 @@ export function withLinksNamed(block: Buffer, isWanted: (start: number, end: num
   const cursor = { at: 0 }
   /** Moves to the value of the next field, and returns the end of this value. */
   const enter = (key: number): number => {
-    if (block[cursor.at++] !== key) throw new RangeError('another field')
+    if (block[cursor.at] !== key) throw new RangeError('another field')
+    cursor.at += 1
     const length = varint(block, cursor)
     if (length < 0 || cursor.at + length > block.length) throw new RangeError('a wrong length')
     return cursor.at + length
   }
+
   try {
     while (block[cursor.at] === KEY.link) {
       const start = cursor.at
@@ -136,6 +142,7 @@ function decodeDagPb(block: Buffer): UnixfsNode {
     const [, hash, name, size] = fieldsOf(bytesOf([encoded]))
     return { name: bytesOf(name), cid: cidFromBytes(bytesOf(hash)), dagBytes: numberOf(size) ?? 0 }
   })
+
   const [, type, content, , sizes = [], , width, permissions, time] = fieldsOf(bytesOf(message))
   const [, seconds, nanoseconds] = time === undefined ? [] : fieldsOf(bytesOf(time))
   const mode = numberOf(permissions)
@@ -143,6 +150,7 @@ function decodeDagPb(block: Buffer): UnixfsNode {
   const mtimeSeconds = time && (numberOf(seconds) ?? 0) + (mtimeNanoseconds ?? 0) / 1e9
   const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, block.length)
   const common = { mode, mtimeSeconds, mtimeNanoseconds, dagBytes, blockBytes: block.length }
+
   switch (numberOf(type) ?? -1) {
     case TYPE.raw:
     case TYPE.file: {
@@ -160,6 +168,7 @@ function decodeDagPb(block: Buffer): UnixfsNode {
     case TYPE.shard: {
       const fanout = numberOf(width) ?? 0
       if (fanout < 2 || fanout > MAX_FANOUT || !Number.isInteger(Math.log2(fanout))) throw new Error('wrong fanout')
+
       const digits = (fanout - 1).toString(16).length
       const shards = links.filter(({ name }) => name.length <= digits)
       const entries = links
@@ -181,15 +190,16 @@ function fieldsOf(message: Buffer): Fields {
     const key = varint(message, cursor)
     const wireType = key & 7
     let value: Buffer | number
-    if (wireType === 0) {
+    if (wireType === WIRE.varint) {
       value = varint(message, cursor)
     } else {
-      const length = wireType === 2 ? varint(message, cursor) : wireType === 5 ? 4 : wireType === 1 ? 8 : -1
+      const length = wireType === WIRE.bytes ? varint(message, cursor) : (FIXED_BYTES[wireType] ?? -1)
       if (length < 0 || cursor.at + length > message.length) throw new Error('it is malformed')
       value = message.subarray(cursor.at, cursor.at + length)
       cursor.at += length
-      if (wireType === 5) value = value.readUint32LE()
+      if (wireType === WIRE.fixed32) value = value.readUint32LE()
     }
+
     if (key >= 0 && key < (MAX_FIELD + 1) * 8) {
       const field = key >> 3
       fields[field] ??= []
@@ -204,10 +214,12 @@ function varint(message: Buffer, cursor: { at: number }): number {
   const start = cursor.at
   let value = 0
   for (let factor = 1; cursor.at < start + 10; factor *= 128) {
-    const byte = message[cursor.at++]
+    const byte = message[cursor.at]
     if (byte === undefined) break
+    cursor.at += 1
     value += (byte & 127) * factor
     if (byte >= 128) continue
+
     if (Number.isSafeInteger(value)) return value
     const exact = message.subarray(start, cursor.at).reduceRight((sum, each) => (sum << 7n) | BigInt(each & 127), 0n)
     return Number(BigInt.asIntN(64, exact))

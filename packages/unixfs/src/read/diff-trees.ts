@@ -37,7 +37,7 @@ type Pair<Value> = readonly [Value | undefined, Value | undefined]
  * Lists the differences, sorted by name, with each directory before its entries. Like `diff -r`, it compares bytes, so
  * other chunkers and hash functions make no difference.
  *
- * @throws {UnixfsError} for blocks that are not UnixFS, and at the `ExpansionLimit`.
+ * @throws {UnixfsError} when a block is not UnixFS, a path is too long, or a directory reaches the `ExpansionLimit`.
  */
 export async function* diffTrees(before: Tree, after: Tree): AsyncGenerator<Difference> {
   if (!before.cid.equals(after.cid)) yield* diffEntries('', await readPair([before, after]), new ExpansionLimit())
@@ -49,10 +49,12 @@ async function* diffEntries(path: string, [a, b]: Pair<Entry>, limit: ExpansionL
     yield* diffEntries(path, [a, undefined], limit)
     return yield* diffEntries(path, [undefined, b], limit)
   }
+
   const kind = a === undefined ? 'added' : b === undefined ? 'removed' : await changeOf(a, b)
   const type = (a ?? b)?.node.kind ?? 'file'
   if (kind !== undefined) yield { kind, type, path }
   if (type !== 'directory') return
+
   const children = await differingChildren([a, b] as Pair<Entry<DirectoryNode>>, limit)
   for (let at = 0; at < children.length; at += READ_AHEAD) {
     const group = children.slice(at, at + READ_AHEAD)
@@ -70,6 +72,7 @@ function readPair([a, b]: Pair<Tree>): Promise<Pair<Entry>> {
 /** For two entries of the same type. A directory has no content of its own, and its date changes with its entries. */
 async function changeOf(a: Entry, b: Entry): Promise<'changed' | 'attributes' | undefined> {
   if (a.node.kind === 'directory') return undefined
+
   const isSame =
     a.node.kind === 'symlink' && b.node.kind === 'symlink'
       ? a.node.target.equals(b.node.target)
@@ -96,9 +99,11 @@ async function differingChildren(
         }
       }
     }
+
     const shards = levels.map((level) => level.flatMap(({ node }) => node.shards))
     levels = await Promise.all(directories.map((each, side) => readShards(each, shards[side], shards[1 - side])))
   }
+
   return [...byName]
     .filter(([, [a, b]]) => a?.cid.equals(b?.cid) !== true)
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -111,6 +116,7 @@ async function readShards(
   others: readonly Link[] = [],
 ): Promise<Entry<DirectoryNode>[]> {
   if (directory === undefined) return []
+
   const { getBlock } = directory
   const shared = new Set(others.map(({ cid }) => cid.toString()))
   const wanted = shards.filter(({ cid }) => !shared.has(cid.toString()))
@@ -119,6 +125,7 @@ async function readShards(
     getBlock,
     node: decodeShard(cid, await getBlock(cid)),
   })
+
   const found: Entry<DirectoryNode>[] = []
   for (let at = 0; at < wanted.length; at += READ_AHEAD) {
     found.push(...(await Promise.all(wanted.slice(at, at + READ_AHEAD).map(read))))
@@ -128,19 +135,19 @@ async function readShards(
 
 async function isSameContent(a: Entry<FileNode>, b: Entry<FileNode>): Promise<boolean> {
   if (a.node.bytes !== b.node.bytes) return false
+
   const [parts, others] = [a.node.parts, b.node.parts]
   const isCutAlike = parts.length === others.length && parts.every(({ bytes }, at) => bytes === others[at]?.bytes)
   if (!isCutAlike) return await isSameBytes(readFile(a.getBlock, a.node), readFile(b.getBlock, b.node))
+
   if (Buffer.compare(a.node.data, b.node.data) !== 0) return false
   for (const [at, part] of parts.entries()) {
     const other = others[at] ?? part
     if (part.bytes === 0 || part.cid.equals(other.cid)) continue
     const [block, otherBlock] = await Promise.all([a.getBlock(part.cid), b.getBlock(other.cid)])
-    if (
-      !(await isSameContent({ ...a, node: decodePart(part, block) }, { ...b, node: decodePart(other, otherBlock) }))
-    ) {
-      return false
-    }
+    const node = decodePart(part, block)
+    const otherNode = decodePart(other, otherBlock)
+    if (!(await isSameContent({ ...a, node }, { ...b, node: otherNode }))) return false
   }
   return true
 }

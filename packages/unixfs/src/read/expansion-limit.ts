@@ -70,6 +70,7 @@ export class ExpansionLimit {
     const earned = links * (isNew ? REPEATS_PER_LINK : -1)
     const contentBytes = isFile ? node.data.byteLength : 0
     const otherBytes = typeof node === 'number' || isNew ? 0 : node.blockBytes - contentBytes
+
     if (!isFile) this.#entries += earned
     this.#work += earned + (contentBytes - otherBytes) / BYTES_PER_LINK
     this.#bytes += (isNew ? links * MAX_BLOCK_BYTES : 0) - contentBytes
@@ -77,9 +78,9 @@ export class ExpansionLimit {
   }
 
   /**
-   * Like `allows`.
+   * Counts a visit, like `allows`.
    *
-   * @throws {DagLimitError} at the limit.
+   * @throws {DagLimitError} when the limit is reached.
    */
   check(cid: CID, node: UnixfsNode | number): void {
     if (!this.allows(cid, node)) {

@@ -12,12 +12,20 @@ const MAX_DESCRIPTIONS = 10_000
 
 type Description = Pick<IpfsLink, 'kind' | 'contentBytes'>
 
-/** Reads and decodes a block. */
+/**
+ * Reads and decodes a block. Errors of `getBlock` pass unchanged.
+ *
+ * @throws {UnixfsError} when the block is not UnixFS.
+ */
 export async function readNode(getBlock: GetBlock, cid: CID): Promise<UnixfsNode> {
   return decodeNode(cid, await getBlock(cid))
 }
 
-/** @throws {UnixfsError} when the block is not a part of a large directory. */
+/**
+ * Decodes one block of a large directory.
+ *
+ * @throws {UnixfsError} when the block is anything else.
+ */
 export function decodeShard(cid: CID, block: Uint8Array): DirectoryNode {
   const node = decodeNode(cid, block)
   if (node.kind === 'directory' && node.fanout > 0) return node
@@ -29,7 +37,8 @@ export function decodeShard(cid: CID, block: Uint8Array): DirectoryNode {
 /**
  * The entries of a directory, in groups whose blocks may be read together.
  *
- * @throws {DagLimitError}
+ * @throws {DagLimitError} when the shards are repeated too often, or nested too deeply.
+ * @throws {UnixfsError} when a shard is malformed.
  */
 export async function* readEntries(
   getBlock: GetBlock,
@@ -41,10 +50,12 @@ export async function* readEntries(
   for (let { cid, node } = directory; ;) {
     limit.check(cid, node)
     for (const entry of node.entries) {
-      if (group.push(entry) < GROUP_ENTRIES) continue
+      group.push(entry)
+      if (group.length < GROUP_ENTRIES) continue
       yield group
       group = []
     }
+
     walk.add(node.shards)
     const next = await walk.next()
     if (next === undefined) break
@@ -61,6 +72,7 @@ export async function* readEntries(
 export function createDescriber(getBlock: GetBlock): (link: Link) => Promise<IpfsLink> {
   const known = new Map<string, Promise<Description>>()
   let previous: Promise<unknown> = Promise.resolve()
+
   // The blocks are read together, but decoded one after the other, so that the event loop can run in between.
   const read = (cid: CID): Promise<Description> => {
     const description = Promise.all([getBlock(cid), previous]).then(async ([block]) => {
@@ -70,9 +82,11 @@ export function createDescriber(getBlock: GetBlock): (link: Link) => Promise<Ipf
     previous = description.catch(() => {})
     return description
   }
+
   return async ({ name: bytes, cid, dagBytes }) => {
     const name = bytes.toString()
     if (cid.code === RAW && dagBytes > 0) return { name, cid, kind: 'file', contentBytes: dagBytes }
+
     if (known.size >= MAX_DESCRIPTIONS) known.clear()
     const key = multihashKey(cid)
     const description = known.get(key) ?? read(cid)

@@ -10,13 +10,21 @@ export interface PlacedPart extends FilePart {
   readonly start: number
 }
 
-/** @throws {UnixfsError} when the node is not a file. */
+/**
+ * Returns the same node, with the type of a file.
+ *
+ * @throws {UnixfsError} when the node is not a file.
+ */
 export function asFile(node: UnixfsNode): FileNode {
   if (node.kind !== 'file') throw new UnixfsError(`this dag node is a ${node.kind}`)
   return node
 }
 
-/** @throws {UnixfsError} when the block has another size than its parent says. */
+/**
+ * Decodes the block of one part of a file.
+ *
+ * @throws {UnixfsError} when the block is not a file, or has another size than its parent says.
+ */
 export function decodePart({ cid, bytes }: FilePart, block: Uint8Array): FileNode {
   const node = decodeNode(cid, block)
   if (node.kind === 'file' && node.bytes === bytes) return node
@@ -38,10 +46,11 @@ export function partsOf({ data, parts }: FileNode, start: number): PlacedPart[] 
   return placed
 }
 
-/** True if this content is proven without the block of the part. This works for the leaves that importers make. */
+/** Whether this content gives the CID of the part, without a read. This works only for the usual forms of leaves. */
 export function isContentOf({ cid }: FilePart, content: Uint8Array): boolean {
   if (cid.code === RAW) return isBlockOf(cid, content)
   if (cid.code !== DAG_PB || content.byteLength > MAX_BLOCK_BYTES) return false
+
   const number = (value: number): number[] => [...varint.encodeTo(value, new Uint8Array(varint.encodingLength(value)))]
   const size = number(content.byteLength)
   // The type is `File` in a balanced layout, and `Raw` in a trickle.
@@ -57,6 +66,7 @@ export function isContentOf({ cid }: FilePart, content: Uint8Array): boolean {
  * @param range - in bytes; `end` is exclusive.
  * @param limit - has counted the first block already.
  * @throws {DagLimitError} when the file needs too much memory or work.
+ * @throws {UnixfsError} when a part does not fit into the file.
  */
 export async function* readFile(
   getBlock: GetBlock,
@@ -69,6 +79,7 @@ export async function* readFile(
     const wanted = node.data.subarray(Math.max(0, range.start - start), Math.max(0, range.end - start))
     walk.add(partsOf(node, start).filter((part) => part.start < range.end && part.start + part.bytes > range.start))
     if (wanted.byteLength > 0) yield wanted
+
     const next = await walk.next()
     if (next === undefined) return
     node = decodePart(next.step, next.block)

@@ -12,11 +12,10 @@ const HASH_BITS = 64
 const MAX_RECENT_LOOKUPS = 10_000
 const MAX_LOOKUP_BYTES = 400
 
-/** An entry, or a block in which the search goes on with this many unused bits of the hash. */
-interface Lookup {
-  readonly cid: CID
-  readonly bits?: number
-}
+type Lookup =
+  | { readonly kind: 'entry'; readonly cid: CID }
+  /** The search continues in this block, with the rest of the hash of the name. */
+  | { readonly kind: 'search'; readonly cid: CID; readonly unusedBits: number }
 
 /** A cache of lookups, by block. It never skips a call of `getBlock`, so the caller still authorises each block. */
 let recent = { lookups: new WeakMap<Uint8Array, Map<string, Lookup>>(), count: 0 }
@@ -43,6 +42,7 @@ export async function walkPath(getBlock: GetBlock, root: CID, names: readonly st
   const cids = [root]
   /** Defined while the path is inside a block. */
   let value: unknown
+
   for (const name of names) {
     if (cid.code === DAG_PB || cid.code === RAW) {
       value = await findEntry(getBlock, cid, name)
@@ -52,16 +52,21 @@ export async function walkPath(getBlock: GetBlock, root: CID, names: readonly st
       value = isFound ? (value as Record<string, unknown>)[name] : undefined
     }
     if (value === undefined) return { kind: 'missing', cid, cids }
-    if (value instanceof CID) [cid, value] = [value as CID, undefined]
+
+    if (value instanceof CID) {
+      cid = value as CID
+      value = undefined
+    }
     cids.push(cid)
   }
   return { kind: value === undefined ? 'block' : 'field', cid, cids }
 }
 
 /**
- * The CID at the end of a path.
+ * Returns the CID at the end of a path.
  *
- * @param missing - makes the error for a name that does not lead to a block below a CID.
+ * @throws the result of `missing` when a name does not lead to a block.
+ * @throws {UnixfsError} when a block is malformed.
  */
 export async function resolvePath(
   getBlock: GetBlock,
@@ -85,9 +90,10 @@ async function decodeFields(cid: CID, block: Uint8Array): Promise<unknown> {
 
 async function findEntry(getBlock: GetBlock, directory: CID, name: string): Promise<CID | undefined> {
   if (directory.code === RAW) return undefined
-  let lookup: Lookup | undefined = { cid: directory, bits: HASH_BITS }
-  while (lookup?.bits !== undefined) {
-    lookup = await cachedLookUp(await getBlock(lookup.cid), lookup.cid, lookup.bits, name)
+
+  let lookup: Lookup | undefined = { kind: 'search', cid: directory, unusedBits: HASH_BITS }
+  while (lookup?.kind === 'search') {
+    lookup = await cachedLookUp(await getBlock(lookup.cid), lookup.cid, lookup.unusedBits, name)
   }
   return lookup?.cid
 }
@@ -99,9 +105,11 @@ async function cachedLookUp(block: Uint8Array, cid: CID, bits: number, name: str
   const key = `${bits}/${name}`
   const cached = recent.lookups.get(block)?.get(key)
   if (cached !== undefined) return cached
+
   await pause()
   const found = lookUp(asBuffer(block), cid, bits, Buffer.from(name))
   if (found === undefined || key.length + found.cid.byteLength > MAX_LOOKUP_BYTES) return found
+
   if (recent.count >= MAX_RECENT_LOOKUPS) recent = { lookups: new WeakMap(), count: 0 }
   // The CID shares its buffer, which the cache must not keep alive.
   const lookup = { ...found, cid: splitCid(new Uint8Array(found.cid.bytes))[0] }
@@ -121,16 +129,22 @@ function lookUp(block: Buffer, cid: CID, unusedBits: number, name: Buffer): Look
     end === start || (end - start >= name.length && hasAt(block, end - name.length, name))
   const node = (unusedBits === HASH_BITS ? decodeNode : decodeShard)(cid, withLinksNamed(block, named))
   if (node.kind !== 'directory') return undefined
+
   const entry = node.entries.find((each) => each.name.equals(name))
-  const bits = unusedBits - Math.log2(node.fanout || 1)
-  if (entry !== undefined || node.fanout === 0 || bits < 0) return entry && { cid: entry.cid }
+  if (entry !== undefined) return { kind: 'entry', cid: entry.cid }
+  if (node.fanout === 0) return undefined
+
+  const bits = unusedBits - Math.log2(node.fanout)
+  if (bits < 0) return undefined
+
   const hash = Buffer.from(murmur364.encode(name) as Uint8Array).readBigUint64BE()
+
   const digits = (node.fanout - 1).toString(16).length
   const position = ((hash >> BigInt(bits)) % BigInt(node.fanout)).toString(16).toUpperCase().padStart(digits, '0')
   const label = Buffer.from(position)
   const atPosition = (start: number, end: number): boolean => end - start === digits && hasAt(block, start, label)
   const shard = decodeShard(cid, withLinksNamed(block, atPosition)).shards.find((each) => each.name.equals(label))
-  return shard && { cid: shard.cid, bits }
+  return shard && { kind: 'search', cid: shard.cid, unusedBits: bits }
 }
 
 /** Compares from the end. For short names, this loop is faster than a call of `Buffer.compare`. */

@@ -65,12 +65,14 @@ export async function* writeCar(
   // Fail now if the target is missing, because an archive that has begun cannot report this.
   if (target !== undefined) await getBlock(target)
   yield carHeader([target ?? NO_ROOT])
+
   /** Blocks whose links are all followed. The others are few: those of the path, and those at both ends of a range. */
   const finished = new CidSet()
   const begun = new CidSet()
   using walk = new DagWalk<Step>(getBlock, { skip: ({ cid }) => finished.has(cid) })
   if (target !== undefined) walk.add([{ kind: scope, cid: target }])
   walk.add(path.map((cid) => ({ kind: 'path', cid })))
+
   for (let next = await walk.next(), count = 0; next !== undefined; next = await walk.next()) {
     const { step, block } = next
     const { cid } = step
@@ -78,14 +80,17 @@ export async function* writeCar(
     const node = step.kind === 'all' && !hasDuplicates ? undefined : nodeOf(step, block)
     const steps = stepsBelow(step, node, block, selection)
     walk.add(steps)
+
     if (hasDuplicates) limit.check(cid, node ?? steps.length)
-    else (isWhole(step) ? finished : begun).add(cid)
+    else if (isWhole(step)) finished.add(cid)
+    else begun.add(cid)
     count += 1
     if (!hasDuplicates && count > MAX_REMEMBERED_BLOCKS) {
       throw new DagLimitError(
         `an archive without duplicates can have ${MAX_REMEMBERED_BLOCKS} blocks; ask for car-dups=y, or use \`pinset get --format car\``,
       )
     }
+
     // This is last, because the reader of the archive may release the block.
     if (isSent) yield* carSection({ cid, bytes: block })
   }
@@ -108,6 +113,7 @@ function stepsBelow(step: Step, node: UnixfsNode | undefined, block: Uint8Array,
   if (step.kind === 'all') return blockLinks(step.cid, block).map((cid) => ({ kind: 'all', cid }))
   if (node?.kind === 'directory') return node.shards.map(({ cid }) => ({ kind: 'shard', cid }))
   if (node?.kind !== 'file') return []
+
   const { from, to } = selection.range ?? { from: 0, to: -1 }
   const position = (offset: number): number => (offset < 0 ? node.bytes + offset : offset)
   const range = step.kind === 'part' ? step.range : { start: position(from), end: position(to) + 1 }

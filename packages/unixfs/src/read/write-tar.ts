@@ -26,9 +26,11 @@ interface Step {
 }
 
 /**
- * @param name - of the first entry.
- * @throws {UnixfsError} for unsafe names.
- * @throws {DagLimitError}
+ * Yields a tar archive of a file or directory.
+ *
+ * @param name - the name of the first entry.
+ * @throws {UnixfsError} when a block is malformed, a name would leave its directory, or a path is too long.
+ * @throws {DagLimitError} when the DAG needs too much memory or work.
  */
 export async function* writeTar(
   getBlock: GetBlock,
@@ -42,18 +44,21 @@ export async function* writeTar(
 async function* entriesOf(getBlock: GetBlock, root: Step, limit: ExpansionLimit): AsyncGenerator<TarImportCandidate> {
   using walk = new DagWalk<Step>(getBlock)
   walk.add([root])
+
   for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
     const { cid, path, isShard = false, danger } = next.step
     if (danger !== undefined) throw new UnixfsError(danger)
     if (path.length > MAX_PATH) {
       throw new UnixfsError(`the folder has a path of more than ${MAX_PATH} characters, which cannot be unpacked`)
     }
+
     const node = (isShard ? decodeShard : decodeNode)(cid, next.block)
     limit.check(cid, node)
     if (node.kind === 'directory') {
       const shards = node.shards.map((shard) => ({ cid: shard.cid, path, isShard: true }))
       walk.add([...node.entries.map((entry) => stepOf(path, entry)), ...shards])
     }
+
     if (node.kind === 'file') yield { header: headerOf(path, node), body: readFile(getBlock, node, undefined, limit) }
     else if (!isShard) yield { header: headerOf(path, node) }
   }
@@ -67,12 +72,14 @@ function stepOf(directory: string, { name, cid }: Link): Step {
 
 function headerOf(name: string, node: UnixfsNode): TarImportCandidate['header'] {
   if (node.kind === 'symlink') return { name, type: 'symlink', ...linkHeader(node.target.toString()) }
+
   const header = {
     name,
     ...dateHeader(node.mtimeSeconds),
     ...(node.mode === undefined ? {} : { mode: node.mode & 0o7777 }),
   }
   if (node.kind === 'directory') return { ...header, type: 'directory' }
+
   const pax = node.bytes > MAX_HEADER_BYTES ? { pax: { ...header.pax, size: String(node.bytes) } } : {}
   return { ...header, type: 'file', size: node.bytes, ...pax }
 }
