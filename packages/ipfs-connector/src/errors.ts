@@ -24,7 +24,7 @@ export function unreachable(api: string, cause: NodeJS.ErrnoException): NoRespon
   })
 }
 
-/** @param call - names the call and the node. */
+/** The error for an idle timeout. `call` names the call and the node. */
 export function silence(call: string, idleMs: number, hint = 'Does the node still work?'): NoResponseError {
   return new NoResponseError(`${call} got no answer for ${idleMs / 1000} s. ${hint}`)
 }
@@ -37,16 +37,14 @@ export function noCluster(): IpfsError {
   return new IpfsError('This peer does not belong to a cluster yet; try again when it does.')
 }
 
+/** The error for an upload that lacks the block with this CID. */
 export function incompleteDag(missing: string): IncompleteDagError {
   return new IncompleteDagError(
     `the content is incomplete: block ${missing} is missing. The other blocks are stored but not pinned; add a CAR file with the missing blocks and the same root`,
   )
 }
 
-/**
- * True for an error of a socket. The code of an abort reason is a number, and Pinset's own errors are no errors of the
- * system.
- */
+/** Whether this is an error of a socket: its code is a text, and is not one of Pinset's codes. */
 export function isConnectionError(error: unknown): error is NodeJS.ErrnoException {
   const { code } = error instanceof Error ? (error as NodeJS.ErrnoException) : {}
   return typeof code === 'string' && !isErrorCode(code)

@@ -123,6 +123,7 @@ export class Access {
   publicPins(block: CID): readonly CID[] {
     const { multihash, code } = block
     if (!this.#isCurrent || this.#isDenied(block)) return []
+
     const sql = `WITH RECURSIVE above (id) AS (
         SELECT id FROM blocks WHERE multihash = ? AND ? IN (codec, ${raw.code})
         UNION SELECT parent FROM links JOIN above ON child = id WHERE ${this.#allowed})
@@ -139,6 +140,7 @@ export class Access {
   mayAskOutsiders(cid: CID, pin: CID | undefined): boolean {
     if (!this.#init.isPrivate) return true
     if (pin === undefined) return this.#isIn(cid, 'public') || this.#isIn(cid, 'foreign')
+
     // The index may not have the newest links of a running fetch yet.
     const sql = `SELECT 1 FROM roots WHERE multihash = ? AND cid = ? AND kind = 'public' AND isRecursive`
     const isPublicPin = this.#isCurrent && this.#store.db.get(sql, pin.multihash.bytes, pin.bytes) !== undefined
@@ -180,7 +182,7 @@ export class Access {
   /**
    * See `IpfsAccess.setRoots`.
    *
-   * @param revision - that the peer has applied by now.
+   * @param revision - the revision that the peer has applied by now.
    */
   changeRoots(changes: readonly IpfsRoot[], part: RootsPart, position?: PinsetPosition, revision?: number): void {
     const { db } = this.#store
@@ -220,13 +222,14 @@ export class Access {
     this.#onUndecided()
   }
 
-  /** Waits up to `waitMs` for the first CID. */
+  /** Removes and returns the undecided CIDs. Waits up to `waitMs` for the first CID. */
   async takeUndecided(waitMs: number, signal: AbortSignal): Promise<readonly string[]> {
     if (this.#undecided.size === 0) {
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#onUndecided = resolve
       await waitBriefly(raceSignal(promise, signal), waitMs)
     }
+
     const cids = [...this.#undecided]
     this.#undecided.clear()
     return cids
@@ -284,6 +287,7 @@ export class Access {
   /** Whether the block is a root of this kind, or below one. */
   #isIn({ multihash: { bytes } }: CID, kind: Kind, allowed = 'TRUE'): boolean {
     if (!this.#isCurrent) return false
+
     const { db } = this.#store
     const above = `WITH RECURSIVE above (id) AS (
         SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?

@@ -38,9 +38,11 @@ export class BlockLists {
     const [instance, id] = after.split(' ')
     const from = instance === this.#instance ? Number(id) : 0
     const rows = this.#db.all<{ id: number; multihash: Uint8Array }>(PAGE, from, from)
+
     const isQuiet = this.#admitted === 0 && performance.now() >= this.#quietFromMs
     const isComplete = isQuiet && rows.length < BLOCK_LIST_LIMITS.maxBlocks
     if (isComplete) this.#validUntilMs = performance.now() + BLOCK_LIST_LIMITS.validMs
+
     const position = `${this.#instance} ${rows.at(-1)?.id ?? from}`
     return { checksums: rows.map(({ multihash }) => crc32(multihash)), position, isComplete }
   }
@@ -55,6 +57,7 @@ export class BlockLists {
       this.#admitted -= 1
       this.#quietFromMs = performance.now() + QUIET_MS
     }
+
     const waitMs = this.#validUntilMs - performance.now()
     if (waitMs > 0) await delay(waitMs)
     return { [Symbol.dispose]: end }

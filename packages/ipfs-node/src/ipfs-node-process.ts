@@ -78,6 +78,7 @@ export class IpfsNodeProcess implements Startable {
     await waitBriefly(started.promise, START_MS)
   }
 
+  /** Resolves when the process has ended. Kills it after five seconds. */
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
     this.#child?.stdin?.end() // On Windows, a signal would kill the node at once.
@@ -93,6 +94,7 @@ export class IpfsNodeProcess implements Startable {
       await this.#run(onStart).catch((err: unknown) => this.#logger.error('The IPFS node cannot be started', { err }))
       onStart()
       if (signal.aborted) return
+
       if (performance.now() - sinceMs > MAX_RESTART_MS) restartMs = MIN_RESTART_MS
       await delay(restartMs, undefined, { signal }).catch(() => {})
       // Log this after the pause: a service manager may end both processes at the same time, and then there is no
@@ -113,6 +115,7 @@ export class IpfsNodeProcess implements Startable {
     ]
     const limit = this.#uploadLimit
     const args = [JSON.stringify(this.#settings), ...(limit === undefined ? [] : [`${limit.turnBytes}`])]
+
     const child = spawn(process.execPath, [...flags, main, ...args], {
       // The node ends when its standard input closes, so it never runs longer than this process.
       stdio: ['pipe', 'pipe', 'pipe'],
@@ -128,6 +131,7 @@ export class IpfsNodeProcess implements Startable {
       },
     })
     this.#child = child
+
     child.stdin.on('error', () => {})
     forward(child.stderr, this.#logger)
     const lines = createInterface({ input: child.stdout })
@@ -137,6 +141,7 @@ export class IpfsNodeProcess implements Startable {
       if (limit !== undefined) grantTurns(limit, lines, child.stdin)
       onStart()
     })
+
     await once(child, 'close')
     this.#listenerPid = undefined
   }

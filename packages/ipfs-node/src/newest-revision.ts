@@ -6,12 +6,12 @@
  */
 import type { Database } from './blockstore/database.ts'
 
-/** Call this inside the transaction of the change. */
+/** Remembers the revision of a removal or publication. Call this inside the transaction of the change. */
 export function noteRevision(db: Database, revision = 0): void {
   db.run('UPDATE pinChanges SET revision = ? WHERE revision < ?', revision, revision)
 }
 
-/** @param lastIndex - of the log, when the peer has started. */
+/** Makes the peer compare everything if its log, which ended at `lastIndex` at its start, lacks a noted revision. */
 export function checkPeerStart(db: Database, lastIndex: number): void {
   if (db.get('SELECT 1 FROM pinChanges WHERE revision > ?', lastIndex) === undefined) return
 

@@ -68,6 +68,11 @@ export interface NodeComponents {
   readonly onBroken?: (err: unknown) => void
 }
 
+/**
+ * Returns a running node, which the caller must close. After a failure, all parts are closed.
+ *
+ * @throws {NodeError} when the disk is not mounted, or another process uses the directory or a port.
+ */
 export async function openNode(components: NodeComponents, settings: Omit<NodeSettings, 'api'>): Promise<IpfsNode> {
   const { logger, uploadLimit, onBroken } = components
   const { directory, listen, routing: servers = [], dht = [], announcePins = false, maxBytes, marker } = settings
@@ -75,6 +80,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
   const close = async (): Promise<void> => {
     for (const closer of closers.splice(0).toReversed()) await closer()
   }
+
   try {
     if (marker !== undefined) await checkStoreMarker(marker, directory, logger)
     // The parent directory must exist, because a recursive `mkdir` of Node.js can hang.
@@ -94,11 +100,13 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       freeUpSpace: (...need) => garbage.freeUpSpace(...need),
     })
     closers.push(() => store.close())
+
     const privateKey = await loadKey(join(directory, 'key'))
     // A full disk must not keep the node from collecting garbage. The next start writes the marker.
     if (marker !== undefined) {
       await writeStoreMarker(marker, directory).catch((err: unknown) => logger.debug('Cannot write a marker', { err }))
     }
+
     const listener = new ChannelListener()
     const libp2p = await createNode({
       privateKey,
@@ -113,6 +121,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)), outboundTls },
     })
     closers.push(() => libp2p.stop())
+
     const isPrivate = settings.isPrivate === true
     const access = new Access(store, {
       isPrivate,
@@ -132,6 +141,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     closers.push(() => routing.stop())
     await bitswap.start()
     closers.push(() => bitswap.stop(new Error('the IPFS node is stopping')))
+
     const peering = new Peering({ libp2p, logger })
     closers.push(() => peering.stop())
     const bootstrap = dht.map(parsePeerAddress)
@@ -146,6 +156,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       logger.warn('The IPFS node cannot listen on IPv6; check this address and its port', { address })
     }
     for (const { id, address } of bootstrap) peering.add(id, [address])
+
     const origins = new Origins({ libp2p, bitswap })
     const pins: Pins = new Pins(
       { store, bitswap, dagTransfer, gateways, origins },
@@ -158,6 +169,7 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
       settings,
     )
     closers.push(() => garbage.stop())
+
     const blockLists = new BlockLists(store.db)
     const network = { libp2p, reprovider, bitswap, routing, peering, origins }
     return { ...network, directory, store, access, blockLists, pins, garbage, close }
@@ -187,6 +199,7 @@ function dhtScope(bootstrap: readonly string[]): 'private' | 'public' | undefine
  */
 async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnType<typeof kadDHT> }> {
   if (bootstrap.length === 0) return {}
+
   const library = await import('@libp2p/kad-dht')
   const isLocal = dhtScope(bootstrap) === 'private'
   return {
@@ -208,6 +221,7 @@ async function loadKey(path: string): Promise<PrivateKey> {
     .then(privateKeyFromProtobuf)
     .catch(() => undefined)
   if (stored !== undefined) return stored
+
   const key = await generateKeyPair('Ed25519')
   await writeFile(path, privateKeyToProtobuf(key), { mode: 0o600, flush: true })
   return key

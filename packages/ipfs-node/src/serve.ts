@@ -6,6 +6,7 @@ import { createChangeHandlers, createQuestionHandlers } from './calls/pin-calls.
 import { type IpfsNode, type NodeComponents, openNode } from './node.ts'
 import type { NodeSettings } from './settings.ts'
 
+/** Returns a node that listens for calls. Fails like `openNode`, and when the socket cannot be opened. */
 export async function serve(components: NodeComponents, settings: NodeSettings): Promise<IpfsNode> {
   const node = await openNode(components, settings)
   const leases = new Leases(node)
@@ -17,6 +18,7 @@ export async function serve(components: NodeComponents, settings: NodeSettings):
     ...createQuestionHandlers(node),
     ...createBlockHandlers(node, leases),
   }
+
   try {
     const onDisconnect = (): void => leases.releaseAll()
     const stopListening = await listenForCalls({

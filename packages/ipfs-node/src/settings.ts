@@ -61,7 +61,11 @@ export interface NodeSettings {
   readonly isPrivate?: boolean
 }
 
-/** @throws {Error} when a setting is missing or wrong. */
+/**
+ * Returns the settings in this JSON text.
+ *
+ * @throws {Error} when a setting is missing or wrong.
+ */
 export function parseSettings(json = '{}'): NodeSettings {
   const settings = JSON.parse(json) as NodeSettings
   const { directory, api, routing = [], dht = [], announcePins, maxBytes = 0, leaseMs = 0 } = settings

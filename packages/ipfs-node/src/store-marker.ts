@@ -18,6 +18,7 @@ import { NodeError } from './errors.ts'
  */
 export async function checkStoreMarker(marker: string, directory: string, logger: Logger): Promise<void> {
   if (!existsSync(marker)) return
+
   const hasBlocks = existsSync(join(directory, 'blocks'))
   const isEmpty = !hasBlocks && !existsSync(join(directory, 'key'))
   // The mount point may hide an older store.
@@ -27,6 +28,7 @@ export async function checkStoreMarker(marker: string, directory: string, logger
       `the disk of ${directory} seems not to be mounted; mount it, or delete the file ${marker} to use the folder as it is. The peer checks again every minute`,
     )
   }
+
   if (!hasBlocks) {
     logger.warn('The folder of the IPFS node has lost its content, which comes again from the other peers', {
       directory,
@@ -41,6 +43,7 @@ export async function checkStoreMarker(marker: string, directory: string, logger
 export async function writeStoreMarker(marker: string, directory: string): Promise<void> {
   const text = markerText(await isMountPoint(directory))
   if ((await readFile(marker, 'utf8').catch(() => '')) === text) return
+
   for (const path of [directory, dirname(directory)]) await syncDirectory(path)
   await writeFile(marker, text, { flush: true })
   await syncDirectory(dirname(marker))

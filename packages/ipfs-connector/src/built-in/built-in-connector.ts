@@ -124,6 +124,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       size: pin.size,
       shardOf: pin.shardOf,
     }))
+
     let reportedBlocks = 0
     let reportedSearch = ''
     const report: CallOptions['onProgress'] = ({ searched = '', blocks = 0, bytes = 0, ...total }) => {
@@ -132,6 +133,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
       if (blocks !== reportedBlocks) onProgress?.({ blocks, bytes, ...total })
       reportedBlocks = blocks
     }
+
     const request = { owner: this.#owner, pins, sources, stallMs: this.limits.stallMs }
     return await this.#call('fetch', request, { signal }, report)
   }
@@ -191,6 +193,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   async resolve(path: string, options?: ResolveOptions): Promise<CID> {
     if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)
+
     const [namespace, ...names] = path
       .replace(/^(ipfs|ipns):\/\//u, '/$1/')
       .replace(/^(?!\/)/u, '/ipfs/')
@@ -201,6 +204,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
         'the built-in IPFS node has no MFS; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)',
       )
     }
+
     return await this.walk(names, options)
   }
 
@@ -227,11 +231,13 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   async #import({ sections, roots, expectedBytes, signal }: BlockImport): Promise<ImportedBlocks> {
     const { stallMs, abandonedMs } = this.limits
     const request = { lease: randomUUID(), expectedBytes }
+
     async function* car(): AsyncGenerator<Uint8Array> {
       yield carHeader([])
       yield* sections
     }
     const stats = await this.#client.importBlocks(request, { car: car(), roots }, { idleTimeoutMs: stallMs, signal })
+
     const end = (): Promise<void> => this.#release(request.lease)
     const abandon = (): void => void setTimeout(() => void end().catch(() => {}), abandonedMs).unref()
     const lease = { roots: roots(), release: () => end().catch(abandon), abandon }
@@ -257,7 +263,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     return this.#pinset?.position().revision
   }
 
-  /** No pin has the empty owner. */
+  /** The id of the cluster. Without a cluster, it is the empty text, which matches no pin. */
   get #owner(): string {
     return this.#clusterId() ?? ''
   }

@@ -32,7 +32,7 @@ interface PendingCall {
   readonly fail: (reason: unknown) => void
 }
 
-/** Each one has a read buffer. */
+/** Each idle socket keeps a read buffer. */
 const MAX_IDLE_SOCKETS = 16
 /** The id of the only call on a socket for blocks. */
 const BLOCKS_ID = 1
@@ -56,6 +56,13 @@ export class CallClient {
     for (const socket of this.#sockets) socket.close(stopped())
   }
 
+  /**
+   * Makes a call without blocks, and returns its result.
+   *
+   * @throws {IpfsError} when the node cannot be reached, or is silent for `idleTimeoutMs`.
+   * @throws {StoppedError} after `close`.
+   * @throws the error of the node, or the reason of the signal.
+   */
   async call<Name extends CallName>(
     name: Name,
     request: CallRequest<Name>,
@@ -67,6 +74,7 @@ export class CallClient {
     this.#lastId += 1
     const id = this.#lastId
     socket.send({ kind: 'call', id, name, request })
+
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
     const cancel = (reason: unknown): void => {
       socket.send({ kind: 'cancel', id })
@@ -74,6 +82,7 @@ export class CallClient {
     }
     const abort = (): void => cancel(signal?.reason)
     const timer = setTimeout(() => cancel(silence(this.#describe(name), idleTimeoutMs)), idleTimeoutMs)
+
     const sendWanted = async (cids: readonly CID[], tooLarge: readonly CID[]): Promise<void> => {
       socket.send({ kind: 'wanted', id, modes: (await wanted?.find(cids, tooLarge)) ?? [] })
     }
@@ -84,6 +93,7 @@ export class CallClient {
       else if (message.kind === 'result') resolve(message.result)
       else reject(messageToError(message))
     }
+
     this.#pending.set(id, { receive, fail: reject })
     signal?.addEventListener('abort', abort)
     try {
@@ -111,6 +121,7 @@ export class CallClient {
       for (; Buffer.isBuffer(frame); frame = await call.socket.next()) yield frame
       result = call.finish(frame)
     }
+
     try {
       yield* call.idleTimeout.received(chunks())
       return result as CallResult<'readBlocks'>
@@ -131,6 +142,7 @@ export class CallClient {
   ): Promise<CallResult<'importBlocks'>> {
     using call = this.#begin('importBlocks', request, options)
     const { socket, idleTimeout } = call
+
     let sourceError: { readonly reason: unknown } | undefined
     const send = async (): Promise<void> => {
       for await (const chunk of idleTimeout.sent(car)) await socket.write(chunk)
@@ -140,6 +152,7 @@ export class CallClient {
       if (!socket.closed.aborted) sourceError = { reason }
       socket.close(reason)
     })
+
     try {
       // The node reports an error without waiting for the rest of the upload.
       return call.finish(await socket.next()) as CallResult<'importBlocks'>
@@ -153,10 +166,12 @@ export class CallClient {
     signal?.throwIfAborted()
     const [socket = this.#connect()] = this.#idle
     this.#idle.delete(socket)
+
     const listener = signal && addAbortListener(signal, () => socket.close(signal.reason))
     const idleTimeout = new IdleTimeout(idleTimeoutMs, () => socket.close(silence(this.#describe(name), idleTimeoutMs)))
     let isFinished = false
     socket.send({ kind: 'call', id: BLOCKS_ID, name, request })
+
     return {
       socket,
       idleTimeout,
@@ -185,10 +200,14 @@ export class CallClient {
         socket.close(Object.assign(new Error('the IPFS node does not listen'), { code: 'ECONNREFUSED' }))
       }
     }
+
     // The time limit of a call keeps the process alive. An idle connection does not.
     const socket = new FrameSocket((onread) => connect({ path: this.#init.api, onread }, checkOwner).unref())
     this.#sockets.add(socket)
-    socket.closed.addEventListener('abort', () => [this.#sockets, this.#idle].forEach((set) => set.delete(socket)))
+    socket.closed.addEventListener('abort', () => {
+      this.#sockets.delete(socket)
+      this.#idle.delete(socket)
+    })
     return socket
   }
 
@@ -199,6 +218,7 @@ export class CallClient {
       this.#shared = undefined
       for (const { fail } of this.#pending.values()) fail(this.#explain(socket.closed.reason))
     })
+
     const receive = async (): Promise<void> => {
       for (;;) {
         const frame = await socket.next()

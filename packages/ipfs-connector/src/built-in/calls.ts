@@ -90,9 +90,12 @@ export interface NodeCalls {
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]
   /** Sends a block stream as data. In the mode `direct`, it may send no data, and return where each block is. */
   readBlocks(
-    request: Cids & { readonly waitMs: number; readonly mode: ReadMode } & Readonly<
-        Record<'offline' | 'onlyMembers', boolean>
-      >,
+    request: Cids & {
+      readonly waitMs: number
+      readonly mode: ReadMode
+      readonly offline: boolean
+      readonly onlyMembers: boolean
+    },
   ): readonly FileRange[] | undefined
   /**
    * Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`.

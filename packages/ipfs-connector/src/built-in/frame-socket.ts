@@ -74,6 +74,7 @@ export class FrameSocket {
       if (header < DATA_FLAG) return await this.#message(header)
       this.#dataBytes = header - DATA_FLAG
     }
+
     if (this.#chunk.length === 0) await this.#fill()
     const piece = this.#take(this.#dataBytes)
     this.#dataBytes -= piece.length
@@ -138,12 +139,14 @@ export class FrameSocket {
   async #message(length: number): Promise<CallMessage> {
     if (length > MAX_MESSAGE_BYTES) throw malformedFrame(`it has ${length} bytes`)
     const text = (await this.#exactly(length)).toString()
+
     let message: Partial<CallMessage> | undefined
     try {
       message = jsonToMessage(text) as typeof message
     } catch (err) {
       throw malformedFrame(messageOf(err))
     }
+
     if (typeof message?.id !== 'number') throw malformedFrame('it has no id')
     return message as CallMessage
   }
@@ -151,9 +154,11 @@ export class FrameSocket {
   async #exactly(length: number): Promise<Buffer> {
     if (this.#chunk.length === 0 && length > 0) await this.#fill()
     if (this.#chunk.length >= length) return this.#take(length)
+
     const bytes = Buffer.allocUnsafe(length)
-    for (let at = 0; at < length; at += this.#take(length - at).copy(bytes, at)) {
+    for (let at = 0; at < length;) {
       if (this.#chunk.length === 0) await this.#fill()
+      at += this.#take(length - at).copy(bytes, at)
     }
     return bytes
   }
@@ -175,6 +180,7 @@ export class FrameSocket {
   }
 }
 
+/** The error for a frame that breaks the protocol. */
 export function malformedFrame(problem: string): IpfsError {
   return new IpfsError(
     `A message between this peer and its IPFS node is malformed: ${problem}. Try again, and restart the peer if this is repeated.`,

@@ -14,7 +14,11 @@ export function messageToJson(message: object): string {
   return JSON.stringify(pack(message))
 }
 
-/** @throws {Error} when the text is not JSON, or has a malformed CID. */
+/**
+ * Returns the message with its CIDs and errors. Does not check its fields.
+ *
+ * @throws {Error} when the text is not JSON, or has a malformed CID.
+ */
 export function jsonToMessage(text: string): unknown {
   return unpack(JSON.parse(text))
 }
@@ -31,6 +35,7 @@ function pack(value: unknown): unknown {
     const { code, message } = toTypedError(value)
     return { $error: code, message }
   }
+
   const packed: Fields = {}
   for (const key in value) packed[key] = pack((value as Fields)[key])
   return packed
@@ -40,6 +45,7 @@ function unpack(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value ?? undefined
   if (Array.isArray(value)) return value.map(unpack)
   const fields = value as Fields
+
   // A CID may live for long, and must not keep the shared memory of small buffers alive.
   if ('$cid' in fields) return cidFromBytes(Buffer.from(fields['$cid'] as string, 'base64'))
   if ('$error' in fields) return tryErrorOfCode(fields['$error'] as string, fields['message'] as string)

@@ -29,14 +29,16 @@ export class RangeReader {
   }
 
   /**
-   * Reads in the same turn of the event loop are joined. A truncated file gives fewer bytes.
+   * Returns the bytes of a range, or fewer if the file is shorter. Reads in one turn of the event loop are joined.
    *
    * @param into - a buffer to read into, if the range fits.
+   * @throws the error of the system when the file cannot be read.
    */
   read({ path, start, length }: FileRange, into?: Uint8Array): Promise<Uint8Array> {
     const buffer = into !== undefined && into.length >= length ? into.subarray(0, length) : Buffer.allocUnsafe(length)
     const read = { path, start, length, buffer, ...Promise.withResolvers<Uint8Array>() }
-    if (this.#reads.push(read) === 1) process.nextTick(() => this.#startReads())
+    this.#reads.push(read)
+    if (this.#reads.length === 1) process.nextTick(() => this.#startReads())
     return read.promise
   }
 

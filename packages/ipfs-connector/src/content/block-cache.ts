@@ -37,12 +37,15 @@ export class BlockCache {
     let addedBytes = 0
     return async (cid) => {
       if (cid.multihash.code === IDENTITY) return cid.multihash.digest
+
       const key = multihashKey(cid.multihash)
       const cached = this.#blocks.get(key)
       if (cached !== undefined) return cached
+
       const block = await getBlock(cid)
       addedBytes += block.byteLength + ENTRY_BYTES
       if (generation !== this.#generation || addedBytes > MAX_BYTES_PER_READER) return block
+
       // The block may be a view of a larger buffer, which the cache must not keep alive.
       const copy = Buffer.allocUnsafeSlow(block.byteLength)
       copy.set(block)

@@ -64,6 +64,7 @@ export abstract class NodeContent {
     const sourceOptions = this.#sourceOptions(options)
     const source = (options.unchecked === true ? this.readUnchecked : undefined) ?? this.readChecked
     if (options.within === undefined) return yield* source(cids, sourceOptions)
+
     const getBlock = this.#createReader(options, () => UNREADABLE)
     const read = (cid: CID): Promise<Uint8Array | undefined> =>
       getBlock(cid).catch((err: unknown) => (err === UNREADABLE ? undefined : Promise.reject(err as Error)))
@@ -71,7 +72,8 @@ export abstract class NodeContent {
   }
 
   /**
-   * Most readers find all their blocks in the cache, so the connection to the node is prepared only at the first miss.
+   * Returns a reader, which the caller must dispose of. Most readers find all their blocks in the cache, so the
+   * connection to the node is prepared only at the first miss.
    */
   async open(root: CID, options: OpenOptions = {}): Promise<DagReader> {
     options.signal?.throwIfAborted()
@@ -82,6 +84,7 @@ export abstract class NodeContent {
       node ??= this.#readFromNode(root, options)
       return gateways.length === 0 ? node.getBlock(cid) : this.#readFromGateways(cid, gateways, node, options)
     })
+
     return {
       getBlock(cid) {
         if (options.signal?.aborted === true) return Promise.reject(options.signal.reason as Error)
@@ -94,12 +97,18 @@ export abstract class NodeContent {
     }
   }
 
-  /** Follows names from a CID. Each block comes from the first gateway that sends it, or else from the node. */
+  /**
+   * Returns the CID at the end of a path. Each block comes from the first gateway that sends it, or else from the node.
+   *
+   * @throws {NotFoundError} when the path does not lead to a block.
+   * @throws {SourceError} when neither the gateways nor the node send a block.
+   */
   protected async walk([root = '', ...names]: readonly string[], options: ResolveOptions = {}): Promise<CID> {
     const { origins = [], allowsPrivate = false, signal = new AbortController().signal } = options
     using reader = await this.open(parseCid(root), { signal })
     const gateways = origins.flatMap((origin) => parseGateway(origin) ?? [])
     const failures: string[] = []
+
     const getBlock: GetBlock = async (cid) => {
       for (const gateway of gateways.slice(failures.length)) {
         const result = await this.gateways.block({ ...gateway, allowsPrivate }, cid, signal).catch(messageOf)
@@ -111,8 +120,10 @@ export abstract class NodeContent {
         throw new SourceError(`${failures.join('; ')}; check the URL, or name another gateway`, { cause })
       })
     }
+
     const { kind, cid, cids } = await walkPath(gateways.length > 0 ? getBlock : reader.getBlock, parseCid(root), names)
     if (kind === 'block') return cid
+
     const path = ['/ipfs', root, ...names].join('/')
     if (kind === 'field') throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
     const name = JSON.stringify(names[cids.length - 1])
@@ -141,6 +152,7 @@ export abstract class NodeContent {
     setMaxListeners(0, controller.signal)
     const abort = (): void => controller.abort(outer?.reason ?? null)
     outer?.addEventListener('abort', abort)
+
     const damaged = new Set<string>()
     const onDamaged = ({ multihash }: CID): void => void damaged.add(multihashKey(multihash))
     const unreadable = (cid: CID): Error => {
@@ -153,6 +165,7 @@ export abstract class NodeContent {
       if (offline) return new NotStoredError(`this peer does not store block ${block}; ask a peer that has a copy`)
       return new IpfsError(`Block ${block} did not arrive in ${waitMs / 1000} s. ${NOT_FOUND}`)
     }
+
     return {
       getBlock: this.#createReader(
         { pin: root, offline, onlyMembers, waitMs, onDamaged, signal: controller.signal },

@@ -42,11 +42,13 @@ export async function* addContent(
 ): AsyncGenerator<AddedEntry> {
   const ended = new AbortController()
   const signal = AbortSignal.any([ended.signal, ...(options.signal ? [options.signal] : [])])
+
   let own: Lease | undefined
   const keepLease = (lease: Lease): void => {
     own = lease
   }
   const { onLease = keepLease, expectedBytes, route } = options
+
   const importAnywhere: ImportBlocks = route === undefined ? importBlocks : (upload) => route(upload, importBlocks)
   const store: Store = async (blocks) => {
     const sections = options.meter?.(blocks.sections) ?? blocks.sections
@@ -54,6 +56,7 @@ export async function* addContent(
     options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
     return imported
   }
+
   try {
     yield* options.format === 'car'
       ? addCars(entries, options, store)
@@ -65,7 +68,8 @@ export async function* addContent(
 }
 
 /**
- * Once the node has all blocks, it leases them even if the caller has left. So the call goes on, to release this lease.
+ * Imports the blocks, and gives their lease to `onLease`. Once the node has all blocks, it leases them even if the
+ * caller has aborted. So the import then continues in the background, and releases this lease.
  */
 export async function importAndLease(
   importBlocks: ImportBlocks,
@@ -74,6 +78,7 @@ export async function importAndLease(
 ): Promise<ImportedBlocks> {
   const { signal } = upload
   signal.throwIfAborted()
+
   const sending = new AbortController()
   using listener = addAbortListener(signal, () => sending.abort(signal.reason))
   async function* sections(): AsyncGenerator<Uint8Array> {
@@ -81,6 +86,7 @@ export async function importAndLease(
     signal.throwIfAborted()
     listener[Symbol.dispose]()
   }
+
   const importing = importBlocks({ ...upload, sections: sections(), signal: sending.signal }).then(async (imported) => {
     if (signal.aborted) await imported.lease?.release()
     else if (imported.lease !== undefined) onLease(imported.lease)
@@ -156,6 +162,7 @@ function addFiles(entries: AsyncIterable<AddEntry>, options: AddOptions, store: 
   // This queue has no limit of its own, because a browser reads the response only after it has sent the whole request.
   const added = new Readable({ objectMode: true, read() {} })
   const roots: AddedEntry[] = []
+
   const batch: Uint8Array[] = []
   let batchBytes = 0
   const flush = async (): Promise<void> => {
@@ -168,6 +175,7 @@ function addFiles(entries: AsyncIterable<AddEntry>, options: AddOptions, store: 
     batchBytes += block.cid.bytes.length + block.bytes.length
     return batchBytes < LARGE_BYTES ? undefined : flush()
   }
+
   const build = async (): Promise<void> => {
     for await (const { isRoot, ...entry } of buildTree(entries, options, put)) {
       if (isRoot) roots.push(entry)
@@ -177,9 +185,13 @@ function addFiles(entries: AsyncIterable<AddEntry>, options: AddOptions, store: 
     sections.end()
   }
   build().catch((err: unknown) => sections.destroy(err as Error))
+
   const bytes = { [Symbol.asyncIterator]: () => sections.iterator({ destroyOnReturn: false }) }
   store({ sections: bytes, roots: () => roots.map(({ cid }) => cid), isComplete: true }).then(
-    () => [...roots, null].forEach((entry) => added.push(entry)),
+    () => {
+      for (const root of roots) added.push(root)
+      added.push(null)
+    },
     (err: unknown) => added.destroy(err as Error),
   )
   return added

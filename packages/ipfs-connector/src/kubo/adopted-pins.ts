@@ -51,12 +51,14 @@ export class AdoptedPins {
     await (await this.#store?.catch(() => undefined))?.close()
   }
 
-  /** The list is on disk afterwards. */
+  /** Records these pins as adopted, and resolves when the list is synced. */
   async add(cids: readonly CID[], options: AbortOptions): Promise<void> {
     if (cids.length === 0) return
+
     const keys = await this.#keys(cids, options)
     const store = await this.#open({ create: true })
     if (store === undefined) throw new Error('this connector has no directory for adopted pins')
+
     const puts = keys.map((key) => ({ kind: 'put' as const, key, value: NO_VALUE }))
     await store.batch(puts, { sync: true })
   }
@@ -81,6 +83,7 @@ export class AdoptedPins {
   async *pages({ signal }: AbortOptions): AsyncGenerator<readonly CID[]> {
     const store = await this.#open({ create: false })
     if (store === undefined) return
+
     const gt = await this.#prefix({ signal })
     for await (const chunk of store.range({ gt, lt: Buffer.concat([gt, Uint8Array.of(0xff)]), signal })) {
       yield chunk.map(({ key }) => cidFromBytes(key.subarray(PREFIX_BYTES)))
@@ -92,6 +95,7 @@ export class AdoptedPins {
     const directory = this.#directory
     if (this.#isClosed) throw stopped()
     if (directory === undefined) return undefined
+
     const openIfPresent = async (): Promise<ListStore | undefined> =>
       (await directory.list(NAME)) === null ? undefined : await openOrReplace(directory)
     this.#store = this.#store?.catch(openIfPresent) ?? openIfPresent()

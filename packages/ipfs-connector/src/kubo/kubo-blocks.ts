@@ -23,8 +23,8 @@ const IS_MISSING = /not found locally|could not find/u
 const IS_CORRUPT = /different hash|input\/output error|is a directory|bad message|structure needs cleaning/u
 /** Kubo will never use this CID, because of its hash or a denylist. */
 export const IS_REFUSED = /digest too (?:small|large)|insecure hash function|is blocked and cannot/u
-/** An error that may pass: it names a file, or Kubo stops. The errors of its decoders have no common words. */
-const MAY_PASS = /\b(?:open|p?read|l?stat) [^/\\\n]*[/\\].*: |context (?:canceled|deadline)|closed$/u
+/** A temporary error: it names a file, or Kubo stops. The errors of its decoders have no common words. */
+const IS_TEMPORARY = /\b(?:open|p?read|l?stat) [^/\\\n]*[/\\].*: |context (?:canceled|deadline)|closed$/u
 /** An error may quote a block. Its cause is at its end. */
 const MAX_MATCHED_CHARACTERS = 8192
 /** If `repo/verify` has left a corrupt block, wait this many times its duration before the next call. */
@@ -42,7 +42,11 @@ export class KuboBlocks {
     this.#rpc = rpc
   }
 
-  /** Reads a block. By default, it never asks other nodes. */
+  /**
+   * Returns the checked bytes of a block, or why there are none. By default, it never asks other nodes.
+   *
+   * @throws {IpfsError} when Kubo fails for a reason that says nothing about the block.
+   */
   async read(cid: CID, signal: AbortSignal | undefined, { offline = true } = {}): Promise<BlockRead> {
     const call = { query: { arg: cid.toString(), offline }, signal }
     try {
@@ -68,6 +72,7 @@ export class KuboBlocks {
         if (!(err instanceof KuboError)) throw err
         if (offline && IS_MISSING.test(err.message)) return undefined
       }
+
       const block = Buffer.concat(chunks)
       if (isBlockOf(cid, block)) return block
       onDamaged?.(cid)
@@ -113,6 +118,7 @@ export class KuboBlocks {
       })
       await raceSignal(this.#purging, signal)
     }
+
     const timeout = AbortSignal.timeout(timeoutMs)
     try {
       const block = await this.read(cid, AbortSignal.any([timeout, ...(signal ? [signal] : [])]), { offline: false })
@@ -148,6 +154,7 @@ export class KuboBlocks {
       const block = await this.read(cid, signal)
       return typeof block === 'string' ? undefined : block.byteLength
     }
+
     const call = { query: { arg: cid.toString(), offline: true, progress: true }, signal }
     let last: { readonly TotalSize?: number; readonly UniqueBlocks?: number } = {}
     try {
@@ -158,6 +165,7 @@ export class KuboBlocks {
       if (findFault(err) !== undefined) return undefined
       throw err
     }
+
     // Only the last line has `UniqueBlocks`. A proxy may have dropped an error.
     return last.UniqueBlocks === undefined ? undefined : (last.TotalSize ?? 0)
   }
@@ -201,7 +209,7 @@ export class KuboBlocks {
 function findFault(err: unknown): 'incomplete' | 'unusable' | undefined {
   if (!(err instanceof KuboError)) return undefined
   if (IS_MISSING.test(err.message) || IS_CORRUPT.test(err.message)) return 'incomplete'
-  return MAY_PASS.test(err.message.slice(-MAX_MATCHED_CHARACTERS)) ? undefined : 'unusable'
+  return IS_TEMPORARY.test(err.message.slice(-MAX_MATCHED_CHARACTERS)) ? undefined : 'unusable'
 }
 
 function canHash(cid: CID): boolean {

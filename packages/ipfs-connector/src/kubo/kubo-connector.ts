@@ -84,10 +84,10 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly #onDamage: KuboConnectorInit['onDamage']
   readonly #limit = new StorageLimit(() => this.#storage())
   #measuring: Promise<IpfsStorage | undefined> | undefined
-  /** The program that answers, with its version. */
-  #agent = ''
-  /** The id of the node. Empty if the node did not respond to the last request for it. */
-  #nodeId = ''
+  /** The program that responds, with its version. Undefined before its first response. */
+  #agent: string | undefined
+  /** Undefined if the node did not respond to the last request for its id. */
+  #nodeId: string | undefined
 
   /** @throws {InvalidRequestError} when `api` is not an address. */
   constructor(init: KuboConnectorInit) {
@@ -96,11 +96,13 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const { responseTimeoutMs, stallMs, abandonedMs } = this.limits
     const rpc = new RpcClient(api, authSecret, responseTimeoutMs)
     this.#rpc = rpc
+
     const store = { label: 'Kubo', find: this.#findRecords.bind(this), put: this.#putRecord.bind(this) }
     this.#names = new NameResolver({ dns: init.dns }, store)
     const scope = async (options: AbortOptions): Promise<string> =>
-      `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`
+      `${clusterId()}/${this.#nodeId ?? (await this.id(options)).id}`
     this.#adopted = new AdoptedPins(directory, scope)
+
     const blocks = new KuboBlocks(rpc)
     const pins = new KuboPins(rpc, { adopted: this.#adopted, clusterId, stallMs })
     const leases = new KuboLeases({ pins, logger }, abandonedMs)
@@ -124,12 +126,15 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       .value<{ ID: string; Addresses: string[] | null; AgentVersion: string }>('id', { signal })
       .catch((err: unknown) => {
         // A caller that gives up for a reason of its own says nothing about the node.
-        if (signal?.aborted !== true || (signal.reason as Error).name === 'TimeoutError') this.#nodeId = ''
+        const isCancelled = signal?.aborted === true && (signal.reason as Error).name !== 'TimeoutError'
+        if (!isCancelled) this.#nodeId = undefined
         throw err
       })
+
     if (ID !== this.#nodeId) this.#copies.reset()
     this.#nodeId = ID
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
+
     const addresses = (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address))
     return { id: ID, addresses, directAddresses: addresses, servesEverybody: true }
   }
@@ -137,11 +142,14 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   async state(options: AbortOptions = {}): Promise<IpfsState> {
     const identity = await this.id(options)
     const store = await this.#copies.storeHealth(options)
+
     this.#measuring ??= this.#storage().catch(() => undefined)
     const measuring = this.#measuring
-    const storage = await Promise.race([measuring, delay(MEASURE_MS, null, { ref: false })])
-    if (storage !== null && this.#measuring === measuring) this.#measuring = undefined
-    return { identity, store, storage: storage ?? undefined }
+    const storage = await Promise.race([measuring, delay(MEASURE_MS, 'late' as const, { ref: false })])
+    if (storage === 'late') return { identity, store, storage: undefined }
+
+    if (this.#measuring === measuring) this.#measuring = undefined
+    return { identity, store, storage }
   }
 
   readonly resolveName: IpfsConnector['resolveName'] = (path, options) => this.#names.resolve(path, options)
@@ -156,6 +164,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   async #deleteUnpinned(options: AbortOptions): Promise<IpfsGarbage> {
     const usedBytes = async (): Promise<number> => (await this.#storage(options)).usedBytes
     const before = await usedBytes()
+
     const cids: CID[] = []
     let blocks = 0
     const call = { query: { 'stream-errors': true }, idleTimeoutMs: READ_DAG_MS, signal: options.signal }
@@ -174,6 +183,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     } finally {
       this.forgetBlocks()
     }
+
     if (failure !== undefined) throw new IpfsError(`The IPFS node says: ${failure}`)
     // Uploads during the collection make this number too small.
     return { blocks, cids, freedBytes: Math.max(0, before - (await usedBytes())) }
@@ -228,6 +238,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
+
     return await pLimit(PARALLEL_FETCHES).map(pins, (pin, at) =>
       this.#fetchOne(pin, { ...options, onProgress: (progress) => report(at, progress) }, signal).catch(
         (err: unknown) => {
@@ -249,10 +260,12 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   async resolve(path: string, options: ResolveOptions = {}): Promise<CID> {
     if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)
+
     const { origins = [], signal } = options
     if (origins.length > 0 && path.startsWith('/ipfs/')) {
       return await this.walk(path.split('/').filter(Boolean).slice(1), options)
     }
+
     const call = { query: { arg: path }, idleTimeoutMs: this.limits.stallMs, idleHint: NOT_FOUND, signal }
     const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', call)
     const [, , cid = '', ...rest] = Path.split('/')
@@ -299,6 +312,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const pinStored = async (as: PinMode): Promise<unknown> =>
       (await this.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
     let before: NamedPin | undefined
+
     return await this.#limit.pin({
       run: async (running) => {
         const fetching = { onProgress, originErrors, signal: running }
@@ -315,7 +329,11 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       },
       pinStored: () => pinStored(mode),
       undo: async () => {
-        if (before !== undefined) return void (await pinStored(before.mode))
+        if (before !== undefined) {
+          await pinStored(before.mode)
+          return
+        }
+
         const [result] = await this.unpin([cid], { signal })
         if (result instanceof Error) throw result
       },
@@ -333,6 +351,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const sum = { blocks: 0, bytes: 0 }
     let single = pins.length === 1 ? pins[0] : undefined
     let totalBytes: number | undefined
+
     return (at, progress) => {
       // Ask for the size when the second block arrives. Pins that are complete at once do not need it.
       if (single !== undefined && sum.blocks > 0) {
@@ -341,6 +360,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         })
         single = undefined
       }
+
       sum.blocks += progress.blocks - (latest.get(at)?.blocks ?? 0)
       sum.bytes += progress.bytes - (latest.get(at)?.bytes ?? 0)
       latest.set(at, progress)
@@ -381,8 +401,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   /** To an old Kubo, all pins seem to have no name. */
   async #checkPinNames(options: AbortOptions): Promise<void> {
-    if (this.#agent === '') await this.id(options)
-    if (hidesPinNames(this.#agent)) throw new IpfsError(tooOldText(this.#agent))
+    if (this.#agent === undefined) await this.id(options)
+    if (this.#agent !== undefined && hidesPinNames(this.#agent)) throw new IpfsError(tooOldText(this.#agent))
   }
 
   #greet(agent: string): void {

@@ -78,20 +78,23 @@ export class KuboCopies {
   /**
    * Fetches, pins and verifies one pin of `IpfsCopies.fetch`.
    *
-   * @throws {NotArrivedError}
+   * @throws {NotArrivedError} when no block comes for `stallMs`.
+   * @throws {IpfsError} when Kubo refuses the pin, or a damaged block cannot be repaired.
    */
   async fetch(pin: FetchedPin, options: KuboPinOptions): Promise<CompleteCopy> {
     const { cid, verified } = pin
     const { onProgress, signal } = options
     if (pin.mayWeaken === true) await this.#weaken(pin, (await this.#pins.find([cid], options))[0], signal)
+
     const wasPinned = await this.#pins.pin(pin, options)
     if (wasPinned && verified !== undefined && !this.#damaged.has(cid.toString())) return verified
+
     const { copy, lost } = await this.#verify(pin, { sinceMs: 0, repairTimeoutMs: REPAIR_MS, signal, onProgress })
     if (copy === undefined) throw new IpfsError(`No other IPFS node has sent the damaged block ${String(lost[0])}.`)
     return copy
   }
 
-  /** Stored content needs no space, so the storage limit does not apply. */
+  /** See `IpfsCopies.pinStored`. Stored content needs no space, so the storage limit does not apply. */
   async pinStored(pins: readonly PinToMake[], options: PinStoredOptions = {}): Promise<readonly Checked[]> {
     const found = await this.#find(pins, options)
     const { isThorough = false, signal } = options
@@ -115,6 +118,7 @@ export class KuboCopies {
   damagedOnRead(block: CID, root: CID = block): void {
     const { pins, logger } = this.#components
     this.#foundDamage(root, block)
+
     const repair = async (): Promise<void> => {
       if ((await pins.lookUp([root], {}))[0] !== undefined) return
       this.#damaged.delete(root.toString())
@@ -131,6 +135,7 @@ export class KuboCopies {
       // This peer may have removed the pin in the meantime.
       if (isLost && this.#canaries.includes(canary)) this.reset()
     }
+
     const damagedPins = [...this.#damaged.values()]
     return { instance: `kubo-${this.#instance}`, damagedPins, damagedBlocks: this.#damagedBlocks }
   }
@@ -145,6 +150,7 @@ export class KuboCopies {
   async verify(pin: WantedPin, options: VerifyOptions): ReturnType<IpfsCopies['verify']> {
     const [present] = await this.#find([pin], options)
     if (!covers(present, pin.mode)) return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
+
     const { copy, ...verification } = await this.#verify(pin, options)
     return { ...verification, copy: toCopy(copy, present) }
   }
@@ -155,12 +161,14 @@ export class KuboCopies {
   }
 
   async #pinStored(pin: PinToMake, present: IpfsPin | undefined, options: PinStoredOptions): Promise<Checked> {
-    const [budget, signal] = [options.isThorough === true ? undefined : QUICK_CHECK, options.signal]
+    const { isThorough = false, signal } = options
+    const budget = isThorough ? undefined : QUICK_CHECK
     const { cid, mode, name, verified } = pin
     const isWeakened = pin.mayWeaken === true && (await this.#weaken(pin, present, signal))
     const isPinned = !isWeakened && covers(present, mode)
     if (isPinned && this.#damaged.has(cid.toString())) return undefined
     if (isPinned && verified !== undefined) return verified
+
     const onDamage = (block: CID): void => {
       // Most new pins lack their first block. This says nothing about the results for other DAGs.
       if (!block.equals(cid) || this.#checked.get(cid, mode) !== undefined) this.#checked.clear()
@@ -169,6 +177,7 @@ export class KuboCopies {
     const init = { sinceMs: isPinned ? 0 : Date.now(), repairTimeoutMs: 0, budget, onDamage, signal }
     const { copy } = await verifyOnKubo(this.#blocks, this.#checked, pin, init)
     if (copy === undefined) return undefined
+
     if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
     this.#offerCanary(cid, copy.bytes)
     return copy
@@ -182,6 +191,7 @@ export class KuboCopies {
   async #weaken({ cid, mode, name }: PinToMake, present: IpfsPin | undefined, signal?: AbortSignal): Promise<boolean> {
     if (mode !== 'direct' || present?.mode !== 'recursive' || !present.isOwn) return false
     const isStored = typeof (await this.#blocks.read(cid, signal)) !== 'string'
+
     const change = async (): Promise<void> => {
       const [result] = await this.unpin([cid], { signal })
       if (result instanceof Error) throw result
@@ -193,11 +203,13 @@ export class KuboCopies {
 
   async #known({ cid, mode }: WantedPin, { signal }: AbortOptions): Promise<Checked> {
     if (this.#damaged.has(cid.toString())) return undefined
+
     const checked = this.#checked.get(cid, mode)
     if (checked !== undefined) {
       this.#offerCanary(cid, checked.bytes)
       return checked
     }
+
     const first = await this.#blocks.read(cid, signal)
     if (typeof first === 'string') {
       this.#foundDamage(cid, cid)
@@ -214,6 +226,7 @@ export class KuboCopies {
     const onDamage = (block: CID): void => this.#foundDamage(cid, block)
     const result = await verifyOnKubo(this.#blocks, this.#checked, { cid, mode }, { ...options, onDamage })
     if (result.copy === undefined) return result
+
     if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
     this.#offerCanary(cid, result.copy.bytes)
     return result
@@ -226,6 +239,7 @@ export class KuboCopies {
     if (!this.#damaged.has(pin.toString()) || !this.#reported.has(cid)) this.#checked.clear()
     if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
     if (this.#reported.has(cid)) return
+
     if (this.#reported.size < MAX_DAMAGED_LISTED) this.#reported.add(cid)
     this.#damagedBlocks += 1
     const count = this.#damagedBlocks

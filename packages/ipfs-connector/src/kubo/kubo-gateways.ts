@@ -55,6 +55,7 @@ export async function importFromGateways(
   const { blocks } = components
   const isDag = pin.mode === 'recursive' && pin.cid.code !== RAW
   let progress = { blocks: 0, bytes: 0 }
+
   /** Kubo keeps the blocks that have come before a failure. */
   const store = async (source: AsyncIterable<Block>): Promise<string | undefined> => {
     let failure: string | undefined
@@ -73,8 +74,10 @@ export async function importFromGateways(
     await importToKubo(components, { sections: sections(), roots: () => [], isComplete: false, signal })
     return failure
   }
+
   async function* missingBlocks(gateway: GatewayAddress): AsyncGenerator<Block> {
-    const [seen, waiting] = [new CidSet(), [pin.cid]]
+    const seen = new CidSet()
+    const waiting = [pin.cid]
     for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
       const stored = await blocks.read(cid, signal)
       const bytes = typeof stored === 'string' ? await gateways.block(gateway, cid, signal) : stored
@@ -86,14 +89,17 @@ export async function importFromGateways(
       }
     }
   }
+
   const failures: string[] = []
   for (const gateway of findGateways(pin)) {
     if (pin.shardOf !== undefined && !(await fetchShardList(components, pin, signal))) {
       return ['no member has sent the list of the shard']
     }
+
     // A CAR response cannot resume, and some gateways send none.
     const isNew = isDag && (await blocks.read(pin.cid, signal)) === 'missing'
     if (isNew && (await store(gateways.dag(gateway, pin.cid, signal))) === undefined) return []
+
     const failure = await store(missingBlocks(gateway))
     if (failure === undefined) return []
     failures.push(failure)

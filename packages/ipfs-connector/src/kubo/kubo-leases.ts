@@ -30,12 +30,13 @@ export class KuboLeases {
     for (const timer of this.#abandoned.values()) clearTimeout(timer)
   }
 
-  /** Call this when the wrapper has its pin. */
+  /** Returns the lease of a wrapper. Call this when the wrapper has its pin. */
   add(wrapper: CID, roots: readonly CID[]): Lease {
     const key = wrapper.toString()
     this.#inUse.add(key)
     clearTimeout(this.#abandoned.get(key))
     this.#abandoned.delete(key)
+
     const abandon = (): void => {
       this.#inUse.delete(key)
       this.found(wrapper)
@@ -44,10 +45,11 @@ export class KuboLeases {
     return { roots, release, abandon }
   }
 
-  /** The Kubo has this lease. If its removal fails, the next listing finds it again. */
+  /** Removes a lease later, unless it is in use. If the removal fails, the next listing finds the lease again. */
   found(wrapper: CID): void {
     const key = wrapper.toString()
     if (this.#inUse.has(key) || this.#abandoned.has(key)) return
+
     const remove = async (): Promise<void> => {
       await this.#reconciled.promise
       if (this.#abandoned.delete(key)) await this.#pins.remove(wrapper)

@@ -100,6 +100,7 @@ export class KuboPins {
   async find(cids: readonly CID[], options: LookUpOptions): Promise<readonly (IpfsPin | undefined)[]> {
     await this.#removed(cids, options)
     const pins = await this.lookUp(cids, options)
+
     const areUnnamed = pins.map((pin) => pin?.name === '')
     const areAdopted = await this.#init.adopted.has(cids, areUnnamed, options)
     const isOwn = ({ name }: NamedPin, at: number): boolean => this.#isOwnName(name) || areAdopted[at] === true
@@ -110,7 +111,8 @@ export class KuboPins {
    * Pins a CID, but does not check its blocks.
    *
    * @returns true if the node had the pin already.
-   * @throws {NotArrivedError}
+   * @throws {NotArrivedError} when no block comes for `stallMs`.
+   * @throws {IpfsError} when Kubo refuses the pin, or this peer has no cluster yet.
    */
   async pin(pin: FetchedPin, options: KuboPinOptions): Promise<boolean> {
     const { cid, mode, oldVersion = null } = pin
@@ -118,6 +120,7 @@ export class KuboPins {
     await this.#removed([cid], options)
     const [present] = await this.lookUp([cid], options)
     if (covers(present, mode)) return true
+
     const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
     if (!isUpdate || !(await this.#update(oldVersion, cid, options))) {
       const wanted = { cid, mode, name: present?.name ?? ownName }
@@ -132,6 +135,7 @@ export class KuboPins {
     return await pLimit(PARALLEL_CALLS).map(cids, async (cid, at) => {
       if (pins[at]?.isOwn !== true) return pins[at] === undefined ? 'unpinned' : 'kept'
       signal?.throwIfAborted()
+
       const key = cid.toString()
       const removal = this.#removals.get(key) ?? this.remove(cid).finally(() => this.#removals.delete(key))
       this.#removals.set(key, removal)
@@ -175,17 +179,20 @@ export class KuboPins {
    */
   async *ownPins(onLease: (wrapper: CID) => void, options: AbortOptions): AsyncGenerator<readonly CID[]> {
     if (this.#init.clusterId() === null) return
+
     const leaseName = this.leaseName()
     let page: CID[] = []
     for (const mode of MODES) {
       for await (const { Cid, Name = '' } of this.#pinList(mode, options)) {
         if (Name === leaseName) onLease(parseCid(Cid))
-        if (!this.#isOwnName(Name) || page.push(parseCid(Cid)) < PAGE_PINS) continue
+        if (this.#isOwnName(Name)) page.push(parseCid(Cid))
+        if (page.length < PAGE_PINS) continue
         yield page
         page = []
       }
     }
     if (page.length > 0) yield page
+
     for await (const cids of this.#init.adopted.pages(options)) {
       const pins = await this.find(cids, options)
       yield cids.filter((_, at) => pins[at]?.isOwn === true && pins[at].isAdoptable)
@@ -201,6 +208,7 @@ export class KuboPins {
     const { offline = false, originErrors = [], onProgress, signal } = options
     const query = { arg: cid.toString(), recursive: mode === 'recursive', name, progress: true, offline }
     const lines = this.#rpc.values<{ Pins?: string[]; Progress?: number; Bytes?: number }>('pin/add', { query, signal })
+
     let blocks = 0
     let sinceMs = performance.now()
     let isPinned = false
@@ -219,6 +227,7 @@ export class KuboPins {
         await this.#supplyWanted(signal)
       }
     }
+
     if (!isPinned) throw new IpfsError(`The IPFS node did not say whether it pinned ${cid.toString()}.`)
   }
 
@@ -239,6 +248,7 @@ export class KuboPins {
   async #update(oldVersion: CID, cid: CID, options: AbortOptions): Promise<boolean> {
     const [old] = await this.lookUp([oldVersion], options)
     if (old?.mode !== 'recursive' || !this.#isOwnName(old.name)) return false
+
     const query = { arg: [oldVersion.toString(), cid.toString()], unpin: false }
     try {
       await this.#rpc.value('pin/update', { query, idleTimeoutMs: UPDATE_MS, signal: options.signal })
@@ -256,12 +266,14 @@ export class KuboPins {
     await raceSignal(Promise.allSettled(cids.flatMap((cid) => this.#removals.get(cid.toString()) ?? [])), signal)
   }
 
+  /** Returns the pin of each CID, or undefined if it has none. Unlike `find`, this waits for no removal. */
   async lookUp(cids: readonly CID[], options: LookUpOptions): Promise<readonly (NamedPin | undefined)[]> {
     const responses = cids.map((cid): Lookup => ({ arg: cid.toString() }))
     const parts = Array.from({ length: Math.ceil(cids.length / CIDS_PER_CALL) }, (_, part) =>
       responses.slice(part * CIDS_PER_CALL, (part + 1) * CIDS_PER_CALL),
     )
     for (const mode of MODES) await Promise.all(parts.map((part) => this.#lookUpPart(mode, part, options)))
+
     const refused = responses.filter(({ isRefused }) => isRefused && options.findsRefused)
     for (const mode of refused.length > 0 ? MODES : []) {
       for await (const { Cid, Name: name = '' } of this.#pinList(mode, options)) {
@@ -270,6 +282,7 @@ export class KuboPins {
         }
       }
     }
+
     return responses.map(({ pin }) => pin)
   }
 
@@ -328,7 +341,11 @@ export function covers(pin: { readonly mode: PinMode } | undefined, mode: PinMod
   return pin?.mode === 'recursive' || pin?.mode === mode
 }
 
-/** @param agent - the program that responds, such as `kubo/0.43.0/`. Before version 0.14, Kubo was called go-ipfs. */
+/**
+ * Whether this Kubo is too old to return the names of single pins.
+ *
+ * @param agent - such as `kubo/0.43.0/`. Before version 0.14, Kubo was called go-ipfs.
+ */
 export function hidesPinNames(agent: string): boolean {
   const [, minor] = /^(?:kubo|go-ipfs)\/0\.(\d+)\./.exec(agent) ?? []
   return Number(minor) < OLDEST_KUBO_MINOR

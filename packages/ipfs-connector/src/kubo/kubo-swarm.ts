@@ -37,7 +37,7 @@ export class KuboSwarm {
   }
 
   /**
-   * Does not wait for the connections.
+   * Dials the origins that are not gateways. Does not wait for the connections.
    *
    * @param onFailure - called later, for each node that cannot be reached.
    */
@@ -82,12 +82,14 @@ export class KuboSwarm {
     const all = nodes.flatMap(({ id, tunnel, addresses }) => [`${tunnel}/p2p/${id}`, ...addresses])
     const siblings = Map.groupBy(new Set(all), (address) => address.split('/').at(-1) ?? '')
     const left = [...this.#siblings].filter((id) => !siblings.has(id))
+
     const [{ Peers }, neighbours] = await Promise.all([
       this.#rpc.value<{ Peers: readonly { ID: string; Addrs: string[] }[] | null }>('swarm/peering/ls', { signal }),
       this.neighbours(options),
     ])
     const listed = new Map(Peers?.map(({ ID, Addrs }) => [ID, Addrs.map((at) => `${at}/p2p/${ID}`).toSorted()]))
     const changed = [...siblings].filter(([id, arg]) => listed.get(id)?.join() !== arg.toSorted().join())
+
     this.#siblings = new Set([...left, ...siblings.keys()])
     const results = await Promise.allSettled([
       ...changed.map(([, arg]) => this.#rpc.value('swarm/peering/add', { query: { arg }, signal })),
@@ -95,10 +97,12 @@ export class KuboSwarm {
         this.#rpc.value('swarm/peering/rm', { query: { arg }, signal }).then(() => this.#siblings.delete(arg)),
       ),
     ])
+
     // Connect now. The node itself would wait 5 seconds, and up to 10 minutes if the other node was away.
     for (const [id, arg] of siblings) {
       if (!neighbours.includes(id)) this.#connect(arg, options).catch(() => {})
     }
+
     const failed = results.find((result) => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
   }

@@ -45,16 +45,19 @@ interface ImportLine {
 }
 
 /**
- * With `pin-roots`, Kubo delays garbage collection until it has pinned the wrapper. But it would wait for a missing
- * block without a limit. So a DAG that may be incomplete is checked first. If a collection takes its blocks meanwhile,
- * the upload fails.
+ * Stores the blocks, and returns their number, their size and the lease of their roots.
  *
- * @throws {IncompleteDagError}
+ * With `pin-roots`, Kubo delays garbage collection until it has pinned the wrapper. But it would wait for a missing
+ * block without a limit. So a DAG that may be incomplete is checked first.
+ *
+ * @throws {IncompleteDagError} when a block is missing, or a collection has deleted it meanwhile.
+ * @throws {InvalidRequestError} when a block does not match its hash.
  */
 export async function importToKubo(components: KuboUploadsComponents, upload: BlockImport): Promise<ImportedBlocks> {
   const { rpc, pins, leases, stallMs: idleTimeoutMs } = components
   const { isComplete, signal } = upload
   const pinName = pins.leaseName()
+
   let wrappers: readonly Block[] = []
   async function* files(): AsyncGenerator<AddEntry> {
     yield { path: 'blocks.car', content: carFile([], upload.sections) }
@@ -63,6 +66,7 @@ export async function importToKubo(components: KuboUploadsComponents, upload: Bl
     const sections = wrappers.flatMap((block) => carSection(block))
     if (last !== undefined) yield { path: 'wrapper.car', content: carFile([last.cid], sections) }
   }
+
   const boundary = randomUUID()
   const lines = rpc.values<ImportLine>('dag/import', {
     query: { 'pin-roots': isComplete, stats: true },
@@ -72,6 +76,7 @@ export async function importToKubo(components: KuboUploadsComponents, upload: Bl
     signal,
   })
   const stats = await statsOf(rpc, lines)
+
   const wrapper = wrappers.at(-1)?.cid
   if (wrapper !== undefined) {
     const arg = wrapper.toString()
@@ -79,6 +84,7 @@ export async function importToKubo(components: KuboUploadsComponents, upload: Bl
     // The pin of `dag/import` has no name, so nobody would remove it.
     await callOffline(rpc, 'pin/add', { arg, name: pinName }, signal)
   }
+
   const blockBytes = wrappers.reduce((rest, { bytes }) => rest - bytes.length, stats.blockBytes)
   return { blocks: stats.blocks - wrappers.length, blockBytes, lease: wrapper && leases.add(wrapper, upload.roots()) }
 }
@@ -102,6 +108,7 @@ export async function protectBlock(
       lease = each
     },
   )
+
   try {
     await work()
   } catch (err) {
@@ -114,7 +121,7 @@ export async function protectBlock(
 /**
  * Without `offline`, Kubo would wait for a missing block.
  *
- * @throws {IncompleteDagError}
+ * @throws {IncompleteDagError} when Kubo lacks a block.
  */
 async function callOffline(
   rpc: RpcClient,
@@ -144,6 +151,7 @@ async function statsOf(rpc: RpcClient, lines: AsyncIterable<ImportLine>): Promis
       ? new InvalidRequestError(`the CAR file is damaged; create it again. ${cause.message}`, { cause })
       : cause
   }
+
   if (stats === undefined) throw rpc.incomplete('dag/import')
   return stats
 }

@@ -36,7 +36,7 @@ export class CheckedDags {
   }
 }
 
-/** `copy` is undefined if the DAG is incomplete. */
+/** Checks and repairs a pin, and returns the counts. `copy` is undefined if the DAG is incomplete. */
 export async function verifyOnKubo(
   blocks: KuboBlocks,
   checked: CheckedDags,
@@ -61,6 +61,7 @@ export async function verifyOnKubo(
       return dags.map(() => true)
     },
   }
+
   const check = new DagCheck(store, { ...init, batchBlocks: PARALLEL_CALLS })
   const copy = await check.run([root])
   return { blocks: check.blocks, repaired: check.repaired, lost: check.lost, copy }

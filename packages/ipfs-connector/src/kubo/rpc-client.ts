@@ -104,7 +104,7 @@ export class RpcClient {
     }
   }
 
-  /** For responses with one value. */
+  /** Returns the first JSON value of the response. Fails like `values`, and when the response is empty. */
   async value<Value>(command: string, call: RpcCall): Promise<Value> {
     let value: Value | undefined
     for await (const line of this.values<Value>(command, call)) value ??= line
@@ -112,7 +112,7 @@ export class RpcClient {
     return value
   }
 
-  /** For responses with one value per line. */
+  /** Yields one JSON value for each line of the response. Fails like `bytes`, and when a line is not valid. */
   async *values<Value>(command: string, call: RpcCall): AsyncGenerator<Value> {
     const lines = readLines(this.bytes(command, call), {
       maxCharacters: MAX_LINE_CHARACTERS,
@@ -121,7 +121,13 @@ export class RpcClient {
     for await (const { text } of lines) yield this.#parse(command, text) as Value
   }
 
-  /** For responses with bytes. The node sends them only as fast as the caller reads. */
+  /**
+   * Yields the bytes of the response. The node sends them only as fast as the caller reads.
+   *
+   * @throws {NoResponseError} when the connection fails, or is idle for too long.
+   * @throws {KuboDeniedError} when the secret is missing or wrong.
+   * @throws {KuboError} when Kubo reports an error. A wrong path and a full disk have their usual classes instead.
+   */
   async *bytes(command: string, call: RpcCall): AsyncGenerator<Buffer> {
     const { query = {}, body, idleTimeoutMs = this.#idleTimeoutMs, idleAfterBodyMs, idleHint, signal } = call
     using running = this.#begin(signal)
@@ -208,6 +214,7 @@ export class RpcClient {
       text += decoder.decode(chunk as Buffer, { stream: true })
       if (text.length > MAX_ERROR_BYTES) break
     }
+
     if (response.statusCode === 401 || response.statusCode === 403) return this.#denied(command)
     if (response.headers['content-type'] === 'application/json') {
       const { Message } = this.#parse(command, text) as { readonly Message?: unknown }
@@ -240,7 +247,7 @@ export class RpcClient {
 
 /**
  * @returns undefined for the path of a Unix socket.
- * @throws {InvalidRequestError}
+ * @throws {InvalidRequestError} when `api` is neither such a path nor an HTTP URL.
  */
 function parseApi(api: string): URL | undefined {
   const [, host, port] = /^\/(?:ip4|ip6|dns[46]?)\/([^/]+)\/tcp\/(\d+)/.exec(api) ?? []
@@ -249,6 +256,7 @@ function parseApi(api: string): URL | undefined {
     throw new InvalidRequestError(`write the address of the IPFS node as http://${name}:${port}, not as ${api}`)
   }
   if (api.startsWith('/')) return undefined
+
   const url = URL.parse(api)
   if (url !== null && /^https?:$/.test(url.protocol)) return url
   throw new InvalidRequestError(

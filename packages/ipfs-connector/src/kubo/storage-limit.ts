@@ -37,12 +37,17 @@ export class StorageLimit {
     this.#measure = () => measure().catch(() => ({ usedBytes: 0, freeBytes: Infinity }))
   }
 
-  /** @throws {NoSpaceError} when the pin does not fit. */
+  /**
+   * Runs a pin while it watches the space, and returns its result.
+   *
+   * @throws {NoSpaceError} when the pin does not fit.
+   */
   async pin<Result>(pin: LimitedPin<Result>): Promise<Result> {
     const { signal } = pin
     const before = await raceSignal(this.#storage(), signal)
     const ended = new AbortController()
     const running = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])])
+
     // Far from the limit, small pins need no further calls.
     const isNear = validMs(before) < MAX_VALID_MS || (pin.expectedBytes ?? 0) > before.freeBytes
     if (isNear && (await pin.isPinned())) return await pin.run(running)
@@ -82,7 +87,7 @@ export class StorageLimit {
   /**
    * Checks an upload before its first byte. Kubo may have any of its blocks already.
    *
-   * @throws {NoSpaceError}
+   * @throws {NoSpaceError} when the upload is larger than the whole limit.
    */
   async admitUpload(bytes: number): Promise<void> {
     const storage = await this.measure(bytes)

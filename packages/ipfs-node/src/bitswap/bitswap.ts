@@ -88,12 +88,14 @@ export class Bitswap {
   }
 
   /**
-   * Reads a block from this node, or gets it from other nodes. Waits until a node sends the block or the signal is
-   * aborted.
+   * Returns a block from this node, or gets it from other nodes and stores it. Waits without a time limit.
+   *
+   * @throws when the signal aborts, the node stops, the hash cannot be checked, or `Transfer.put` fails.
    */
   async get(cid: CID, options: GetOptions): Promise<Uint8Array> {
     const { limit, smallBlocks } = options.session
     if (this.#freeExtraSlots === 0 || !smallBlocks.has(cid)) return await limit(() => this.#get(cid, options))
+
     this.#freeExtraSlots -= 1
     try {
       return await this.#get(cid, options)
@@ -107,6 +109,7 @@ export class Bitswap {
     checkHash(cid)
     const here = await this.#components.store.get(cid)
     if (here !== undefined) return here
+
     const bytes = findEmptyBlock(cid) ?? (await this.#wants.get(cid, options.session, options.signal))
     await options.transfer.put(cid, bytes)
     return bytes
@@ -153,6 +156,7 @@ export class Bitswap {
   addPeer(id: PeerId): void {
     const name = id.toString()
     if (this.#peers.has(name)) return
+
     const peer = new RemotePeer(this.#components, id)
     if (!peer.useNewestConnection()) return
     this.#peers.set(name, peer)
@@ -171,6 +175,7 @@ export class Bitswap {
   async #receive(stream: Stream, connection: Connection): Promise<void> {
     const name = connection.remotePeer.toString()
     this.addPeer(connection.remotePeer) // the protocol `identify` may take longer than the first request
+
     try {
       for await (const frame of lengthPrefixed.decode(stream, { maxDataLength: MAX_MESSAGE_BYTES })) {
         this.#handle(name, bitswapMessage.decode(frame.subarray()))

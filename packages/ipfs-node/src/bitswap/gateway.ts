@@ -65,11 +65,13 @@ export class Gateway implements BlockSource {
     const controller = new AbortController()
     const { signal } = controller
     this.#requests.set(key, controller)
+
     void this.#limit(async () => {
       if (signal.aborted) return
       const timer = setTimeout(() => controller.abort(), BLOCK_TIMEOUT_MS)
       const result = await this.#ask(cid, kind, signal).catch(messageOf)
       clearTimeout(timer)
+
       if (this.#requests.get(key) !== controller) return
       this.#requests.delete(key)
       if (!(result instanceof Uint8Array)) {
@@ -101,6 +103,7 @@ export class Gateway implements BlockSource {
       if (recentBytes < MIN_CAR_BYTES) ended.abort(new Error('the gateway is too slow'))
       recentBytes = 0
     }, CAR_INTERVAL_MS)
+
     try {
       const signals = AbortSignal.any([signal, ended.signal, this.#closed.signal])
       const blocks =
@@ -110,6 +113,7 @@ export class Gateway implements BlockSource {
         wastedBytes += isNew ? -bytes.byteLength : bytes.byteLength
         if (wastedBytes > MAX_WASTED_BYTES) return
         if (!isNew) continue
+
         await transfer.put(cid, bytes)
         onBlock(bytes.byteLength)
         recentBytes += bytes.byteLength

@@ -61,10 +61,12 @@ export class Gateways {
     const { wants, sources } = this.#components
     const address = parseGateway(multiaddr)
     if (address === undefined) throw new Error(`${multiaddr} is not the address of a gateway`)
+
     const { url } = address
     if (this.#gateways.get(url) !== undefined) this.#client.checkPause(address)
     else await this.#client.probe(address, signal)
     if (this.#gateways.has(url)) return url
+
     const gateway = new Gateway(this.#client, address, {
       findEarlyCar: (cid) => this.#earlyCars.get(earlyCarKey(url, cid)),
       onBlock: (cid, bytes) => wants.receiveBlock(url, blockKey(cid), bytes),

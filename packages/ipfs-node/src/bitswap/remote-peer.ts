@@ -116,9 +116,11 @@ export class RemotePeer {
   useNewestConnection(): boolean {
     const newest = this.#components.libp2p.getConnections(this.id).findLast(({ status }) => status === 'open')
     if (newest === this.#connection) return false
+
     this.#connection = newest
     this.#replaced.abort(new Error('there is a newer connection'))
     this.#replaced = new AbortController()
+
     // If the old connection works, it still delivers what the stream has buffered.
     const old = this.#stream
     this.#stream = undefined
@@ -142,6 +144,7 @@ export class RemotePeer {
       this.#requests.clear()
       this.#missing.clear()
     }
+
     for (const { cid, isCancelled, kind, sendDontHave } of entries) {
       const key = blockKey(cid)
       this.#missing.delete(key)
@@ -157,6 +160,7 @@ export class RemotePeer {
   /** Call this when a new block has arrived at this node. */
   offer(cid: CID): void {
     if (this.#missing.size === 0) return
+
     const key = blockKey(cid)
     const request = this.#missing.get(key)
     if (request === undefined || !this.#mayGet(cid)) return
@@ -223,6 +227,7 @@ export class RemotePeer {
     } catch (err) {
       logger.warn('A block that another node wants cannot be read.', { cid: cid.toString(), err })
     }
+
     if (bytes !== undefined) {
       this.#blocks.push({ prefix: cidPrefix(cid), data: bytes })
       this.#queuedBytes += bytes.byteLength
@@ -264,10 +269,12 @@ export class RemotePeer {
 
   #take(): BitswapMessage | undefined {
     if (!this.#hasMore()) return undefined
+
     const entries = [...this.#entries].slice(0, MAX_ENTRIES)
     for (const [key] of entries) this.#entries.delete(key)
     const presences = this.#presences
     this.#presences = []
+
     const maxBytes = this.#uploadQueue === undefined ? MAX_MESSAGE_BYTES : MAX_LIMITED_MESSAGE_BYTES
     let bytes = 0
     let count = 0
@@ -278,6 +285,7 @@ export class RemotePeer {
     }
     this.#queuedBytes -= bytes
     const blocks = this.#blocks.splice(0, count)
+
     const wantList = entries.length === 0 ? null : { entries: entries.map(([, entry]) => entry), isFull: false }
     return { wantList, blocks, presences }
   }

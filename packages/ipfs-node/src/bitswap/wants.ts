@@ -138,6 +138,7 @@ export class Wants {
   async get(cid: CID, session: Session, signal: AbortSignal | undefined): Promise<Uint8Array> {
     signal?.throwIfAborted()
     this.#stopped.signal.throwIfAborted()
+
     const key = blockKey(cid)
     let want = this.#wants.get(key)
     if (want === undefined) {
@@ -156,6 +157,7 @@ export class Wants {
       this.#ask(want, performance.now())
       this.#timer ??= setInterval(() => this.#tick(), TICK_MS)
     }
+
     want.callers += 1
     try {
       return await raceSignal(want.block.promise, signal)
@@ -173,20 +175,25 @@ export class Wants {
   async askHas(name: string, roots: readonly CID[], signal: AbortSignal): Promise<CID[]> {
     const peer = this.#peers.get(name)
     if (peer === undefined || signal.aborted) return []
+
     const allowed = roots.filter((cid) => this.#access.isMember(name) || this.#access.mayAskOutsiders(cid, cid))
     const asked = new Map(allowed.map((cid) => [blockKey(cid), cid]))
     const answers = new Map<string, boolean>()
     const answered = Promise.withResolvers<void>()
     const listener: Listener = (sender, key, has) => {
-      if (sender === name && asked.has(key) && answers.set(key, has).size === asked.size) answered.resolve()
+      if (sender !== name || !asked.has(key)) return
+      answers.set(key, has)
+      if (answers.size === asked.size) answered.resolve()
     }
     this.#listeners.add(listener)
+
     for (const [key, cid] of asked) {
       // A question would replace the running request for this block.
       if (this.#wants.get(key)?.asked?.peer === name) listener(name, key, true)
       else peer.want(cid, WANT_HAVE)
     }
     if (asked.size > 0) await raceSignal(answered.promise, signal).catch(() => {})
+
     this.#listeners.delete(listener)
     for (const [key, cid] of asked) {
       if (answers.get(key) !== true && !this.#wants.has(key)) peer.cancel(cid)
@@ -194,11 +201,12 @@ export class Wants {
     return allowed.filter((cid) => answers.get(blockKey(cid)))
   }
 
-  /** @param bytes - already checked against the multihash in `key`. */
+  /** Gives a block to its callers. The bytes must already be checked against the multihash in `key`. */
   receiveBlock(peer: string, key: string, bytes: Uint8Array): void {
     for (const listener of this.#listeners) listener(peer, key, true)
     const want = this.#wants.get(key)
     if (want === undefined || !this.#mayAsk(peer, want)) return
+
     want.session.havers.add(peer)
     const sender = this.#peers.get(peer)
     if (sender !== undefined && want.asked?.peer === peer) {
@@ -218,6 +226,7 @@ export class Wants {
   #resolve(key: string, want: Want, bytes: Uint8Array, sender?: string): void {
     this.#end(key, want, sender)
     want.block.resolve(bytes)
+
     for (const waiting of this.#waiting) {
       this.#ask(waiting, performance.now())
       if (this.#waiting.has(waiting)) break // all peers are still busy
@@ -231,6 +240,7 @@ export class Wants {
     // A reaction would tell an outsider that this node wants the block.
     if (want === undefined || !this.#mayAsk(peer, want)) return
     if (want.session.gateways.has(peer)) want.session.gateways.set(peer, failure)
+
     if (has) {
       want.session.havers.add(peer)
       want.queried.delete(peer)
@@ -299,6 +309,7 @@ export class Wants {
       if (peer.pending >= MAX_PENDING) isSomebodyBusy = true
       else if (best === undefined || peer.pending < best[1].pending) best = [name, peer]
     }
+
     this.#waiting.delete(want)
     if (best !== undefined) {
       const [name, peer] = best
@@ -333,6 +344,7 @@ export class Wants {
         if (this.#silentMs(want, nowMs) >= SILENT_MS) this.#query(want, nowMs)
         continue
       }
+
       this.#withdraw(want, nowMs)
       this.#ask(want, nowMs)
       if (want.asked !== undefined || this.#waiting.has(want) || nowMs < want.searchAtMs) continue
@@ -340,9 +352,11 @@ export class Wants {
       else if (want.session.pin === undefined) this.#access.addUndecided(want.cid)
       else want.session.searched = ONLY_MEMBERS
     }
+
     for (const [name, peer] of this.#peers) {
       if (peer.unansweredMs >= DEAD_MS) this.#onDead(name)
     }
+
     if (this.#wants.size > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined
@@ -389,12 +403,13 @@ export class Wants {
     want.asked = undefined
   }
 
-  /** @param sender - the peer that sent the block. It does not need a cancel message. */
+  /** Forgets a want, and cancels its requests. The `sender` of the block needs no cancel message. */
   #end(key: string, want: Want, sender?: string): void {
     if (this.#wants.get(key) !== want) return
     this.#wants.delete(key)
     this.#waiting.delete(want)
     want.search?.abort(new Error('the block is no longer looked for'))
+
     const asked = new Set(want.queried.keys())
     if (want.asked !== undefined) asked.add(want.asked.peer)
     this.#release(want)

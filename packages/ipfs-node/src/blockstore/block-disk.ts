@@ -80,6 +80,7 @@ export class BlockDisk {
   async checkPacks(): Promise<void> {
     const { mtimeMs } = await stat(this.#directory)
     if (mtimeMs === this.#listedAtMs) return
+
     const present = new Set(await this.#files.list())
     const { current } = this.#files
     const known = new Set([...this.index.packs(), ...(current ? [current] : [])].map(({ id }) => id))
@@ -96,6 +97,7 @@ export class BlockDisk {
       for (const pack of known.values()) {
         if (!present.has(pack.id)) await this.#lose(pack, 0)
       }
+
       const unread: number[] = []
       for (const id of present) {
         if (id === this.#files.current?.id) continue
@@ -104,6 +106,7 @@ export class BlockDisk {
         if (pack !== undefined && Math.min(bytes, pack.syncedBytes) < pack.bytes) await this.#lose(pack, bytes)
         if (pack === undefined || bytes > pack.syncedBytes) unread.push(id)
       }
+
       if (unread.length > 1) this.#logger.info('Rebuilding the index of the blocks', { packs: unread.length })
       for (const id of unread) {
         await this.#scan(id).catch((err: unknown) => {
@@ -129,6 +132,7 @@ export class BlockDisk {
         }
         absent = this.absent(blocks.filter(({ cid }) => !written.has(multihashKey(cid.multihash))))
       }
+
       const ids = this.#db.batch(() => {
         const unused = new Map(written)
         this.#recordSize(start, written.size)
@@ -139,6 +143,7 @@ export class BlockDisk {
           return this.index.add(block.cid, location, linksOf(block))
         })
       })
+
       onIndexed(ids)
       if ((this.#files.current?.bytes ?? 0) >= this.#maxPackBytes) await this.#closePack()
     })
@@ -177,19 +182,23 @@ export class BlockDisk {
    * @returns true if the pack is deleted.
    */
   async compact(pack: number, signal: AbortSignal, isApart = false): Promise<boolean> {
-    await this.#oneAtATime(async () =>
-      isApart || this.#files.current?.id === pack ? await this.#closePack() : undefined,
-    )
+    await this.#oneAtATime(async () => {
+      if (isApart || this.#files.current?.id === pack) await this.#closePack()
+    })
     // Somebody may have copied the pack back, and the index has seen only a part of it.
     if (!(await this.#hasKnownSize(pack))) await this.reconcile()
+
     const rows = this.index.inPack(pack)
     do {
       signal.throwIfAborted()
       const step = takeStep(rows)
       const blocks = await Promise.all(step.map(async (row) => ({ cid: cidOfRow(row), bytes: await this.read(row) })))
       const damaged = step.filter((row, at) => !isBlockOf(cidOfRow(row), (blocks[at] as Block).bytes))
-      if (damaged.length > 0) this.#db.transaction(() => damaged.forEach((row) => this.index.setDamaged(row, true)))
-      if (damaged.length > 0) return false
+      if (damaged.length > 0) {
+        this.#db.transaction(() => damaged.forEach((row) => this.index.setDamaged(row, true)))
+        return false
+      }
+
       const last = rows.at(-1)
       const bytes = last === undefined ? 0 : endOf(last)
       const hasShrunk = await this.#oneAtATime(async () => {
@@ -205,6 +214,7 @@ export class BlockDisk {
       })
       if (!hasShrunk) return false
     } while (rows.length > 0)
+
     if (isApart) await this.#oneAtATime(() => this.#closePack())
     return true
   }
@@ -219,6 +229,7 @@ export class BlockDisk {
       if (!this.#db.deleteBallast()) throw err
       return await this.#append(blocks)
     })
+
     await this.#sync(() => {
       this.#recordSize(start)
       for (const [at, row] of rows.entries()) {
@@ -233,7 +244,10 @@ export class BlockDisk {
       return await this.#files.append(blocks)
     } catch (err) {
       const pack = this.#files.current
-      if (pack?.bytes === 0) await this.#lose(pack, 0).then(() => this.#files.truncate(pack.id, 0))
+      if (pack?.bytes === 0) {
+        await this.#lose(pack, 0)
+        await this.#files.truncate(pack.id, 0)
+      }
       throw err
     }
   }
@@ -242,6 +256,7 @@ export class BlockDisk {
   async #sync(record?: () => void): Promise<void> {
     const pack = this.#files.current
     if (pack === undefined || pack.syncedBytes === pack.bytes) return
+
     try {
       await this.#files.sync()
     } catch (err) {
@@ -250,6 +265,7 @@ export class BlockDisk {
       await this.#files.truncate(pack.id, pack.syncedBytes)
       throw err
     }
+
     this.#db.batch(() => {
       record?.()
       this.#recordSize(pack.bytes)
@@ -275,6 +291,7 @@ export class BlockDisk {
     if (id === this.#files.current?.id) await this.#files.close()
     const blocks = this.#db.transaction(() => this.index.truncatePack(id, Math.min(bytes, syncedBytes)))
     if (blocks === 0 || bytes >= syncedBytes) return
+
     this.lostBlocks += blocks
     this.#logger.error('A file with blocks is missing or too short; check the disk', { file: `${id}.car`, blocks })
   }
@@ -289,6 +306,7 @@ export class BlockDisk {
       const other = await this.read(stored).catch(() => undefined)
       this.#db.transaction(() => this.index.setDamaged(stored, other === undefined || !isBlockOf(cid, other)))
     }
+
     this.#db.transaction(() => {
       this.index.resizePack(pack, bytes)
       const live = blocks.filter((block) => {

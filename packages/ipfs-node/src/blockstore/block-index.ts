@@ -132,12 +132,14 @@ export class BlockIndex {
     const { bytes } = cid.multihash
     const leaf = location !== undefined && links?.length === 0 ? this.#addNewLeaf(cid, location) : undefined
     if (leaf !== undefined) return leaf
+
     const { id } = this.reserve(cid)
     const rows = this.#rows(bytes)
     const stored = rows.find(isStored)
     const { pack, start, length, isDamaged = 0 } = (location ?? stored) as Location & Partial<BlockRow>
     const checkedMs = location === undefined ? (stored?.checkedMs ?? 0) : Date.now()
     if (location !== undefined && stored !== undefined) this.#markDead(stored)
+
     for (const row of rows) {
       if (row.id !== id && row.pack !== null && location === undefined) continue
       const isNew = row.id === id && row.isLinked === 0 && links !== undefined
@@ -213,6 +215,7 @@ export class BlockIndex {
     const sql = 'SELECT id, pending FROM links JOIN blocks ON id = child WHERE parent = ?'
     const children = row.codec === RAW ? [] : this.#db.all<Pick<BlockRow, 'id' | 'pending'>>(sql, row.id)
     if (children.length === 0) return []
+
     this.#db.run('DELETE FROM links WHERE parent = ?', row.id)
     for (const { id } of children) this.suspectLease(id)
     this.#change(row, { isLinked: 0 }, -children.filter(({ pending }) => pending > 0).length)
@@ -227,6 +230,7 @@ export class BlockIndex {
   delete(row: BlockRow): boolean {
     this.#db.run('DELETE FROM blocks WHERE id = ?', row.id)
     if (!isStored(row) || row.pack === INLINE.pack) return false
+
     // A row with another codec needs the bytes, even if it was only linked so far.
     const { pack, start, length, isDamaged } = row
     const others = this.#rows(row.multihash)
@@ -234,6 +238,7 @@ export class BlockIndex {
       if (!isStored(other)) this.#change(other, { pack, start, length, isDamaged })
     }
     if (others.length > 0) return false
+
     this.#markDead(row)
     this.counts.deletedBytes += length + SECTION_HEAD_BYTES
     return true
@@ -246,9 +251,12 @@ export class BlockIndex {
     const count = this.pending(root)
     if (count === undefined) return [root]
     if (count === 0) return []
+
     const found: CID[] = []
     for (const row of this.#walk(this.#roots([root]), ({ pending }) => pending > 0)) {
-      if (row.isUsable === 0 && found.push(cidOfRow(row)) === limit) break
+      if (row.isUsable === 1) continue
+      found.push(cidOfRow(row))
+      if (found.length === limit) break
     }
     return found
   }
@@ -300,7 +308,7 @@ export class BlockIndex {
     this.#db.run('UPDATE packs SET blocks = blocks + ? WHERE id = ?', blocks, pack)
   }
 
-  /** @param deadBytes - the bytes that belong to no block. */
+  /** Records how many bytes of a pack belong to no block. */
   setDeadBytes(pack: number, deadBytes: number): void {
     this.#db.run('UPDATE packs SET deadBytes = ? WHERE id = ?', deadBytes, pack)
   }
@@ -343,6 +351,7 @@ export class BlockIndex {
       this.#markDead(stored)
       for (const row of this.#rows(stored.multihash)) this.#change(row, { pack: null, isDamaged: 0 })
     }
+
     if (bytes === 0) this.#db.run('DELETE FROM packs WHERE id = ?', pack)
     else this.resizePack(pack, bytes)
     return lost.length
@@ -355,6 +364,7 @@ export class BlockIndex {
     const sql = 'SELECT id, (codec = ? AND pack IS NULL AND pending = 1) AS isReserved FROM blocks WHERE multihash = ?'
     const rows = this.#db.all<{ readonly id: number; readonly isReserved: number }>(sql, code, multihash.bytes)
     if (rows.some(({ isReserved }) => isReserved === 0)) return undefined
+
     const { pack, start, length } = location
     // For `REPLACE`, SQLite first copies each page, so that it can undo the statement.
     const verb = rows.length === 0 ? 'INSERT OR FAIL' : 'REPLACE'
@@ -375,7 +385,7 @@ export class BlockIndex {
     return id
   }
 
-  /** @returns the number of incomplete children. */
+  /** Records the links of a block, and returns the number of its incomplete children. */
   #link(parent: number, links: readonly CID[]): number {
     this.suspectLease(parent) // A direct pin does not keep the links of its block.
 
@@ -406,11 +416,12 @@ export class BlockIndex {
       pending,
       row.id,
     )
+
     if (pending === 0) this.#db.run(SUMMARIZE, row.id)
     if ((pending === 0) !== (row.pending === 0)) this.#propagate(row.id, pending === 0 ? -1 : 1)
   }
 
-  /** @param step - -1 if the DAG of this row has become complete, 1 if it has become incomplete. */
+  /** Updates the ancestors of a row whose DAG has become complete (-1) or incomplete (1). */
   #propagate(id: number, step: -1 | 1): void {
     const changed = [id]
     for (let child = changed.pop(); child !== undefined; child = changed.pop()) {
@@ -453,6 +464,7 @@ export class BlockIndex {
         visited.add(row.id)
       }
     }
+
     push(roots)
     for (let row = stack.pop(); row !== undefined; row = stack.pop()) {
       yield row

@@ -135,6 +135,7 @@ export class Database {
     this.#ballast = join(directory, 'ballast')
     this.#onBroken = onBroken
     this.#onIoError = onIoError
+
     if (existsSync(this.#path + DAMAGED)) this.#delete()
     try {
       this.#db = this.#withBallast(() => this.#open())
@@ -148,6 +149,7 @@ export class Database {
       this.#delete()
       this.#db = this.#open()
     }
+
     this.#inode = statSync(this.#path).ino
     this.#savedMs = this.get<{ ms: number }>('SELECT ms FROM clock')?.ms ?? 0
     const ids = 'SELECT max(id) AS id FROM blocks UNION ALL SELECT max(id) FROM roots'
@@ -204,7 +206,7 @@ export class Database {
    * twice.
    */
   transaction<Result>(work: () => Result): Result {
-    return this.#change(work, false)
+    return this.#change(work, 'now')
   }
 
   /**
@@ -215,7 +217,8 @@ export class Database {
    * is empty.
    */
   batch<Result>(work: () => Result): Result {
-    return this.#change(work, !this.#hasFailed && (this.#db.isTransaction || this.#hasRoom()))
+    const mayWait = !this.#hasFailed && (this.#db.isTransaction || this.#hasRoom())
+    return this.#change(work, mayWait ? 'later' : 'now')
   }
 
   /** Returns the result of `work`, and undoes its changes. */
@@ -243,10 +246,12 @@ export class Database {
     const count = (name: string): number => this.get<Record<string, number>>(`PRAGMA ${name}`)?.[name] ?? 0
     const unused = count('freelist_count')
     if (unused < count('page_count') / 4 || !this.#hasRoom()) return
+
     for (let done = 0; done < unused; done += SHRINK_PAGES) {
       await setImmediate(undefined, { signal })
       this.batch(() => this.all(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`))
     }
+
     this.transaction(() => {})
     this.all('PRAGMA wal_checkpoint(TRUNCATE)')
   }
@@ -262,22 +267,31 @@ export class Database {
     }
   }
 
-  /** @returns false if there was no ballast. */
+  /** Frees the space of `createBallast`. Returns false if there was no ballast. */
   deleteBallast(): boolean {
     if (!existsSync(this.#ballast)) return false
     rmSync(this.#ballast)
     return true
   }
 
-  /** @throws {NodeError} when the directory was deleted, unmounted or replaced. */
+  /**
+   * Checks that the open database is still the file at its path.
+   *
+   * @throws {NodeError} when the directory was deleted, unmounted or replaced.
+   */
   checkPath(): void {
     if (statSync(this.#path, { throwIfNoEntry: false })?.ino === this.#inode) return
+
     const err = new NodeError(`${dirname(this.#path)} was deleted or replaced; check that its disk is mounted`)
     this.#break(err)
     throw err
   }
 
-  /** Deletes the database, so that the next start rebuilds it. */
+  /**
+   * Deletes the database, so that the next start rebuilds it.
+   *
+   * @throws {NodeError} always, to end the call that has found the damage.
+   */
   discard(cause: unknown): never {
     const err = new NodeError('the index of the blocks is damaged; the IPFS node restarts and rebuilds it', { cause })
     if (process.platform === 'win32') writeFileSync(this.#path + DAMAGED, '')
@@ -302,19 +316,20 @@ export class Database {
     }
   }
 
-  #change<Result>(work: () => Result, mayWait: boolean): Result {
+  #change<Result>(work: () => Result, commit: 'now' | 'later'): Result {
     if (this.#isWorking) return work()
+
     // A failure may undo the waiting batches, on which `work` relies. So it does not run twice then.
     const hasBatches = this.#db.isTransaction
     // A savepoint copies pages for each statement, which costs more than the batches save.
-    const hasSavepoint = hasBatches && !mayWait
+    const hasSavepoint = hasBatches && commit === 'now'
     const attempt = (): Result => {
       if (!hasBatches) this.run('BEGIN')
       if (hasSavepoint) this.run('SAVEPOINT work')
       this.#isWorking = true
       try {
         const result = work()
-        if (!mayWait) this.#commit()
+        if (commit === 'now') this.#commit()
         else if (!hasBatches) this.#commitTimer = setTimeout(() => this.#tryCommit(), BATCH_MS).unref()
         return result
       } catch (err) {
@@ -325,6 +340,7 @@ export class Database {
         if (!this.#db.isTransaction) clearTimeout(this.#commitTimer)
       }
     }
+
     return hasBatches ? attempt() : this.#withBallast(attempt)
   }
 

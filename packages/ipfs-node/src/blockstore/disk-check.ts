@@ -54,7 +54,7 @@ export class DiskCheck {
   }
 
   /**
-   * Takes at most a second.
+   * Resolves within a second, unless the disk is known to fail.
    *
    * @throws {NodeError} while the disk fails or hangs.
    */
@@ -65,6 +65,7 @@ export class DiskCheck {
       })
       this.#running = { sinceMs: performance.now(), waiting: waitBriefly(test, WAIT_MS) }
     }
+
     const { sinceMs, waiting } = this.#running
     if (performance.now() - sinceMs > (this.#init.hangMs ?? HANG_MS)) throw this.#error('it hangs')
     await waiting
@@ -74,6 +75,7 @@ export class DiskCheck {
   async #test(): Promise<void> {
     const isDue = this.#failure !== undefined || performance.now() >= this.#nextTestMs
     if (isDue) this.#nextTestMs = performance.now() + TEST_EVERY_MS
+
     for (const step of isDue ? [write, read] : [look]) {
       const err = await step(this.#path).catch((err: unknown) => err as NodeJS.ErrnoException)
       if (err?.syscall !== undefined && !HARMLESS.has(err.code ?? '')) {
@@ -81,6 +83,7 @@ export class DiskCheck {
         return
       }
     }
+
     if (this.#failure !== undefined) this.#init.onRecovered(this.#failure)
     this.#failure = undefined
   }

@@ -52,6 +52,7 @@ export class PackFiles {
     return this.#open
   }
 
+  /** Returns the ids of all packs in the directory. */
   async list(): Promise<number[]> {
     const ids = (await readdir(this.#directory)).flatMap((name) => PACK_NAME.exec(name)?.slice(1).map(Number) ?? [])
     for (const id of ids) this.#lastId = Math.max(this.#lastId, id)
@@ -81,10 +82,15 @@ export class PackFiles {
     return { bytes: file.length, blocks: scanPack(pack, file) }
   }
 
-  /** Writes the blocks to the end of the current pack, or of a new one. */
+  /**
+   * Writes the blocks to the end of the current pack, or of a new pack, and returns their locations.
+   *
+   * @throws the error of the system when the write fails. Then none of the blocks is stored.
+   */
   async append(blocks: readonly Block[]): Promise<Location[]> {
     this.#open ??= await this.#create()
     const pack = this.#open
+
     const parts: Uint8Array[] = pack.bytes === 0 ? [HEADER] : []
     let end = pack.bytes || HEADER.byteLength
     const locations = blocks.map((block) => {
@@ -93,6 +99,7 @@ export class PackFiles {
       end += head.byteLength + bytes.byteLength
       return { pack: pack.id, start: end - bytes.byteLength, length: bytes.byteLength }
     })
+
     try {
       const { bytesWritten } = await pack.file.writev(parts, pack.bytes)
       if (pack.bytes + bytesWritten < end) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })
@@ -100,19 +107,26 @@ export class PackFiles {
       await pack.file.truncate(pack.bytes).catch(() => {}) // otherwise the next write replaces these bytes
       throw err
     }
+
     pack.bytes = end
     return locations
   }
 
-  /** Resolves when the current pack survives a power cut. */
+  /**
+   * Resolves when the current pack survives a power cut.
+   *
+   * @throws {NodeError} when the pack was deleted or replaced.
+   */
   async sync(): Promise<void> {
     const pack = this.#open
     if (pack === undefined) return
+
     await pack.file.datasync()
     // Writes to an open file succeed even if it was deleted.
     if ((await this.size(pack.id).catch(() => 0)) < pack.bytes) {
       throw new NodeError(`${this.#path(pack.id)} was deleted or replaced while it was written; try again`)
     }
+
     if (pack.syncedBytes === 0) await syncDirectory(this.#directory)
     pack.syncedBytes = pack.bytes
   }
@@ -171,15 +185,18 @@ export function scanPack(pack: number, file: Uint8Array): ScannedBlock[] {
 
 /** Reads a length, a CID and a block. Undefined if the bytes at this place do not have this form. */
 function blockAt(pack: number, file: Uint8Array, at: number): ScannedBlock | undefined {
-  let [next, length] = [at, 0]
+  let next = at
+  let length = 0
   for (let byte = 0x80; byte >= 0x80; next += 1) {
     if (next === at + 4) return undefined
     byte = file[next] ?? 0
     length += (byte & 0x7f) << (7 * (next - at))
   }
+
   // Refuse most places here, because exceptions are slow. A CID starts with 1, or in version 0 with 0x12 0x20.
   const isCid = file[next] === 1 || (file[next] === 0x12 && file[next + 1] === 0x20)
   if (!isCid || length < 20 || next + length > file.length) return undefined
+
   try {
     const [cid, bytes] = splitCid(file.subarray(next, next + length))
     if (cid.multihash.code === IDENTITY || bytes.length > MAX_BLOCK_BYTES) return undefined

@@ -44,7 +44,11 @@ export class ReadOnlyStore implements Disposable {
     for (const db of this.#databases.splice(0)) db.close()
   }
 
-  /** Undefined if no pack has the block with the right hash. */
+  /**
+   * Returns the bytes of a block, or undefined if no pack has them with the right hash.
+   *
+   * @throws when the directory cannot be listed, a permission is missing, or the signal aborts.
+   */
   async get(cid: CID): Promise<Uint8Array | undefined> {
     const hinted = this.#find(this.#hint, cid)
     if (hinted !== undefined) return hinted
@@ -60,6 +64,7 @@ export class ReadOnlyStore implements Disposable {
     const { db } = await this.#scanned
     db.exec('CREATE TABLE IF NOT EXISTS linked (multihash BLOB PRIMARY KEY) WITHOUT ROWID')
     const link = db.prepare('INSERT OR IGNORE INTO linked VALUES (?)')
+
     let lastPack = 0
     for (const row of db.prepare('SELECT * FROM blocks').iterate() as Iterable<unknown>) {
       const { cid: bytes, ...location } = row as Location & { readonly cid: Uint8Array }
@@ -71,6 +76,7 @@ export class ReadOnlyStore implements Disposable {
         // The children of a damaged block become roots, so they can be saved.
       }
     }
+
     const sql = 'SELECT cid FROM blocks WHERE multihash NOT IN linked GROUP BY multihash ORDER BY min(rowid)'
     for (const row of db.prepare(sql).iterate()) {
       const cid = cidFromBytes(row['cid'] as Uint8Array)
@@ -93,6 +99,7 @@ export class ReadOnlyStore implements Disposable {
     const db = this.#database('', false)
     db.exec('BEGIN; CREATE TABLE blocks (multihash BLOB, cid BLOB, pack INTEGER, start INTEGER, length INTEGER)')
     const insert = db.prepare('INSERT INTO blocks VALUES (?, ?, ?, ?, ?)')
+
     for (const name of readdirSync(this.#directory).sort()) {
       if (!PACK_NAME.test(name)) continue
       await nextTurn(undefined, { signal: this.#signal })
@@ -101,6 +108,7 @@ export class ReadOnlyStore implements Disposable {
         insert.run(cid.multihash.bytes, cid.bytes, pack, location.start, location.length)
       }
     }
+
     db.exec('CREATE INDEX byHash ON blocks (multihash); COMMIT')
     return { db, locate: db.prepare(LOCATE) }
   }

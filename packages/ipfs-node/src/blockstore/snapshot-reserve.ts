@@ -19,7 +19,7 @@ export class SnapshotReserve {
     this.#stateDirectory = stateDirectory
   }
 
-  /** 0 if the state is on another file system. */
+  /** Returns the space to leave free, or 0 if the state is on another file system. */
   bytes(): Promise<number> {
     if (performance.now() >= this.#validUntilMs) {
       const before = this.#bytes

@@ -123,18 +123,21 @@ async function sendBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, ca
   const { cids, waitMs, offline, onlyMembers, mode } = request
   using transfer = beginRead(store)
   const session = new Session(onlyMembers ? 'upload' : undefined)
+
   // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
   const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
     const size = store.size(cid)
     const bytes =
       size === undefined ? undefined : await store.readUnchecked(cid, size < LARGE_BYTES ? undefined : allocate(size))
     if (bytes !== undefined && (mode !== 'checked' || isBlockOf(cid, bytes))) return bytes
+
     // This read records the damage.
     const stored = await store.get(cid)
     if (stored !== undefined || offline) return stored
     using _ = await blockLists.admitBlocks()
     return await bitswap.get(cid, { transfer, session, signal })
   }
+
   for await (const chunk of writeBlockStream(cids, read, { waitMs, signal: call.signal })) await call.write(chunk)
 }
 
@@ -169,6 +172,7 @@ async function storeCar(
         `the CAR file is damaged; create it again. Block ${cid.toString()} has another hash`,
       )
     }
+
     stats.blocks += 1
     stats.blockBytes += bytes.byteLength
     access.forgetForeign(cid)
@@ -197,6 +201,7 @@ async function checkComplete(store: BlockStore, transfer: Transfer, root: CID, s
     if (unusable.length === 0) {
       store.db.discard(new Error(`${root.toString()} counts as incomplete, but no block is missing`))
     }
+
     // The index may know the bytes only with another codec.
     for (const cid of unusable) {
       checkHash(cid)

@@ -49,7 +49,7 @@ export interface CallServerInit {
 const PROGRESS_MS = 500
 const CANCELLED = new Error('the peer has cancelled the call')
 
-/** @returns a function that stops listening, and aborts all calls. */
+/** Opens the socket. Returns a function that stops listening, and aborts all calls. */
 export async function listenForCalls({ path, handlers, onDisconnect, logger }: CallServerInit): Promise<() => void> {
   const sockets = new Set<FrameSocket>()
   const server = createServer((accepted) => {
@@ -60,6 +60,7 @@ export async function listenForCalls({ path, handlers, onDisconnect, logger }: C
       if (sockets.size === 0) onDisconnect()
     })
   })
+
   // A killed process may have left the socket. No other process uses it, because this process has the lock.
   if (isFile(path)) await rm(path, { force: true })
   const umask = process.umask(0o177)
@@ -68,6 +69,7 @@ export async function listenForCalls({ path, handlers, onDisconnect, logger }: C
   await once(server, 'listening')
   server.on('error', (err) => logger.warn('The IPFS node cannot accept a connection of its peer', { err }))
   if (isFile(path)) await chmod(path, 0o600)
+
   return () => {
     server.close()
     for (const socket of sockets) socket.close(new Error('the IPFS node is stopping'))
@@ -115,6 +117,7 @@ class Connection {
       this.#abortAll(err)
       socket.send({ kind: 'error', id: 0, error: toError(err) })
     }
+
     await socket.discard().catch(() => {})
   }
 
@@ -141,6 +144,7 @@ class Connection {
         return await raceSignal(new Promise((resolve) => this.#onWanted.set(id, resolve)), controller.signal)
       },
     }
+
     this.#running.set(id, controller)
     try {
       if (!Object.hasOwn(this.#handlers, name)) {

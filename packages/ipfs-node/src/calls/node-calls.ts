@@ -38,6 +38,7 @@ export function createStoreHandlers(
   const instance = randomUUID()
   const atStart = pins.table.countChanges().count
   const id = (): IpfsIdentity => ({ id: libp2p.peerId.toString(), addresses: libp2p.getMultiaddrs().map(String) })
+
   return {
     id,
     async state({ lastIndexAtStart }) {
@@ -65,6 +66,7 @@ export function createStoreHandlers(
     async collectGarbage(_, call) {
       call.report()
       await store.check()
+
       const before = store.index.usage().bytes
       const cids: CID[] = []
       let blocks = 0
@@ -72,6 +74,7 @@ export function createStoreHandlers(
         blocks += 1
         if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.createV1(RAW, multihash))
       }
+
       // Uploads during the collection make this number too small.
       return { blocks, cids, freedBytes: Math.max(0, before - store.index.usage().bytes) }
     },
@@ -88,6 +91,7 @@ export function createSwarmHandlers(
     const open = libp2p.getConnections().filter(({ status }) => status === 'open')
     return [...new Set(open.map(({ remotePeer }) => remotePeer.toString()))]
   }
+
   return {
     neighbours: () => neighbours().slice(0, MAX_NEIGHBOURS_LISTED),
     findRecords: ({ name }, { signal }) => routing.findRecords(name, signal),
@@ -100,6 +104,7 @@ export function createSwarmHandlers(
       const connected = neighbours()
       known = new Map(siblings.map(([id, addresses]) => [id, addresses.join()]))
       access.setMembers([...known.keys()])
+
       for (const id of before.keys()) {
         if (!known.has(id)) peering.remove(id)
       }

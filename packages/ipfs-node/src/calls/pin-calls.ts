@@ -69,6 +69,8 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
         const total = Number.isFinite(totalBytes) && { totalBytes: totalBytes as number }
         return { blocks, bytes, searched: session?.problem || undefined, ...total }
       })
+
+      // An earlier unpin must not remove the pin of this fetch.
       await inOrder(() => {})
       return await pins.addMany(
         wanted.map((pin) => toPin(pin, owner)),
@@ -126,10 +128,12 @@ async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call
   if (findCopy(node, request, owner).state === 'missing') {
     return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
   }
+
   call.report()
   const startMs = Date.now()
   const pin = toPin(request, owner)
   const result = await verifyPin(node, pin, { sinceMs, maxBytesPerSecond, repairTimeoutMs, signal: call.signal })
+
   const copy = node.pins.copy(pin)
   // The index has the time of a check only for whole DAGs.
   return { ...result, copy: toCopy(copy && mode === 'direct' ? { ...copy, checkedMs: startMs } : copy) }

@@ -58,7 +58,11 @@ export class ChannelListener implements SharedProtocol {
   }
 
   async onConnection(socket: Socket): Promise<void> {
-    if (this.#expected.size === 0) return void socket.destroy()
+    if (this.#expected.size === 0) {
+      socket.destroy()
+      return
+    }
+
     let expected: Expected | undefined
     const pskCallback = (secured: tls.TLSSocket, ticket: string): Uint8Array | null => {
       if (expected !== undefined) return null
@@ -67,6 +71,7 @@ export class ChannelListener implements SharedProtocol {
       expected?.onSocket(secured)
       return expected?.key ?? null
     }
+
     socket.unshift(CHANNEL_PREFIX)
     const options = { isServer: true, secureContext: createContext(), pskCallback }
     const secured = new tls.TLSSocket(socket.setNoDelay(), options).on('error', () => {}) // 'close' follows
@@ -100,11 +105,16 @@ export class BlockChannel {
     else onClose()
   }
 
-  /** @throws {NotAdmittedError} when the node at this address does not know the key. */
+  /**
+   * Opens the channel as the client, and resolves after the handshake.
+   *
+   * @throws {NotAdmittedError} when the node at this address does not know the key.
+   */
   async dial({ host, port }: Endpoint): Promise<void> {
     const { signal } = this.#closed
     const received = await byteStream(this.#stream).read({ bytes: TICKET_BYTES + KEY_BYTES, signal })
     signal.throwIfAborted()
+
     const identity = Buffer.from(received.subarray(0, TICKET_BYTES)).toString('hex')
     const options = {
       secureContext: createContext(),
@@ -114,13 +124,18 @@ export class BlockChannel {
       rejectUnauthorized: true,
       onread: { buffer: () => this.#target, callback: (bytes: number) => this.#filled(bytes) },
     }
+
     const socket = tls.connect({ host, port, ...options }).setNoDelay()
     socket.once('connect', () => this.#watchHandshake(socket, 'secureConnect'))
     this.#own(socket)
     await this.#until(() => this.#isSecured || undefined)
   }
 
-  /** @throws {NotAdmittedError} when the connection with the ticket does not know the key. */
+  /**
+   * Opens the channel as the server, and resolves after the handshake.
+   *
+   * @throws {NotAdmittedError} when the connection with the ticket does not know the key.
+   */
   async accept(listener: ChannelListener): Promise<void> {
     const [ticket, key] = [randomBytes(TICKET_BYTES), randomBytes(KEY_BYTES)]
     const onSocket = (socket: tls.TLSSocket): void => {
@@ -128,13 +143,14 @@ export class BlockChannel {
       // An accepted socket has no `onread`, but it gets only small requests.
       this.#own(socket.on('data', (chunk: Buffer) => this.#copy(chunk)))
     }
+
     listener.expect(ticket.toString('hex'), { key, onSocket }, this.#closed.signal)
     this.#stream.send(Buffer.concat([ticket, key]))
     await this.#until(() => this.#isSecured || undefined)
   }
 
   /**
-   * Call this one at a time.
+   * Returns the next frame. Make one call at a time.
    *
    * @throws {CorruptError} when a frame is malformed.
    */
@@ -154,6 +170,7 @@ export class BlockChannel {
     frame.writeUInt32BE(body?.bytes ?? 0, 4)
     frame.set(message, HEADER_BYTES)
     if (body !== undefined) await body.fill(frame.subarray(HEADER_BYTES + message.length))
+
     this.#closed.signal.throwIfAborted()
     await new Promise((resolve) => (this.#socket as tls.TLSSocket).write(frame, resolve))
     release(frame)
@@ -224,9 +241,7 @@ export class BlockChannel {
   }
 }
 
-/**
- * It trusts no certificate. Each connection has a context of its own, so it cannot resume the session of another one.
- */
+/** Trusts no certificate. Each connection gets a new context, so it cannot resume an earlier session. */
 function createContext(): tls.SecureContext {
   return tls.createSecureContext({ minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256', ca: [] })
 }
@@ -240,6 +255,7 @@ function* parseFrames(onFrame: (frame: Frame) => void): Generator<Uint8Array, ne
     if (messageBytes > MAX_LIST_BYTES || bodyBytes > MAX_BLOCK_BYTES) {
       throw new CorruptError(`a frame of ${messageBytes} and ${bodyBytes} bytes is too large`)
     }
+
     const frame = { message: new Uint8Array(messageBytes), body: allocate(bodyBytes) }
     if (messageBytes > 0) yield frame.message
     if (bodyBytes > 0) yield frame.body

@@ -45,13 +45,18 @@ export class DagClient {
     return this.#closed.signal.aborted
   }
 
-  /** @throws {ChannelError} */
+  /**
+   * Sends a request, and returns its decoded response.
+   *
+   * @throws {ChannelError} when the channel ends or is silent, or `decode` fails. The client is then closed.
+   */
   async request<Response>(request: Request, decode: (frame: Frame) => Response): Promise<Response> {
     try {
       this.#closed.signal.throwIfAborted()
       const message = REQUEST.encode(request)
       const response = Promise.withResolvers<Frame>()
-      if (this.#due.push(response) === 1) this.#silentMs = 0
+      if (this.#due.length === 0) this.#silentMs = 0
+      this.#due.push(response)
       this.#opened.then((channel) => channel.write(message)).catch((err: unknown) => this.close(err))
       return decode(await response.promise)
     } catch (cause) {
@@ -92,6 +97,7 @@ export class DagClient {
     this.#receivedBytes = this.#channel?.receivedBytes ?? 0
     this.#silentMs = this.#receivedBytes === before ? this.#silentMs + CHECK_MS : 0
     if (this.#silentMs <= (this.#due.length > 0 ? SILENT_MS : UNUSED_MS)) return
+
     this.isUnreachable = this.#receivedBytes === 0
     this.close(new Error('the other node sends nothing'))
   }

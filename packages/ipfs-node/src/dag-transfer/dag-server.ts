@@ -79,9 +79,11 @@ export class DagServer {
       }
       return row
     })
+
     const sizes = rows.map((row) => row?.length ?? 0)
     const bytes = sizes.reduce((sum, size) => sum + size, 0)
     if (bytes > MAX_BLOCK_BYTES) throw new CorruptError(`a request for ${bytes} bytes of blocks is too large`)
+
     const message = { sizes, referrals: [...referrals].map(([member, positions]) => ({ member, positions })), pending }
     const locations = rows.filter((row) => row !== undefined)
     await channel.write(BLOCKS.encode(message), { bytes, fill: (body) => this.#readInto(body, locations) })
@@ -100,7 +102,9 @@ export class DagServer {
   }
 
   #remember(key: string, peer: string): void {
-    if (this.#receivers.set(key, peer).size < REMEMBERED_BLOCKS) return
+    this.#receivers.set(key, peer)
+    if (this.#receivers.size < REMEMBERED_BLOCKS) return
+
     this.#olderReceivers = this.#receivers
     this.#receivers = new Map()
   }

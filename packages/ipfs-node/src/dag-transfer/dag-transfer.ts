@@ -111,12 +111,15 @@ export class DagTransfer {
   async pull(roots: readonly CID[], sources: ReadonlySet<string>, options: PullOptions): Promise<Outcome> {
     const { libp2p, isMember } = this.#components
     if (sources.size > 0 && ![...sources].some(isMember)) return 'ended'
+
     const members = new Set([...sources, ...libp2p.getPeers().map(String)].filter(isMember))
-    let [hasWorked, isInterrupted] = [false, false]
+    let hasWorked = false
+    let isInterrupted = false
     const onBlock = (bytes: number): void => {
       hasWorked = true
       options.onBlock(bytes)
     }
+
     for (const member of members) {
       for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
         const outcome = await this.#pullFrom(member, roots, { ...options, onBlock })
@@ -132,6 +135,7 @@ export class DagTransfer {
   async #pullFrom(member: string, roots: readonly CID[], options: PullOptions): Promise<Outcome | 'complete'> {
     const source = this.#client(member, 0)
     if (source === undefined) return 'ended'
+
     const ended = new AbortController()
     const signal = AbortSignal.any([options.signal, ended.signal])
     setMaxListeners(0, signal)
@@ -168,16 +172,18 @@ export class DagTransfer {
     return absent
   }
 
-  /** @returns the number of requested blocks, or 0 if no absent block has come. */
+  /** Fetches one manifest and its new blocks. Returns their number, or 0 if no absent block has come. */
   async #round(absent: readonly CID[], limit: number, source: DagClient, options: PullOptions): Promise<number> {
     const { store } = this.#components
     const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
     const listed = await source.request(request, ({ message }) => MANIFEST.decode(message))
+
     // `#fetch` looks each block up again.
     const asked = new Set(absent.map(({ multihash }) => multihashKey(multihash)))
     const wanted = listed.filter(({ cid }) => asked.has(multihashKey(cid.multihash)) || store.size(cid) === undefined)
     // If everything is new, a long manifest saves the pause between two rounds.
     if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(absent, MAX_CIDS, source, options)
+
     const fetches: Promise<void>[] = []
     const failure = Promise.withResolvers<void>()
     const start = async (): Promise<void> => {
@@ -189,6 +195,7 @@ export class DagTransfer {
       await Promise.all(fetches)
     }
     await Promise.race([failure.promise, start()])
+
     await options.transfer.flush()
     return absent.some((cid) => store.size(cid) !== undefined) ? wanted.length : 0
   }
@@ -200,9 +207,14 @@ export class DagTransfer {
     const others = new Set<Promise<unknown>>()
     for (const block of this.#notStored(batch)) {
       const other = this.#pending.get(multihashKey(block.cid.multihash))
-      ;(other === undefined ? own : shared).push(block)
-      if (other !== undefined) others.add(other)
+      if (other === undefined) {
+        own.push(block)
+      } else {
+        shared.push(block)
+        others.add(other)
+      }
     }
+
     const response = this.#request(own, source, { ...options, acceptsReferrals: true }).finally(release)
     const keys = own.map(({ cid }) => multihashKey(cid.multihash))
     const stored = response
@@ -210,8 +222,10 @@ export class DagTransfer {
       .catch(() => {})
       .then(() => keys.forEach((key) => this.#pending.delete(key)))
     for (const key of keys) this.#pending.set(key, stored)
+
     const { referred } = await response
     await Promise.all([...referred].map(([member, blocks]) => this.#pullReferred(member, blocks, source, options)))
+
     // Another pin, or an earlier attempt, has requested these blocks.
     await Promise.all(others)
     const rest = this.#notStored(shared)
@@ -233,6 +247,7 @@ export class DagTransfer {
     const untilMs = performance.now() + MAX_PENDING_MS
     const failed: Listed[] = []
     let pending = blocks
+
     for (let pauseMs = MIN_POLL_MS; performance.now() < untilMs; pauseMs *= 1.5) {
       if (holder === undefined) break
       const [client, release] = await acquireEither(holder, source, bytesOf(pending), signal)
@@ -247,6 +262,7 @@ export class DagTransfer {
       if (pending.length === 0) break
       await sleep(Math.min(pauseMs, MAX_POLL_MS), undefined, { signal })
     }
+
     failed.push(...pending)
     if (failed.length === 0) return
     const release = await source.window.acquire(bytesOf(failed), signal)
@@ -261,17 +277,20 @@ export class DagTransfer {
   ): Promise<Rest> {
     const rest: Rest = { referred: new Map(), pending: [], failed: [] }
     if (wanted.length === 0) return rest
+
     const request = { wantsBlocks: true, cids: wanted.map(({ cid }) => cid), limit: 0, acceptsReferrals }
     const { body, sizes, referrals, pending } = await client.request(request, (frame) => ({
       ...BLOCKS.decode(frame.message),
       body: frame.body,
     }))
+
     const lists = new Map(pending.map((position) => [position, rest.pending]))
     for (const { member, positions } of acceptsReferrals ? referrals : []) {
       const list: Listed[] = []
       rest.referred.set(member, list)
       for (const position of positions) lists.set(position, list)
     }
+
     let end = 0
     for (const [position, block] of wanted.entries()) {
       const start = end
@@ -281,15 +300,15 @@ export class DagTransfer {
       if (list !== rest.pending) client.window.answered(block.size)
       if (list !== undefined) {
         list.push(block)
-      }
-      // Bitswap asks for a wrong block again. Then the sender checks its hash, and learns of the damage.
-      else if (!isBlockOf(block.cid, bytes)) {
-        rest.failed.push(block)
-      } else {
+      } else if (isBlockOf(block.cid, bytes)) {
         await transfer.put(block.cid, bytes)
         onBlock(bytes.byteLength)
+      } else {
+        // Bitswap asks for a wrong block again. Then the sender checks its hash, and learns of the damage.
+        rest.failed.push(block)
       }
     }
+
     const reuseBody = (): void => releaseBuffer(body)
     transfer.flush().then(reuseBody, reuseBody)
     return rest
@@ -304,9 +323,11 @@ export class DagTransfer {
     if (!this.#components.isMember(member)) return undefined
     const known = this.#clients.get(member)
     if (known !== undefined && !known.isClosed) return known
+
     // Otherwise each pin would wait for the time limit, although Bitswap may work.
     const pauseMs = known?.isUnreachable === true ? FAILED_MS : failedMs
     if (performance.now() - (known?.failedAtMs ?? -Infinity) < pauseMs) return undefined
+
     const connection = this.#newestConnection(member)
     const endpoint = this.#components.findEndpoint(member)
     if (connection === undefined || endpoint === undefined) return undefined
@@ -340,6 +361,7 @@ async function acquireEither(
     else resolve([client, release])
     decided.abort(ENDED)
   }
+
   const acquire = (client: DagClient): void =>
     void client.window.acquire(bytes, either).then((release) => take(client, release), reject)
   acquire(first)

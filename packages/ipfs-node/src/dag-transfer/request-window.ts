@@ -26,6 +26,7 @@ export class RequestWindow {
   async acquire(bytes: number, signal: AbortSignal): Promise<Release> {
     signal.throwIfAborted()
     if (this.#queue.size === 0 && this.#usedBytes < this.bytes) return this.#take(bytes)
+
     const { promise, resolve, reject } = Promise.withResolvers<Release>()
     const grant = (): void => resolve(this.#take(bytes))
     const leave = (): void => {

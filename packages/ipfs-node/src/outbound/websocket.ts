@@ -62,7 +62,9 @@ class WebSocketConnection extends AbstractMultiaddrConnection {
 
   sendData(data: Parameters<AbstractMultiaddrConnection['sendData']>[0]): SendResult {
     const canSendMore = this.#socket.bufferedAmount + data.byteLength < MAX_BUFFERED_BYTES
-    this.#socket.send(data.subarray(), () => canSendMore || this.safeDispatchEvent('drain'))
+    this.#socket.send(data.subarray(), () => {
+      if (!canSendMore) this.safeDispatchEvent('drain')
+    })
     return { sentBytes: data.byteLength, canSendMore }
   }
 

@@ -55,7 +55,8 @@ export async function storedBytes(
   for (let parent = parents.pop(); parent !== undefined; parent = parents.pop()) {
     for (const { id, pack, length, pending, dagBytes } of db.all<Child>(CHILDREN, parent)) {
       rows += 1
-      const [word, bit] = [Math.floor(id / 32), 1 << (id % 32)]
+      const word = Math.floor(id / 32)
+      const bit = 1 << (id % 32)
       const bits = visited.get(word) ?? 0
       if ((bits & bit) !== 0) continue
       visited.set(word, bits | bit)

@@ -124,9 +124,11 @@ export class GarbageCollector {
     if (!this.#isAllowed) {
       throw new NodeError('the peer has not compared its pins with the IPFS node yet; try again in a minute')
     }
+
     while (this.#collection !== undefined) await this.#collection
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#collection = promise
+
     let left: Collected | undefined
     this.#oldestMs = Infinity
     this.#hasGarbage = 'no'
@@ -152,11 +154,13 @@ export class GarbageCollector {
   async freeUpSpace(neededBytes: number, uploadBytes = 0, sparesRemoved = false): Promise<boolean> {
     // An upload is not retried, so always collect for it: the peer may have unpins that have not reached the node.
     if (neededBytes === Infinity || uploadBytes > 0) this.#hasGarbage = 'yes'
+
     const goal = { expiredMs: -Infinity, neededBytes, uploadBytes, sparesRemoved }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
     const isDue = this.#running !== undefined || isPromising
     const free = (): Promise<boolean> => Promise.race([this.#freed.promise, this.#start(goal)])
     if (isDue && (await free())) return true
+
     // The collection that was running had another goal, or has missed pins that were removed after its beginning.
     return this.#hasGarbage === 'yes' && (await free())
   }
@@ -169,6 +173,7 @@ export class GarbageCollector {
     const { logger, store } = this.#components
     try {
       if (!this.#isRested) return
+
       const neededBytes = await store.space.lackingBytes()
       const nowMs = store.db.nowMs()
       const ageMs = nowMs - this.#oldestMs
@@ -214,6 +219,7 @@ export class GarbageCollector {
     const askedMs = performance.now()
     const { findWanted, signal } = await this.#waitForPermit()
     if (signal.aborted) return false
+
     const { logger } = this.#components
     // The rest lasts nine times as long as the work. The wait for the peer counts as work, but for at most 30 s.
     const sinceMs = Math.max(askedMs, performance.now() - PERMIT_MS)
@@ -229,6 +235,7 @@ export class GarbageCollector {
     } catch (err) {
       if (!signal.aborted) logger.error('Garbage cannot be collected; the disk may fill up', { err })
     }
+
     const ms = performance.now() - sinceMs
     this.#idleUntilMs = sinceMs + ms * TIME_SHARE
     const message =
@@ -242,6 +249,7 @@ export class GarbageCollector {
   async #waitForPermit(): Promise<Permit> {
     const { signal } = this.#stopped
     if (!this.#hasPeer) return { signal }
+
     let isLate = false
     const timer = setTimeout(() => {
       isLate = true
@@ -250,9 +258,11 @@ export class GarbageCollector {
       )
       this.#freed.resolve(false)
     }, PERMIT_MS)
+
     this.#permit = Promise.withResolvers()
     this.#wanted.resolve()
     const permit = await raceSignal(this.#permit.promise, signal).catch((): Permit => ({ signal }))
+
     clearTimeout(timer)
     this.#wanted = Promise.withResolvers()
     if (isLate) this.#freed = Promise.withResolvers()

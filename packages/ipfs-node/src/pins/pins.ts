@@ -123,6 +123,7 @@ export class Pins {
     const timer = setTimeout(() => stalled.abort(new NotArrivedError(`came for ${stallMs / 1000} s`)), stallMs)
     const signal = AbortSignal.any([options.signal, stalled.signal])
     setMaxListeners(0, signal)
+
     const onBlock = (bytes: number): void => {
       progress.blocks += 1
       progress.bytes += bytes
@@ -185,6 +186,7 @@ export class Pins {
     const asked = pins.flatMap(({ cid, origins: addresses = [] }) => addresses.map((address) => ({ cid, address })))
     const until = AbortSignal.any([signal, AbortSignal.timeout(ASK_ORIGINS_MS)])
     setMaxListeners(0, until)
+
     const found = new CidSet()
     await Promise.allSettled(
       [...Map.groupBy(asked, ({ address }) => address)].map(async ([address, group]) => {
@@ -216,6 +218,7 @@ export class Pins {
       const roots = group.map(({ cid }) => cid)
       await dagTransfer?.pull(roots, new Set(call.sources), { ...call, transfer, isDirect: !isRecursive })
     }
+
     const copies = await this.addPresent(pins, call)
     if (!copies.includes(undefined)) transfer.endAsPinned()
     return copies
@@ -256,6 +259,7 @@ export class Pins {
         signal.throwIfAborted()
         copy = this.copy(pin)
       } while (copy === undefined)
+
       await this.table.change(() => this.#record(pin))
       transfer.endAsPinned()
       this.#onPin(pin.cid)
@@ -271,6 +275,7 @@ export class Pins {
     const { store, gateways } = this.#components
     const visit = async (cid: CID): Promise<readonly CID[]> =>
       store.isComplete(cid) ? [] : storedLinks(cid, await this.#get(cid, fetch), fetch.session.smallBlocks)
+
     if (isRecursive) {
       // No gateway has the list of a shard.
       const isAtMember = shardOf !== undefined || Boolean(fetch.sources?.length)

@@ -11,7 +11,7 @@ import type { Pin } from './pin-table.ts'
 
 const BATCH_BLOCKS = 32
 
-/** The repaired blocks are on disk afterwards. */
+/** Returns how many blocks were read and repaired, and which are lost. The repaired blocks are synced. */
 export async function verifyPin(
   { store, bitswap }: { readonly store: BlockStore; readonly bitswap: Pick<Bitswap, 'get'> },
   { cid: root, isRecursive }: Omit<Pin, 'owner'>,

@@ -21,6 +21,7 @@ export async function walkDag(
   const waiting: CID[] = [root]
   let running = 0
   let hasFailed = false
+
   const work = async (): Promise<void> => {
     for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
       const links = await visit(cid)
@@ -32,6 +33,7 @@ export async function walkDag(
       start()
     }
   }
+
   const start = (): void => {
     for (let missing = Math.min(waiting.length, concurrency - running); missing > 0; missing -= 1) {
       running += 1
@@ -47,6 +49,7 @@ export async function walkDag(
         })
     }
   }
+
   start()
   await promise
 }

@@ -22,6 +22,7 @@ export async function findDhtRecords(dht: KadDHT, name: string, wanted: AbortSig
   const limit = new AbortController()
   using _ = setTimeout(() => limit.abort(), RECORDS_MS)
   const signal = AbortSignal.any([wanted, limit.signal])
+
   const records = new Set<string>()
   for await (const event of requireResponse(dht.get(nameToRoutingKey(name), { signal }))) {
     const bytes = event.name === 'PEER_RESPONSE' ? event.record?.value : undefined
@@ -31,7 +32,11 @@ export async function findDhtRecords(dht: KadDHT, name: string, wanted: AbortSig
   return [...records]
 }
 
-/** The library reports a success even if no node has stored the record. */
+/**
+ * Stores an IPNS record in the DHT.
+ *
+ * @throws {Error} when no node has stored it. The library itself would report a success.
+ */
 export async function putDhtRecord(dht: KadDHT, name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
   const events = await Array.fromAsync(requireResponse(dht.put(nameToRoutingKey(name), record, { signal })))
   if (!events.some((event) => event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE')) {

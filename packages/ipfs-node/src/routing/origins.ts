@@ -31,6 +31,8 @@ export class Origins {
   }
 
   /**
+   * Resolves when Bitswap can use this origin.
+   *
    * @param address - the multiaddr of a gateway, or one that ends with the id of a node.
    * @returns the name by which Bitswap knows the node or the gateway.
    * @throws {NodeError} when the address is wrong, the node cannot be reached, or too many dials run.
@@ -50,6 +52,7 @@ export class Origins {
     const { libp2p, bitswap } = this.#components
     // The probe has its own time limit.
     if (parseGateway(text) !== undefined) return await bitswap.gateways.connect(text)
+
     const { id, address } = parsePeerAddress(text)
     const signal = AbortSignal.timeout(DIAL_TIMEOUT_MS)
     try {

@@ -50,17 +50,24 @@ export class Peering {
     this.#libp2p.addEventListener('connection:open', this.#onOpen)
   }
 
-  /** The new addresses replace the known addresses. If one is new, the node is dialled even if it is connected. */
+  /**
+   * Keeps a connection to this node, and replaces its addresses. A new address is dialled even if the node is
+   * connected.
+   *
+   * @throws {NodeError} when there are too many such nodes.
+   */
   add(id: PeerId, addresses: Multiaddr[]): void {
     const name = id.toString()
     const known = this.#targets.get(name)
     if (known === undefined && this.#targets.size >= MAX_TARGETS) {
       throw new NodeError(`there are ${MAX_TARGETS} peers already; remove one first`)
     }
+
     const target = known ?? { id, addresses, hasMoved: false, failures: 0, timer: undefined }
     target.hasMoved ||= addresses.some((address) => !target.addresses.some((old) => old.equals(address)))
     target.addresses = addresses
     this.#targets.set(name, target)
+
     for (const connection of this.#libp2p.getConnections(id)) this.#closeIfBypass(connection)
     this.#schedule(target, 0)
   }
@@ -95,7 +102,7 @@ export class Peering {
 
   readonly #onOpen = (event: CustomEvent<Connection>): void => {
     this.#closeIfBypass(event.detail)
-    this.#freeUpSpace()
+    this.#evictIfFull()
   }
 
   #closeIfBypass(connection: Connection): void {
@@ -106,9 +113,10 @@ export class Peering {
     }
   }
 
-  #freeUpSpace(): void {
+  #evictIfFull(): void {
     const connections = this.#libp2p.getConnections()
     if (connections.length <= this.#maxConnections) return
+
     const [oldest] = connections
       .filter(({ direction, remotePeer }) => direction === 'inbound' && !this.#targets.has(remotePeer.toString()))
       .sort((a, b) => a.timeline.open - b.timeline.open)
@@ -125,6 +133,7 @@ export class Peering {
     const force = target.hasMoved
     target.hasMoved = false
     if (!force && this.#libp2p.getConnections(target.id).some(({ status }) => status === 'open')) return
+
     try {
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
       await this.#libp2p.dial(target.addresses, { force, signal })
@@ -140,7 +149,11 @@ export class Peering {
   }
 }
 
-/** Splits an address that ends with the id of the peer. */
+/**
+ * Splits an address that ends with the id of the peer.
+ *
+ * @throws {NodeError} when the text is not a multiaddr, or has no id at its end.
+ */
 export function parsePeerAddress(text: string): { readonly id: PeerId; readonly address: Multiaddr } {
   let address: Multiaddr
   try {
@@ -148,6 +161,7 @@ export function parsePeerAddress(text: string): { readonly id: PeerId; readonly 
   } catch (cause) {
     throw new NodeError(`failed to parse multiaddr "${text}": ${(cause as Error).message}`, { cause })
   }
+
   const last = address.getComponents().at(-1)
   if (last?.name !== 'p2p' || last.value === undefined) throw new NodeError('invalid p2p multiaddr')
   return { id: textToPeerId(last.value), address }

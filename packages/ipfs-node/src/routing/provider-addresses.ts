@@ -23,7 +23,7 @@ export type CheckedAddresses =
   /** `host` of each endpoint is an IP address. Empty if no name could be resolved. */
   { readonly kind: 'usable'; readonly endpoints: readonly Endpoint[] } | { readonly kind: 'unsupported' | 'private' }
 
-/** Never rejects: invalid addresses and failed lookups are left out. */
+/** Returns the endpoints to dial, or why there are none. Leaves out invalid addresses and failed lookups. */
 export async function checkAddresses(
   provider: { readonly id: string; readonly addresses: readonly string[] },
   options: { readonly allowsPrivate: boolean; readonly signal: AbortSignal },
@@ -32,11 +32,13 @@ export async function checkAddresses(
   const addresses = await expandDnsaddr(provider.id, provider.addresses, signal)
   const supported = addresses.flatMap((address) => multiaddrToEndpoint(address) ?? [])
   if (supported.length === 0 && addresses.length > 0) return { kind: 'unsupported' }
+
   const isAllowed = ({ host }: Endpoint): boolean => options.allowsPrivate || isPublicIp(host)
   // Many nodes list their private addresses first.
   const candidates = supported.filter((to) => isIP(to.host) === 0 || isAllowed(to)).slice(0, MAX_ADDRESSES)
   const resolved = (await Promise.all(candidates.map((endpoint) => resolve(endpoint, signal)))).flat()
   const endpoints = resolved.filter(isAllowed).slice(0, MAX_ADDRESSES)
+
   const hasPrivate = resolved.length > 0 || (candidates.length === 0 && supported.length > 0)
   return endpoints.length === 0 && hasPrivate ? { kind: 'private' } : { kind: 'usable', endpoints }
 }
@@ -51,6 +53,7 @@ export function endpointToText({ kind, host, family, port, name }: Endpoint): st
 async function resolve(endpoint: Endpoint, signal: AbortSignal): Promise<Endpoint[]> {
   const { host, family } = endpoint
   if (isIP(host) !== 0) return [{ ...endpoint, family: isIP(host) as 4 | 6 }]
+
   const search = lookups(() => (signal.aborted ? [] : lookup(host, { family, all: true }).catch(() => [])))
   const found = await raceSignal(search, signal).catch(() => [])
   return ([4, 6] as const).flatMap((version) => {
@@ -66,6 +69,7 @@ async function expandDnsaddr(id: string, given: readonly string[], signal: Abort
     const at = addresses.findIndex((address) => address.startsWith('/dnsaddr/'))
     const name = addresses[at]?.split('/')[2]
     if (name === undefined) break
+
     const search = resolveTxt(`_dnsaddr.${name}`).catch(() => [])
     const found = (await raceSignal(search, signal).catch(() => []))
       .map((parts) => parts.join('').replace(/^dnsaddr=/, ''))

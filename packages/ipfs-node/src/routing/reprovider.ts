@@ -55,6 +55,7 @@ export class Reprovider {
 
   async #provide(cid: CID): Promise<void> {
     if (this.#stopped.signal.aborted) return
+
     const { libp2p, table, access, logger } = this.#components
     try {
       if (!access.isPublic(cid) || table.get(cid) === undefined) return

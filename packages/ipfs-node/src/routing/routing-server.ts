@@ -20,7 +20,11 @@ export interface Provider {
 const MAX_RESPONSE_BYTES = 4 << 20
 const PROTOCOLS = new Set<unknown>(['transport-bitswap', 'transport-ipfs-gateway-http'])
 
-/** @throws {Error} when the server gives no valid response. */
+/**
+ * Yields the providers that a server names for a block.
+ *
+ * @throws {Error} when the server gives no valid response.
+ */
 export async function* findProviders(server: string, cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
   const url = new URL(`routing/v1/providers/${cid.toV1().toString()}`, server.endsWith('/') ? server : `${server}/`)
   // With a stream, the first nodes arrive at once. Servers without streams send one JSON document.
@@ -52,6 +56,7 @@ function parse(text: string): { readonly Providers?: unknown } | null {
 function toProvider(record: unknown): readonly Provider[] {
   const { ID: id, Addrs, Protocols } = (record ?? {}) as Readonly<Record<string, unknown>>
   if (typeof id !== 'string') return []
+
   const isKnown = !Array.isArray(Protocols) || Protocols.length === 0 || Protocols.some((name) => PROTOCOLS.has(name))
   const addresses = isKnown && Array.isArray(Addrs) ? Addrs.filter((address) => typeof address === 'string') : []
   return [{ id, addresses }]

@@ -85,6 +85,7 @@ export class Routing {
     this.#libp2p = components.libp2p
     this.#logger = components.logger
     this.#gateways = components.gateways
+
     const sources = init.servers.map((server) => ({
       name: new URL(server).host,
       allowsPrivate: isPrivateHost(new URL(server).hostname),
@@ -139,11 +140,13 @@ export class Routing {
 
   async #searchIn(source: Source, cid: CID, wanted: AbortSignal): Promise<Outcome> {
     if (source.backoff.isPaused) return { results: [], problem: source.backoff.problem ?? '' }
+
     const outcome: Outcome = { results: [], problem: '' }
     const { results } = outcome
     const limit = AbortSignal.timeout(TIMEOUT_MS)
     const enough = new AbortController()
     const signal = AbortSignal.any([this.#stopped.signal, wanted, limit, enough.signal])
+
     const providers = source.ask(cid, signal)
     const dialSome = async (): Promise<void> => {
       for await (const provider of providers) {
@@ -155,11 +158,13 @@ export class Routing {
       }
     }
     const dials = await Promise.allSettled(Array.from({ length: MAX_DIALS }, dialSome))
+
     const failed = dials.find((result) => result.status === 'rejected')
     if (failed !== undefined && !enough.signal.aborted) {
       if (limit.aborted) outcome.problem = `no answer within ${TIMEOUT_MS / 1000} s`
       else outcome.problem = toError(failed.reason).message
     }
+
     if (results.length > 0) this.#noteHealth(source, '')
     else if (!wanted.aborted && !this.#stopped.signal.aborted) this.#noteHealth(source, outcome.problem)
     return outcome
@@ -178,6 +183,7 @@ export class Routing {
   async #connect(provider: Provider, { allowsPrivate }: Source, signal: AbortSignal): Promise<Result> {
     const checked = await checkAddresses(provider, { allowsPrivate, signal })
     if (checked.kind !== 'usable') return checked.kind
+
     let result: Result = 'unreachable'
     for (const kinds of DIAL_ORDER) {
       const endpoints = checked.endpoints.filter(({ kind }) => kinds.includes(kind))
@@ -200,6 +206,7 @@ export class Routing {
       )
       return 'gateway'
     }
+
     const peer = textToPeerId(id).toString()
     const targets = endpoints.map((endpoint) => textToMultiaddr(`${endpointToText(endpoint)}/p2p/${peer}`))
     const before = new Set(this.#libp2p.getConnections())
@@ -214,6 +221,7 @@ function sentenceOf(source: string, { results, problem }: Outcome): string {
   if (known === 0) {
     return problem === '' ? `${source} knows no node that has it` : `${source} cannot be asked who has it: ${problem}`
   }
+
   const nodes = `${source} knows ${known} ${known === 1 ? 'node that has' : 'nodes that have'} it, but none can be reached`
   const reasons = Object.entries(REASONS).flatMap(([result, reason]) => {
     const count = countOf(results, result)
