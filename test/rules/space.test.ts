@@ -181,8 +181,8 @@ describe('a pin', () => {
 
   it('reserves only the new part of a next version', async () => {
     const old = randomBytes(600 * KB)
-    await peer.untilPinned(await pinFolder({ 'a/old': old }))
     for (const _ of [1, 2, 3]) await addAndRemove(peer)
+    await peer.untilPinned(await pinFolder({ 'a/old': old }))
     using other = peer.node.store.begin(leaf(KB).cid)
     other.reserve(700 * KB)
     using reserve = vi.spyOn(peer.node.store.transfers, 'reserve')

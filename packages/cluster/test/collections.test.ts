@@ -168,7 +168,7 @@ describe.each<[string, () => Promise<unknown>]>([
 
   it('lets the tracker pin stored content while it runs', async () => {
     const [lastStep, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    vi.spyOn(must(node.running).store, 'createBallast').mockImplementationOnce(async () => {
+    vi.spyOn(must(node.running).store.space, 'createBallast').mockImplementationOnce(async () => {
       lastStep.resolve()
       await end.promise
     })
