@@ -103,8 +103,8 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-moves-a-wrong-read',
     file: `${node}/blockstore/block-disk.ts`,
-    find: 'if (damaged.length > 0) return false',
-    replace: '',
+    find: 'row, true)))\n        return false',
+    replace: 'row, true)))',
     harm: 'A compaction replaces a sound block with the result of one wrong read.',
     test: faults,
   },
@@ -143,8 +143,8 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-store-trusts-a-member',
     file: `${node}/dag-transfer/dag-transfer.ts`,
-    find: '!isBlockOf(block.cid, bytes)',
-    replace: 'bytes.length === 0',
+    find: 'isBlockOf(block.cid, bytes)',
+    replace: 'bytes.length > 0',
     harm: 'Wrong bytes from a member count as a verified copy.',
     test: { file: 'packages/ipfs-node/test/block-channel.test.ts', name: 'wrong bytes' },
   },

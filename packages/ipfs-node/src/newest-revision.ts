@@ -6,7 +6,7 @@
  */
 import type { Database } from './blockstore/database.ts'
 
-/** Remembers the revision of a removal or publication. Call this inside the transaction of the change. */
+/** Remembers the revision at which a pin was removed or became public. Call this in the same transaction. */
 export function noteRevision(db: Database, revision = 0): void {
   db.run('UPDATE pinChanges SET revision = ? WHERE revision < ?', revision, revision)
 }

@@ -108,9 +108,9 @@ export class StoreSpace {
    * @throws {NoSpaceError} when the upload is larger than the whole store.
    */
   async admitUpload(bytes: number): Promise<void> {
-    if (bytes <= this.#grantedBytes || findSpaceRefusal(await this.#readStorage(), bytes, Infinity) === undefined)
-      return
-    throw await this.createError(bytes)
+    if (bytes <= this.#grantedBytes) return
+    const refusal = findSpaceRefusal(await this.#readStorage(), bytes, Infinity)
+    if (refusal !== undefined) throw await this.createError(bytes)
   }
 
   /** The bytes that can be stored before the disk is almost full. Negative if it is. */
