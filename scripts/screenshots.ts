@@ -49,7 +49,7 @@ const browser = await chromium.launch({ executablePath, args: ['--no-sandbox', '
 try {
   mkdirSync(TARGET, { recursive: true })
   const page = await browser.newPage({
-    viewport: { width: 1040, height: 620 },
+    viewport: { width: 1040, height: 640 },
     deviceScaleFactor: 1.25,
     locale: 'en-GB',
   })
@@ -72,7 +72,7 @@ try {
   await page.mouse.move(0, 0)
   // The machines measure their disks only now and then.
   await page
-    .getByText(/^86\.\d MB used/u)
+    .getByText(/ 86\.\d MB pinned/u)
     .nth(2)
     .waitFor()
   await page.setViewportSize({ width: 1040, height: 574 })

@@ -88,7 +88,7 @@ describe.skipIf(!hasBrowser)(`the files on the web page${hasBrowser ? '' : ' (sk
     await expectAccessible(page)
     await add('drafts', { text: 'not seen' })
     await button('Remove 2 versions').click()
-    await shows('drafts was removed')
+    await shows('Only the older versions were removed')
     expect(await versions()).toEqual([4])
   })
 

@@ -182,7 +182,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     await link('Machines').click()
     await expect.poll(() => page.locator('.graph .edge-direct').count(), WAIT).toBe(3)
     await last.kill()
-    const failed = /^peer-3\s+No answer.*pinset peers rm --help/su
+    const failed = /^peer-3\s+No answer.*can remove it here/su
     await expect.poll(() => machines().first().innerText(), WAIT).toMatch(failed)
     await expect.poll(() => page.locator('.graph .edge-down').count(), WAIT).toBe(2)
     await page.getByText('The connection between peer-1 and peer-3 is down').waitFor()

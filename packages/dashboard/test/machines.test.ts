@@ -57,8 +57,8 @@ describe('conditionsOf', () => {
     const status = statusOf({ a: {}, b: {}, c: OFF })
     const advice = (reachable: number): string | undefined =>
       conditionsOf({ status: { ...status, quorum: { size: 2, reachable, tolerates: 0 } }, peers: new Map() })[0]?.advice
-    expect(advice(2)).toContain('`pinset peers rm --help`')
-    expect(advice(1)).not.toContain('peers rm')
+    expect(advice(2)).toContain('can remove it')
+    expect(advice(1)).not.toContain('remove')
   })
 })
 

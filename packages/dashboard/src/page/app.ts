@@ -30,7 +30,9 @@ addEventListener('hashchange', () => {
 
 /** The open name. Null: none. */
 export const place = computed(() => hashToPlace(fragment.value))
-export const tab = computed(() => {
+export const view = computed(() => {
   if (fragment.value === '#machines') return 'machines'
-  return fragment.value === '#users' && session.may('admin') ? 'users' : 'files'
+  if (fragment.value === '#users' && session.may('admin')) return 'users'
+  if (fragment.value === '#removed') return 'removed'
+  return place.value === null ? 'list' : 'name'
 })

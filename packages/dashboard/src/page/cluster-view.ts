@@ -21,6 +21,8 @@ export class ClusterView {
   readonly members = computed(() => this.status.value?.members ?? [])
   /** The machine that serves this page. */
   readonly here = computed(() => this.members.value.find(({ peerId }) => peerId === this.status.value?.peerId))
+  /** A Kubo gives its content to everybody, also private content. */
+  readonly hasKubo = computed(() => [...this.peers.value.values()].some(({ ipfs }) => ipfs?.servesEverybody === true))
   /** Nothing can be written now. */
   readonly isBlocked = computed(() => this.status.value === null || blocked(this.status.value) !== null)
 

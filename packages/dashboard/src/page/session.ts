@@ -151,8 +151,9 @@ class Session {
 
   async fetch(input: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {
     const sentToken = this.token.value
-    // A pin is also removed when the person signs out or closes the page at once.
-    const keepalive = init.method === 'DELETE'
+    // A pin is also removed when the person signs out or closes the page at once. A removal with a signal ends
+    // with its dialog instead.
+    const keepalive = init.method === 'DELETE' && !init.signal
     const signals = [init.signal ?? [], keepalive ? [] : this.#requests.signal].flat()
     const response = await fetch(input, {
       ...init,

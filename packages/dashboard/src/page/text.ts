@@ -6,6 +6,7 @@ import {
   NoLeaderError,
   SecretFilesError,
   type Pin,
+  type ListedRequest,
 } from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
 
@@ -65,6 +66,11 @@ export function titleOf({ name, cid }: { readonly name: string; readonly cid: Pi
   return name === '' ? shortId(cid.toString()) : readable(name)
 }
 
+/** `photos@3`, or only the title if the request has no number */
+export function versionText(request: Pick<ListedRequest, 'name' | 'cid' | 'version'>): string {
+  return request.version === 0 ? titleOf(request) : `${titleOf(request)}@${request.version}`
+}
+
 /**
  * Marks the characters of a name that cannot be shown, or that could hide its real extension by changing the direction
  * of the text.
@@ -76,13 +82,18 @@ export function readable(name: string): string {
 /** Why something has failed, as a sentence. */
 export function reasonOf(error: unknown): string {
   if (error instanceof NoLeaderError) return 'Too few machines were running. Nothing was changed.'
-  if (error instanceof SecretFilesError) return fullSentence(readable(withoutAdvice(error.message)))
+  if (error instanceof SecretFilesError) return sentence(readable(replaceAdvice(error.message, 'allow-secrets')))
   return sentence(messageOf(error))
 }
 
-/** The advice after the last semicolon names options of the command line. */
-function withoutAdvice(message: string): string {
-  return message.replace(/;[^;]*$/u, '')
+/**
+ * Replaces the end of a message, from the last clause that names this option of the command line. A message without
+ * such a clause stays as it is.
+ */
+export function replaceAdvice(message: string, option: string, advice = ''): string {
+  const before = message.slice(0, Math.max(0, message.lastIndexOf(option)))
+  const end = Math.max(before.lastIndexOf('; '), before.lastIndexOf('. '))
+  return end === -1 ? message : `${message.slice(0, end)}. ${advice}`.trimEnd()
 }
 
 /** Begins with a capital letter, and ends with a full stop unless it is a question. */

@@ -1,10 +1,33 @@
 /** Small parts that the list of names, the versions and the file browser share. */
 import { numberText } from '@pinset/model'
-import type { ComponentChildren, JSX } from 'preact'
+import type { ComponentChildren, JSX, RenderableProps } from 'preact'
+import { useEffect, useRef } from 'preact/hooks'
 
 import { Button } from '../parts/elements.tsx'
 import { Icon } from '../parts/icons.tsx'
 import { timeText } from '../text.ts'
+
+/** The top of a view that the list of names leads to. Its heading gets the focus. */
+export function PageHeader({ title, children }: RenderableProps<{ readonly title: string }>): JSX.Element {
+  const heading = useRef<HTMLHeadingElement>(null)
+  useEffect(() => {
+    document.title = `${title} – Pinset`
+    scrollTo(0, 0)
+    heading.current?.focus({ preventScroll: true })
+  }, [])
+
+  return (
+    <header>
+      <a class="back soft" href="#">
+        <Icon name="back" size={16} /> All files
+      </a>
+      <h1 ref={heading} tabIndex={-1}>
+        <bdi>{title}</bdi>
+      </h1>
+      {children}
+    </header>
+  )
+}
 
 interface PagerProps {
   /** What the pages have, such as `names`. */
@@ -127,12 +150,14 @@ export function Time({ ms }: { readonly ms: number }): JSX.Element {
   return <time title={new Date(ms).toLocaleString()}>{timeText(ms)}</time>
 }
 
-/** The arrow keys move between the links of a table. */
+/** The arrow keys, Home and End move between the links of a table, or between its checkboxes. */
 function moveBetweenRows(event: KeyboardEvent): void {
-  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key]
-  const links = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>('.row-link')]
-  const at = links.indexOf(event.target as HTMLElement)
-  if (step === undefined || at === -1) return
+  const selector = event.target instanceof HTMLInputElement ? 'input' : '.row-link'
+  const controls = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>(selector)]
+  const at = controls.indexOf(event.target as HTMLElement)
+  const next = { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: controls.length - 1 }[event.key]
+  if (next === undefined || at === -1) return
+
   event.preventDefault()
-  links[at + step]?.focus()
+  controls[next]?.focus()
 }

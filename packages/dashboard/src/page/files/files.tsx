@@ -1,9 +1,9 @@
-/** The files of the cluster: the list of names, or one open name. */
+/** The files of the cluster: the list of names, one open name, or the removed versions. */
 import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 
 import { ipfsAddressIn } from '../address.ts'
-import { cluster, pins, place, removals, session } from '../app.ts'
+import { cluster, pins, place, removals, session, view } from '../app.ts'
 import { AddButtons } from '../parts/add-buttons.tsx'
 import { Alert, Button } from '../parts/elements.tsx'
 import { useTask } from '../parts/hooks.ts'
@@ -16,6 +16,7 @@ import { Pager } from './controls.tsx'
 import { NamePage } from './details/name-page.tsx'
 import { Finder } from './finder.tsx'
 import { NameTable } from './name-table.tsx'
+import { Removed } from './removed.tsx'
 
 /** For domains, and for pins that become complete. Neither changes the pinset. */
 const REFRESH_MS = 10_000
@@ -24,6 +25,8 @@ export function Files(): JSX.Element {
   const last = useRef<Place | null>(null)
   const refresh = (): void => (pins.filter.value.kind === 'incomplete' ? pins.refresh() : pins.refreshDomains())
   useTask((signal) => repeat(REFRESH_MS, refresh, signal))
+
+  if (view.value === 'removed') return <Removed />
   if (place.value === null) return <Names closed={last.current} />
   last.current = place.value
   const { name, owner, cid } = last.current
@@ -71,6 +74,11 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
           There may be more. <code>pinset status</code> lists them.
         </p>
       )}
+      <p class="small">
+        <a class="link" href="#removed">
+          Recently removed
+        </a>
+      </p>
     </section>
   )
 }

@@ -1,16 +1,22 @@
 /** One row for each name. A column that would be empty on this page is left out. */
 import type { ListedName } from '@pinset/client'
 import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
-import type { JSX } from 'preact'
+import type { JSX, RenderableProps } from 'preact'
 
 import { cluster, pins, session, statuses } from '../app.ts'
 import { type Copies, copiesOf } from '../copies.ts'
+import { DialogButton } from '../parts/dialog.tsx'
 import { useTask } from '../parts/hooks.ts'
 import { StateMark } from '../parts/icons.tsx'
 import type { NamePage } from '../state/pin-list.ts'
 import { placeOf, placeToHash } from '../state/place.ts'
 import { titleOf } from '../text.ts'
+import { ChangeCopies } from './changes/change-copies.tsx'
+import { MakePrivate } from './changes/make-private.tsx'
+import { Remove } from './changes/remove.tsx'
+import { rowToTarget } from './changes/targets.tsx'
 import { type Column, Table, Time } from './controls.tsx'
+import { RowCheckbox, SelectionBar, useSelection } from './selection.tsx'
 
 interface Row extends ListedName {
   /** The fragment of its address. */
@@ -74,13 +80,33 @@ export function NameTable({ rows: names, isByCid }: Pick<NamePage, 'rows' | 'isB
   })
   const hasOwners = ['', session.user.value.owner].every((usual) => rows.some(({ owner }) => owner !== usual))
   const columns = hasOwners ? [OWNER, ...COLUMNS] : COLUMNS
-  return <Table class="names" label="Pins" rows={rows} name={nameCell} columns={columns} />
+
+  const selection = useSelection(rows)
+  const change = {
+    targets: selection.selected.map((row) => rowToTarget(row, isByCid)),
+    onSuccess: () => selection.select([]),
+  }
+  const nameCell = (row: Row): JSX.Element => (
+    <Name row={row}>{session.may('pin') && <RowCheckbox {...selection} row={row} title={titleOf(row)} />}</Name>
+  )
+
+  return (
+    <div>
+      <Table class="names" label="Pins" rows={rows} name={nameCell} columns={columns} />
+      <SelectionBar {...selection}>
+        <DialogButton label="Make private" form={<MakePrivate {...change} />} />
+        <DialogButton label="Copies" form={<ChangeCopies {...change} />} />
+        <DialogButton label="Remove" look="small danger" form={<Remove {...change} />} />
+      </SelectionBar>
+    </div>
+  )
 }
 
-function nameCell(row: Row): JSX.Element {
+function Name({ row, children }: RenderableProps<{ readonly row: Row }>): JSX.Element {
   const [first, ...others] = pins.findDomains(row)
   return (
     <div class="row">
+      {children}
       <a class="row-link cut" href={row.key} dir="auto" title={row.name || row.cid.toString()}>
         {titleOf(row)}
       </a>

@@ -3,7 +3,7 @@ import { nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 
-import { cluster, notices, pins, place, session, tab, uploads } from '../app.ts'
+import { cluster, notices, pins, session, uploads, view } from '../app.ts'
 import { chosenFromDrop } from '../chosen-files.ts'
 import { Files } from '../files/files.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
@@ -22,7 +22,8 @@ import { showFiles, Tabs } from './tabs.tsx'
 
 export function Page(): JSX.Element {
   const status = cluster.status.value
-  const isOverview = tab.value === 'files' && place.value === null
+  const isOverview = view.value === 'list'
+  const hasOwnHeading = view.value === 'name' || view.value === 'removed'
   const hold = status === null ? undefined : findHold(status)
   return (
     <>
@@ -34,13 +35,13 @@ export function Page(): JSX.Element {
         <Connection />
       </header>
       <main class={cluster.contact.value === 'lost' ? 'is-old' : ''}>
-        {(place.value === null || status === null || cluster.contact.value !== 'live') && <Headline />}
+        {(!hasOwnHeading || status === null || cluster.contact.value !== 'live') && <Headline />}
         {!isOverview && hold !== undefined && <Problems problems={[hold]} />}
-        {tab.value === 'machines' && status !== null && <Machines status={status} />}
-        {tab.value === 'users' && <Users />}
+        {view.value === 'machines' && status !== null && <Machines status={status} />}
+        {view.value === 'users' && <Users />}
         {isOverview && status !== null && <MachineBar status={status} />}
         {isOverview && <Problems problems={status?.problems ?? []} />}
-        {tab.value === 'files' && status !== null && <Files />}
+        {(isOverview || hasOwnHeading) && status !== null && <Files />}
       </main>
       <DropArea />
       <Dialog />

@@ -1,7 +1,7 @@
 /** The views of the page. */
 import type { JSX } from 'preact'
 
-import { cluster, session, tab } from '../app.ts'
+import { cluster, session, view } from '../app.ts'
 import { conditionsOf } from '../machines/conditions.ts'
 
 const TITLES = { files: 'Files', machines: 'Machines', users: 'Users' } as const
@@ -12,10 +12,12 @@ export function showFiles(): void {
 
 export function Tabs(): JSX.Element {
   const names = ['files', 'machines', ...(session.may('admin') ? (['users'] as const) : [])] as const
+  const current = names.find((name) => name === view.value) ?? 'files'
+
   return (
     <nav class="tabs" aria-label="Views">
       {names.map((name) => (
-        <a key={name} href={name === 'files' ? '#' : `#${name}`} aria-current={name === tab.value ? 'page' : undefined}>
+        <a key={name} href={name === 'files' ? '#' : `#${name}`} aria-current={name === current ? 'page' : undefined}>
           {TITLES[name]}
           {name === 'machines' && <FailedCount />}
         </a>

@@ -36,16 +36,16 @@ function silent(member: MemberStatus, { status: { quorum } }: Machines): State {
   const since = member.respondedAtMs === null ? '' : ` since ${timeText(member.respondedAtMs)}`
   if (isSpare(member)) return { level: 'away', mark: 'off', text: `Away${since}`, advice: '' }
   const mayRemove = quorum.reachable >= quorum.size && !member.mayBeAway
-  const removal = mayRemove ? ' If it is gone for good, see `pinset peers rm --help`.' : ''
+  const removal = mayRemove ? ' If it is gone for good, an administrator can remove it here.' : ''
   return failed(`No answer${since}`, `Check its power and its network, and run \`pinset up\` there.${removal}`)
 }
 
-function running(member: MemberStatus, { peers }: Machines): State {
+function running(member: MemberStatus, { status, peers }: Machines): State {
   const info = peers.get(member.peerId)
   const { obstacle } = member
-  if (obstacle?.kind === 'behind') return fine('arriving', 'Catching up')
+  if (obstacle?.kind === 'behind') return catchingUp(member, status)
   if (obstacle !== undefined) return failed('Stuck', `${obstacleText(member, obstacle)}.`)
-  if (member.suffrage === 'learner' && member.wanted === 'voter') return fine('arriving', 'Catching up')
+  if (member.suffrage === 'learner' && member.wanted === 'voter') return catchingUp(member, status)
   if (info === undefined) return fine('unknown', 'Running')
   if (info.pins === null) return fine('arriving', 'Starting')
   if (info.ipfs === null) return failed('Its IPFS node does not answer', sentence(info.ipfsError))
@@ -55,6 +55,11 @@ function running(member: MemberStatus, { peers }: Machines): State {
     return warning('Disk almost full', 'Remove what you no longer need, and then see `pinset ipfs gc --help`.')
   }
   return holding(info.pins)
+}
+
+function catchingUp({ matchIndex, appliedIndex }: MemberStatus, { commitIndex }: Known['status']): State {
+  const lag = commitIndex - (matchIndex ?? appliedIndex ?? commitIndex)
+  return fine('arriving', lag > 0 ? `Catching up, ${countText(lag, 'change')} behind` : 'Catching up')
 }
 
 function holding(pins: PinCounts): State {

@@ -4,7 +4,7 @@ import { countText, nameOf, spaceOf, storageText } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { cluster, session } from '../app.ts'
-import { openDialog } from '../parts/dialog.tsx'
+import { DialogButton, openDialog } from '../parts/dialog.tsx'
 import { Button, withCode } from '../parts/elements.tsx'
 import { useReading } from '../parts/hooks.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
@@ -14,6 +14,7 @@ import { ConnectionPicture } from './connection-picture.tsx'
 import { Follows } from './follows.tsx'
 import { Invite, OpenInvitations } from './invitations.tsx'
 import { Publications } from './publications.tsx'
+import { RemoveMachine } from './remove-machine.tsx'
 
 /** Changes of the connections have no events. */
 const REFRESH_MS = 3000
@@ -67,18 +68,28 @@ function Machine({ member, level, mark, text, advice }: Condition): JSX.Element 
       </p>
       {storage !== null && <Disk {...storage} />}
       {advice !== '' && <p class="machine-advice small">{withCode(advice)}</p>}
+      {session.may('admin') && cluster.members.value.length > 1 && (
+        <DialogButton
+          label="Remove"
+          look="link"
+          aria-label={`Remove ${nameOf(member)}`}
+          form={<RemoveMachine member={member} />}
+        />
+      )}
     </li>
   )
 }
 
 function Disk(storage: IpfsStorage): JSX.Element {
   const { pinnedBytes, capacityBytes } = spaceOf(storage)
-  const used = pinnedBytes / Math.max(1, capacityBytes)
+  const percentOf = (bytes: number): number => (100 * bytes) / Math.max(1, capacityBytes)
+
   return (
     <p class="disk">
-      {storageText(storage)}
+      {Math.floor(percentOf(pinnedBytes))} % full: {storageText(storage)}
       <span class={isAlmostFull(storage) ? 'disk-bar disk-full' : 'disk-bar'} aria-hidden="true">
-        <span style={{ width: `${Math.max(1, used * 100)}%` }} />
+        <span style={{ width: `${percentOf(pinnedBytes)}%` }} />
+        <span class="disk-reclaimable" style={{ width: `${percentOf(storage.usedBytes - pinnedBytes)}%` }} />
       </span>
     </p>
   )

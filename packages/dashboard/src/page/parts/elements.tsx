@@ -3,7 +3,10 @@ import type { ButtonHTMLAttributes, JSX, RenderableProps } from 'preact'
 
 import { Icon, type IconName } from './icons.tsx'
 
-interface ButtonProps extends Pick<ButtonHTMLAttributes, 'aria-disabled' | 'aria-label' | 'disabled' | 'onClick'> {
+export interface ButtonProps extends Pick<
+  ButtonHTMLAttributes,
+  'aria-disabled' | 'aria-label' | 'disabled' | 'onClick'
+> {
   readonly label: string
   readonly icon?: IconName
   /** Classes of `base.css`. `link` and `plain` have no frame. */

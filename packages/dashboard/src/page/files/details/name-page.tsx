@@ -1,20 +1,20 @@
 /** One name: the files of one version, all versions, the copies, and who gets the content. */
 import type { ListedRequest } from '@pinset/client'
 import type { Pin } from '@pinset/interface'
-import { bytesText, ownerToName } from '@pinset/model'
+import { bytesText, isReservedOwner, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
-import { useEffect, useRef } from 'preact/hooks'
 
 import { client, cluster, removals, session, statuses } from '../../app.ts'
 import { copiesOf } from '../../copies.ts'
+import { DialogButton } from '../../parts/dialog.tsx'
 import { Alert } from '../../parts/elements.tsx'
 import { useReading, useTask } from '../../parts/hooks.ts'
-import { Icon } from '../../parts/icons.tsx'
 import { UploadList } from '../../parts/uploads.tsx'
 import { type Place, placeToHash } from '../../state/place.ts'
 import { titleOf } from '../../text.ts'
 import { Browser } from '../browser/browser.tsx'
-import { Time } from '../controls.tsx'
+import { Rename } from '../changes/rename.tsx'
+import { PageHeader, Time } from '../controls.tsx'
 import { CopyList } from './copy-list.tsx'
 import { Sharing } from './sharing.tsx'
 import { MAX_VERSIONS, OldVersion, type VersionProps, Versions } from './versions.tsx'
@@ -32,23 +32,18 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
   const versions = value?.filter(({ id }) => !removals.has(id)) ?? []
   const shown = versions.find((each) => isAt(place, each))
   const title = titleOf({ name, cid })
-  const heading = useRef<HTMLHeadingElement>(null)
-  useEffect(() => {
-    document.title = `${title} – Pinset`
-    scrollTo(0, 0)
-    heading.current?.focus({ preventScroll: true })
-  }, [])
+  const mayRename = session.may('pin') && name !== '' && !isReservedOwner(owner)
+
   return (
     <div class="name-page stack">
-      <header>
-        <a class="back soft" href="#">
-          <Icon name="back" size={16} /> All files
-        </a>
-        <h1 ref={heading} tabIndex={-1}>
-          <bdi>{title}</bdi>
-        </h1>
-        {shown !== undefined && <Facts shown={shown} />}
-      </header>
+      <PageHeader title={title}>
+        {shown !== undefined && (
+          <div class="row spread">
+            <Facts shown={shown} />
+            {mayRename && <DialogButton label="Rename" form={<Rename place={place} shown={shown} />} />}
+          </div>
+        )}
+      </PageHeader>
       <UploadList />
       <Alert text={error} />
       {value !== undefined && shown === undefined && <Missing place={place} hasVersions={versions.length > 0} />}
@@ -86,8 +81,8 @@ function Version({ place, shown, versions }: VersionProps): JSX.Element {
       </div>
       <div class="stack">
         <Versions place={place} shown={shown} versions={versions} others={others} />
-        <CopyList pin={shown} />
-        <Sharing place={place} shown={shown} />
+        <CopyList shown={shown} versions={versions} />
+        <Sharing place={place} shown={shown} versions={versions} />
       </div>
     </div>
   )

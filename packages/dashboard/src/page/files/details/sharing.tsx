@@ -1,35 +1,31 @@
 /** Who gets the content of a name: its visibility, its domains, and links. */
+import type { ContentVisibility } from '@pinset/interface'
 import { isLoopback } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
 import { client, cluster, notices, pins, session } from '../../app.ts'
 import { copy } from '../../parts/copy.tsx'
-import { openDialog } from '../../parts/dialog.tsx'
+import { DialogButton } from '../../parts/dialog.tsx'
 import { Button } from '../../parts/elements.tsx'
 import { useReading } from '../../parts/hooks.ts'
 import { isAddressable } from '../../state/place.ts'
 import { DAY_MS, readable, reasonOf, timeText, titleOf } from '../../text.ts'
+import { MakePrivate } from '../changes/make-private.tsx'
+import { versionsToTarget } from '../changes/targets.tsx'
 import { Publish, PublishedDomain } from './domains.tsx'
 import type { VersionProps } from './versions.tsx'
 
-type Props = Pick<VersionProps, 'place' | 'shown'>
-
-export function Sharing({ place, shown }: Props): JSX.Element {
-  const hasKubo = [...cluster.peers.value.values()].some(({ ipfs }) => ipfs?.servesEverybody === true)
+export function Sharing({ place, shown, versions }: VersionProps): JSX.Element {
   const cid = shown.cid.toString()
   const { value: content } = useReading((signal) => client.visibility(cid, { signal }), { key: cid })
-  const publish = (): void => openDialog(<Publish name={shown.name} owner={shown.owner} />)
+  const own = versions.filter(({ owner }) => owner === shown.owner)
+  const isAllPrivate = own.every((each) => each.visibility === 'private' && each.nameVisibility !== 'public')
+
   return (
     <section class="panel card stack small" aria-labelledby="sharing-title">
       <h2 id="sharing-title">Sharing</h2>
-      {content !== undefined && (
-        <p>
-          {content.visibility === 'private'
-            ? `Private: it needs a token or a link.${hasKubo ? ' But a machine with a Kubo gives it to every IPFS node that can reach it.' : ''}`
-            : `Public: every IPFS node that knows the CID gets it${content.reason === 'parent' ? ', because a public pin contains it' : ''}.`}
-        </p>
-      )}
+      {content !== undefined && <p>{visibilityText(content)}</p>}
       {pins.findDomains(shown).map((domain) => (
         <PublishedDomain key={domain.domain} {...domain} />
       ))}
@@ -39,7 +35,10 @@ export function Sharing({ place, shown }: Props): JSX.Element {
       <div class="actions row wraps">
         <Button label="Copy CID" look="small" onClick={() => copy(cid, 'CID copied')} />
         {session.may('admin') && shown.name !== '' && (
-          <Button label="Publish on a domain" look="small" onClick={publish} />
+          <DialogButton label="Publish on a domain" form={<Publish name={shown.name} owner={shown.owner} />} />
+        )}
+        {session.may('pin') && !isAllPrivate && (
+          <DialogButton label="Make private" form={<MakePrivate targets={[versionsToTarget(shown, versions)]} />} />
         )}
       </div>
       {session.may('read') && <CopyLink place={place} shown={shown} />}
@@ -47,10 +46,21 @@ export function Sharing({ place, shown }: Props): JSX.Element {
   )
 }
 
+function visibilityText({ visibility, reason }: ContentVisibility): string {
+  if (visibility === 'public') {
+    const cause = reason === 'parent' ? ', because a public pin contains it' : ''
+    return `Public: every IPFS node that knows the CID gets it${cause}.`
+  }
+
+  const text = 'Private: it needs a token or a link.'
+  if (!cluster.hasKubo.value) return text
+  return `${text} But a machine with a Kubo gives it to every IPFS node that can reach it.`
+}
+
 const LIFETIMES = { 1: 'a day', 7: 'a week', 30: 'a month', 365: 'a year' }
 
 /** The link opens only the file or folder that the browser shows. It also works for people who have no token. */
-function CopyLink({ place, shown }: Props): JSX.Element {
+function CopyLink({ place, shown }: Pick<VersionProps, 'place' | 'shown'>): JSX.Element {
   const [days, setDays] = useState(7)
   const names = [...place.path.split('/'), place.file].filter(isAddressable)
   const title = readable(names.at(-1) ?? titleOf(shown))

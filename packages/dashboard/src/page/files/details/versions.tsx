@@ -1,6 +1,5 @@
 /** The versions of a name, and the buttons that roll back and remove them. */
 import { ApiError, type ListedRequest } from '@pinset/client'
-import { NotFoundError } from '@pinset/interface'
 import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
@@ -9,7 +8,9 @@ import { client, notices, pins, removals, session } from '../../app.ts'
 import { Form, openDialog } from '../../parts/dialog.tsx'
 import { Button } from '../../parts/elements.tsx'
 import { type Place, placeToHash } from '../../state/place.ts'
-import { allOf, titleOf } from '../../text.ts'
+import { allOf, titleOf, versionText } from '../../text.ts'
+import { Remove } from '../changes/remove.tsx'
+import { versionsToTarget } from '../changes/targets.tsx'
 import { Pager, Time } from '../controls.tsx'
 
 /** The page reads the newest versions up to this number. */
@@ -78,9 +79,9 @@ export function Versions(props: VersionProps & { readonly others: readonly Liste
   )
 }
 
-function labelOf({ name, version, owner }: ListedRequest): string {
-  const label = name === '' ? 'a pin without a name' : `${titleOf({ name, cid: '' })}@${version}`
-  return owner === '' ? label : `${label} of ${owner}`
+function labelOf(request: ListedRequest): string {
+  const label = request.name === '' ? 'a pin without a name' : versionText(request)
+  return request.owner === '' ? label : `${label} of ${request.owner}`
 }
 
 /** One version has an undo. All versions, and the last version of a published name, need a confirmation. */
@@ -90,6 +91,9 @@ function RemoveButtons(props: VersionProps & { readonly isShared: boolean }): JS
   const title = titleOf(shown)
   const domains = pins.findDomains(shown)
   const isLast = versions.length === 1
+
+  const askForAll = (): void =>
+    openDialog(<Remove targets={[versionsToTarget(shown, versions)]} onSuccess={() => location.replace('#')} />)
   const removeOne = ({ detail: clicks }: MouseEvent): void => {
     // The second click of a double click would remove the next version, and end the undo of this one.
     if (clicks > 1) return
@@ -99,25 +103,7 @@ function RemoveButtons(props: VersionProps & { readonly isShared: boolean }): JS
     const rest = name === '' ? { ...place, owner: '' } : { ...place, cid: '', version: 0 }
     location.replace(isLast ? '#' : placeToHash(rest))
   }
-  const removeAll = async (): Promise<void> => {
-    // Only the versions that the person has seen are removed. The oldest first, so that the newest stays after a
-    // failure.
-    for (const { id } of versions.toReversed()) {
-      await client.rmRequest(id).catch((error: unknown) => {
-        if (!(error instanceof NotFoundError)) throw error
-      })
-    }
-    notices.show(`${title} was removed`)
-    location.replace('#')
-  }
-  const action = `Remove ${countText(versions.length, 'version')}`
-  const askForAll = (): void =>
-    openDialog(
-      <Form title={`Remove ${title}?`} action={action} isDangerous run={removeAll}>
-        <p>The machines delete the content later, unless another pin keeps it. This page cannot bring it back.</p>
-        {domains.length > 0 && <p>Visitors of {allOf(domains.map(({ domain }) => domain))} will get an error.</p>}
-      </Form>,
-    )
+
   const label = isLast ? 'Remove from all machines' : name === '' ? 'Remove this pin' : `Remove version ${version}`
   const hasAll = !isLast && name !== '' && versions.length < MAX_VERSIONS
   return (
