@@ -13,9 +13,9 @@ describe('ipfsAddressIn()', () => {
     [`https://ipfs.io/ipfs/${CID}?download=true#top`, CID],
     [`http://${CID}.ipfs.localhost:9094/a/b.html`, `/ipfs/${CID}/a/b.html`],
     ['https://example.org/ipns/docs.ipfs.tech/install', '/ipns/docs.ipfs.tech/install'],
-    ['ipfs/not a cid', null],
-    ['holiday', null],
-    ['', null],
+    ['ipfs/not a cid', undefined],
+    ['holiday', undefined],
+    ['', undefined],
   ])('finds the address in %j', (text, address) => {
     expect(ipfsAddressIn(text)).toBe(address)
   })

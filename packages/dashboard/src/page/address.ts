@@ -3,12 +3,14 @@ import { cidFromText } from '@pinset/endpoints'
 import { attempt, parseContentAddress } from '@pinset/model'
 
 /**
- * @returns a CID, or a path such as `/ipfs/CID/album`. Null if the text is something else, such as the beginning of a
+ * @returns a CID, or a path such as `/ipfs/CID/album`. Undefined if the text is something else, such as the beginning of a
  *   name.
  */
-export function ipfsAddressIn(text: string): string | null {
+export function ipfsAddressIn(text: string): string | undefined {
   const { namespace, root = text.trim(), path = `/ipfs/${root}` } = parseContentAddress(text.trim()) ?? {}
   if (namespace === 'ipns') return path
-  const cid = attempt(() => cidFromText(root).toString()) ?? null
-  return cid === null || path === `/ipfs/${root}` ? cid : path
+
+  const cid = attempt(() => cidFromText(root).toString())
+  if (cid === undefined) return undefined
+  return path === `/ipfs/${root}` ? cid : path
 }

@@ -16,8 +16,9 @@ export const cluster: Part<ClusterView> = new ClusterView()
 export const pins: Part<PinList> = new PinList()
 export const statuses: Part<Statuses> = new Statuses()
 export const removals = new Removals()
-export const uploads: Part<Uploads> = new Uploads((name, { version = 1, isUnchanged, requestId = '' }) => {
-  removals.cancel(requestId)
+export const uploads: Part<Uploads> = new Uploads((name, { version = 1, isUnchanged, requestId }) => {
+  if (requestId !== undefined) removals.cancel(requestId)
+
   const added = version > 1 ? `was added as version ${version}` : 'was added'
   notices.show(`${name} ${isUnchanged === true ? 'has not changed' : added}`)
 })
@@ -28,11 +29,11 @@ addEventListener('hashchange', () => {
   fragment.value = location.hash
 })
 
-/** The open name. Null: none. */
+/** The open name. Undefined: none. */
 export const place = computed(() => hashToPlace(fragment.value))
 export const view = computed(() => {
   if (fragment.value === '#machines') return 'machines'
   if (fragment.value === '#users' && session.may('admin')) return 'users'
   if (fragment.value === '#removed') return 'removed'
-  return place.value === null ? 'list' : 'name'
+  return place.value === undefined ? 'list' : 'name'
 })

@@ -32,9 +32,12 @@ export function chosenFromInput(files: Iterable<File>): readonly Chosen[] {
   for (const file of files) {
     const path = file.webkitRelativePath === '' ? file.name : file.webkitRelativePath
     if (LEFT_OUT.test(path)) continue
+
     const names = path.split('/')
-    const root = roots.get(names[0] ?? '') ?? []
-    roots.set(names[0] ?? '', root)
+    const [rootName = path] = names
+    const root = roots.get(rootName) ?? []
+    roots.set(rootName, root)
+
     for (let depth = 1; depth < names.length; depth += 1) {
       const folder = names.slice(0, depth).join('/')
       if (!folders.has(folder)) root.push({ path: folder, file: 'folder' })
@@ -47,11 +50,13 @@ export function chosenFromInput(files: Iterable<File>): readonly Chosen[] {
 
 async function filesOf(entry: FileSystemEntry, path: string): Promise<readonly ChosenFile[]> {
   if (LEFT_OUT.test(path)) return []
+
   try {
     if (entry.isFile) {
       const file = await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))
       return [{ path, file }]
     }
+
     const found = []
     for (const child of await childrenOf(entry as FileSystemDirectoryEntry)) {
       found.push(await filesOf(child, `${path}/${child.name}`))

@@ -4,18 +4,18 @@ import type { ClusterEvent, ClusterStatus, CopyCounts, PeerId, PeerInfo } from '
 import { computed, signal } from '@preact/signals'
 
 import { client } from './session.ts'
-import { blocked } from './summary.ts'
+import { describeBlock } from './summary.ts'
 import { repeat, together } from './together.ts'
 
 /** For the disks, which have no events. */
 const REFRESH_MS = 10_000
 
 export class ClusterView {
-  readonly status = signal<ClusterStatus | null>(null)
+  readonly status = signal<ClusterStatus>()
   /** What each member says about itself. */
   readonly peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
-  /** Null: not known yet. */
-  readonly copies = signal<CopyCounts | null>(null)
+  /** Undefined: not known yet. */
+  readonly copies = signal<CopyCounts>()
   /** `lost`: the peer behind this page does not respond. */
   readonly contact = signal<'connecting' | 'live' | 'lost'>('connecting')
   readonly members = computed(() => this.status.value?.members ?? [])
@@ -24,7 +24,7 @@ export class ClusterView {
   /** A Kubo gives its content to everybody, also private content. */
   readonly hasKubo = computed(() => [...this.peers.value.values()].some(({ ipfs }) => ipfs?.servesEverybody === true))
   /** Nothing can be written now. */
-  readonly isBlocked = computed(() => this.status.value === null || blocked(this.status.value) !== null)
+  readonly isBlocked = computed(() => this.status.value === undefined || describeBlock(this.status.value) !== undefined)
 
   /** Follows the cluster until the signal is aborted. Connects again when the connection is lost. */
   async watch(onEvent: (event: ClusterEvent) => void, signal: AbortSignal): Promise<void> {
@@ -32,9 +32,11 @@ export class ClusterView {
     // This asks every machine, and events come several times a second while content arrives.
     const readPeers = together(700, (limit) => this.#readPeers(AbortSignal.any([signal, limit])))
     repeat(REFRESH_MS, readPeers, signal)
+
     for await (const event of watchCluster(() => client, { signal })) {
       this.contact.value = event.kind === 'lost' ? 'lost' : 'live'
       if (event.kind === 'lost') continue
+
       onEvent(event)
       if (event.kind === 'members' || event.kind === 'leader') readStatus()
       readPeers()
@@ -42,9 +44,9 @@ export class ClusterView {
   }
 
   clear(): void {
-    this.status.value = null
+    this.status.value = undefined
     this.peers.value = new Map()
-    this.copies.value = null
+    this.copies.value = undefined
   }
 
   async readStatus(signal: AbortSignal): Promise<void> {
@@ -53,6 +55,7 @@ export class ClusterView {
 
   async #readPeers(signal: AbortSignal): Promise<void> {
     await this.readStatus(signal)
+
     const readCopies = async (): Promise<void> => {
       this.copies.value = await client.copies({ signal })
     }

@@ -18,11 +18,11 @@ export type Mark = 'done' | 'arriving' | 'waiting' | 'failed' | 'off' | 'elsewhe
 
 interface Copy {
   readonly mark: Mark
-  /** From 0 to 1. Null: not known. */
-  readonly share: number | null
+  /** How much has arrived, from 0 to 1, if this is known. */
+  readonly share?: number | undefined
   readonly text: string
-  /** Why it is not complete. Empty if there is no problem. */
-  readonly reason: string
+  /** Why it is not complete. */
+  readonly reason?: string | undefined
   /** The last check of a complete copy, in Unix milliseconds. */
   readonly checkedMs?: number | undefined
 }
@@ -31,8 +31,8 @@ interface Copy {
 export interface Copies extends Pick<Copy, 'mark' | 'share' | 'text'> {
   readonly complete: number
   readonly isDamaged: boolean
-  /** All complete copies were checked at this time or later. Null: not known. */
-  readonly checkedMs: number | null
+  /** All complete copies were checked at this time or later. */
+  readonly checkedMs?: number | undefined
 }
 
 type Allocated = Pick<Pin, 'allocations'>
@@ -42,32 +42,41 @@ const BY_URGENCY: readonly Mark[] = ['failed', 'arriving', 'waiting', 'off', 'un
 
 export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info: GlobalPinInfo | undefined): Copies {
   if (info === undefined) {
-    return { mark: 'unknown', share: null, text: '', complete: 0, isDamaged: false, checkedMs: null }
+    return { mark: 'unknown', text: '', complete: 0, isDamaged: false }
   }
+
   const counted = countCopies(info)
   const { complete, wanted, away, known, onlyOn } = counted
   const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
   const [worst] = copies.toSorted((a, b) => BY_URGENCY.indexOf(a.mark) - BY_URGENCY.indexOf(b.mark))
+
   // All peers of a shard may have left the cluster, while the other peers have their parts.
   const isPartLost = info.shards !== undefined && complete === 0 && worst?.mark === 'done'
-  const { mark = 'off', share = null } = (isPartLost ? undefined : worst) ?? {}
-  const checks = copies.flatMap(({ checkedMs }) => checkedMs ?? [])
+  const { mark = 'off', share } = (isPartLost ? undefined : worst) ?? {}
+
   const departed = (info.shards ? info : pin).allocations.filter(
     (peerId) => !members.some((member) => member.peerId === peerId),
   )
   let text = `${complete} of ${wanted + departed.length}`
-  if (mark === 'failed') text += `, ${worst?.text.toLowerCase()}`
-  else if (away.length > 0) text = lastSeenText(counted, timeText)
-  else if (onlyOn.length > 0 && info.away !== undefined) text = `only on ${allOf(onlyOn.map(nameOf))}`
+  if (mark === 'failed') {
+    text += `, ${worst?.text.toLowerCase()}`
+  } else if (away.length > 0) {
+    text = lastSeenText(counted, timeText)
+  } else if (onlyOn.length > 0 && info.away !== undefined) {
+    text = `only on ${allOf(onlyOn.map(nameOf))}`
+  }
   if (info.shards !== undefined) text += ', sharded'
+
+  // Nobody has to act for a machine that is away with its copy.
+  const isOnlyAway = mark === 'off' && complete === wanted && known >= SAFE_COPIES
+  const checks = copies.flatMap(({ checkedMs }) => checkedMs ?? [])
   return {
-    // Nobody has to act for a machine that is away with its copy.
-    mark: mark === 'off' && complete === wanted && known >= SAFE_COPIES ? 'done' : mark,
+    mark: isOnlyAway ? 'done' : mark,
     share,
     text,
     complete,
     isDamaged: info.peers.some(({ copy }) => copy?.state === 'damaged'),
-    checkedMs: checks.length === 0 ? null : Math.min(...checks),
+    checkedMs: checks.length === 0 ? undefined : Math.min(...checks),
   }
 }
 
@@ -78,6 +87,7 @@ export function copyOn(member: MemberStatus, pin: Allocated, info: GlobalPinInfo
   const allocations = info.allocations.length === 0 ? [] : holders.map(({ peerId }) => peerId)
   const peers = info.peers.map((peer) => withOwnShards(peer, info))
   const copy = describeCopy(member, { allocations }, { ...info, peers, away: undefined })
+
   const held = holders.find(({ peerId }) => peerId === member.peerId)
   if (held === undefined || copy.mark === 'off' || copy.mark === 'failed') return copy
   return { ...copy, text: heldShardsText(held) }
@@ -85,12 +95,15 @@ export function copyOn(member: MemberStatus, pin: Allocated, info: GlobalPinInfo
 
 function describeCopy(member: MemberStatus, pin: Allocated, info: GlobalPinInfo | undefined): Copy {
   if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
+
   const seenMs = info?.away?.find(({ peerId }) => peerId === member.peerId)?.seenWithCopyMs
   if (seenMs !== undefined) return plain('off', `Complete, last seen ${timeText(seenMs)}`)
   if (!member.reachable) return plain('off', 'This machine does not answer')
+
   const found = info?.peers.find(({ peerId }) => peerId === member.peerId)
   if (found?.copy?.state === 'damaged') return plain('failed', 'Damaged', found.error)
   if (found?.copy?.state === 'missing') return plain('failed', 'Missing', found.error)
+
   switch (found?.status) {
     case 'pinned':
       return { ...plain('done', 'Complete'), checkedMs: found.copy?.checkedMs }
@@ -117,8 +130,8 @@ function describeCopy(member: MemberStatus, pin: Allocated, info: GlobalPinInfo 
   }
 }
 
-function plain(mark: Mark, text: string, reason = ''): Copy {
-  return { mark, share: null, text, reason }
+function plain(mark: Mark, text: string, reason?: string): Copy {
+  return { mark, text, reason: reason || undefined }
 }
 
 function arriving({ progress, error }: PinInfo): Copy {
@@ -126,6 +139,7 @@ function arriving({ progress, error }: PinInfo): Copy {
   if (totalBytes === 0) {
     return plain('arriving', bytes === 0 ? 'Looking for the content' : `${bytesText(bytes)} so far`, error)
   }
+
   const share = Math.min(1, bytes / totalBytes)
-  return { mark: 'arriving', share, text: `${Math.floor(share * 100)} % of ${bytesText(totalBytes)}`, reason: error }
+  return { ...plain('arriving', `${Math.floor(share * 100)} % of ${bytesText(totalBytes)}`, error), share }
 }

@@ -40,6 +40,7 @@ for (const event of ['beforeunload', 'pagehide']) addEventListener(event, () => 
 effect(() => {
   void session.signOuts.value
   if (session.isLocked.value || !isVisible.value) return
+
   const watching = new AbortController()
   void cluster.watch(handle, watching.signal)
   return () => watching.abort()

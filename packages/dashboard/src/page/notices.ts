@@ -15,7 +15,7 @@ interface Notice {
 const SHOWN_MS = 12_000
 
 class Notices {
-  readonly current = signal<Notice | null>(null)
+  readonly current = signal<Notice>()
   #timer: ReturnType<typeof setTimeout> | undefined
 
   show(text: string, options: Omit<Notice, 'text'> = {}): void {
@@ -59,10 +59,10 @@ class Notices {
     this.#take()?.onEnd?.()
   }
 
-  #take(): Notice | null {
+  #take(): Notice | undefined {
     clearTimeout(this.#timer)
     const notice = this.current.value
-    this.current.value = null
+    this.current.value = undefined
     return notice
   }
 }

@@ -11,8 +11,9 @@ import { attempt, includesScope } from '@pinset/model'
 import { batch, type ReadonlySignal, type Signal, signal } from '@preact/signals'
 
 interface Credentials {
-  /** Only a password needs a name. Empty: `token` is a token. */
-  readonly name: string
+  /** Only a password needs a name. */
+  readonly name?: string | undefined
+  /** A token, or the password of this name. */
   readonly token: string
 }
 
@@ -32,12 +33,12 @@ export type Part<Class> = {
 }
 
 class Session {
-  /** Null: nobody has signed in. */
-  readonly token = signal(attempt(() => sessionStorage.getItem(STORAGE_KEY)) ?? null)
+  /** Undefined: nobody has signed in. */
+  readonly token = signal(attempt(() => sessionStorage.getItem(STORAGE_KEY)) ?? undefined)
   /** True if the peer has refused a request because it needs other credentials, or the person wants to sign in. */
   readonly isLocked = signal(false)
-  /** The message with which the peer has refused the credentials. Empty: there is none. */
-  readonly refusal = signal('')
+  /** The message with which the peer has refused the credentials. */
+  readonly refusal = signal<string>()
   /** The name is empty until the peer has said who this person is. An empty owner means the administrators. */
   readonly user = signal(UNKNOWN_USER)
   /** The person has a page token, but the peer would also show content without it. */
@@ -90,7 +91,7 @@ class Session {
 
   /** Goes on without a token. */
   cancelSignIn(): void {
-    if (this.token.value === null) this.isLocked.value = false
+    if (this.token.value === undefined) this.isLocked.value = false
     else this.signOut()
   }
 
@@ -122,9 +123,9 @@ class Session {
     this.#requests = new AbortController()
 
     batch(() => {
-      this.token.value = null
+      this.token.value = undefined
       this.user.value = UNKNOWN_USER
-      this.refusal.value = ''
+      this.refusal.value = undefined
       this.isTokenOptional.value = false
       this.isLocked.value = false
       this.signOuts.value += 1
@@ -133,7 +134,7 @@ class Session {
 
   authorization(): Readonly<Record<string, string>> {
     const token = this.token.value
-    return token === null ? {} : { authorization: authorizationOf({ name: '', token }) }
+    return token === undefined ? {} : { authorization: authorizationOf({ token }) }
   }
 
   /** Call this with the status of every response. */
@@ -164,7 +165,7 @@ class Session {
       signal: AbortSignal.any(signals),
     })
 
-    if (response.status === 401) this.refusal.value = (await readMessage(response.clone())) ?? ''
+    if (response.status === 401) this.refusal.value = await readMessage(response.clone())
     if (this.token.value === sentToken) this.responded(response.status)
     return response
   }
@@ -183,7 +184,7 @@ export async function readMessage(response: Response): Promise<string | undefine
 
 function authorizationOf({ name, token }: Credentials): string {
   // `fetch` throws for a header with characters outside of Latin-1. No token has them.
-  if (name === '') return `Bearer ${token.replaceAll(/[^!-~]/gu, '?')}`
+  if (name === undefined) return `Bearer ${token.replaceAll(/[^!-~]/gu, '?')}`
 
   const bytes = new TextEncoder().encode(`${name}:${token}`)
   return `Basic ${btoa(String.fromCharCode(...bytes))}`

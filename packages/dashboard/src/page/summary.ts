@@ -46,29 +46,31 @@ export interface Known {
   readonly status: ClusterStatus
   /** What each member says about itself. `pins` is null if it does not answer. */
   readonly peers: ReadonlyMap<PeerId, PeerInfo>
-  /** Null: not known yet. */
-  readonly copies: CopyCounts | null
+  /** Undefined: not known yet. */
+  readonly copies: CopyCounts | undefined
 }
 
+/** Describes only the most urgent state. Each `describe…` function returns undefined if its state does not apply. */
 export function summaryOf({ status: { members, ...rest }, peers, copies }: Known): Summary {
   const status = { ...rest, members: byName(members.filter((member) => member.reachable || !isSpare(member))) }
   const off = status.members.filter(({ reachable }) => !reachable)
-  const held = heldPins(status, peers)
+  const held = countHeldPins(status, peers)
+
   return (
-    blocked(status) ??
-    unreachablePins(status, peers, copies) ??
-    (off.length > 0 ? missingMachines(status, off, held, copies) : null) ??
-    stuck(status) ??
-    (status.leader === null ? ELECTION : null) ??
-    silent(status, peers) ??
-    disconnected(status) ??
-    damaged(status, peers) ??
-    almostFull(status, peers) ??
-    (copies === null ? CONNECTING : incomplete(members, held, copies)) ??
-    (findHold(status) === undefined ? null : ON_HOLD) ??
-    sharedNode(held) ??
-    onlyMachine(members, held, copies) ??
-    complete(status, held)
+    describeBlock(status) ??
+    describeUnreachablePins(status, peers, copies) ??
+    (off.length > 0 ? describeMissingMachines(status, off, held, copies) : undefined) ??
+    describeStuckMachines(status) ??
+    (status.leader === null ? ELECTION : undefined) ??
+    describeSilentMachine(status, peers) ??
+    describeDisconnection(status) ??
+    describeDamage(status, peers) ??
+    describeFullDisks(status, peers) ??
+    (copies === undefined ? CONNECTING : describeIncompletePins(members, held, copies)) ??
+    (findHold(status) === undefined ? undefined : ON_HOLD) ??
+    describeSharedNode(held) ??
+    describeOnlyMachine(members, held, copies) ??
+    describeCompletePins(status, held)
   )
 }
 
@@ -94,8 +96,8 @@ export function findHold({ problems }: Pick<ClusterStatus, 'problems'>): Feature
   return problems?.find(({ feature }) => feature === 'hold')
 }
 
-/** Why nothing can be written. Null: everything can. */
-export function blocked(status: ClusterStatus): Summary | null {
+/** Why nothing can be written. Undefined: everything can. */
+export function describeBlock(status: ClusterStatus): Summary | undefined {
   const { relation, isLeftBehind, haltedReason, members, quorum } = status
   if (relation === 'joining') {
     return problem('This machine is not in a cluster yet', 'The log of its peer says what it waits for.')
@@ -104,7 +106,8 @@ export function blocked(status: ClusterStatus): Summary | null {
     return problem('This machine is not in the cluster any more', fullSentence(absenceText(status, advise) ?? ''))
   }
   if (haltedReason !== null) return problem('This machine has stopped taking part', haltedReason)
-  if (quorum.reachable >= quorum.size) return null
+  if (quorum.reachable >= quorum.size) return undefined
+
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const missing = silentNames(voters)
   const obstacles = obstacleTexts(voters)
@@ -114,9 +117,11 @@ export function blocked(status: ClusterStatus): Summary | null {
   }
 
   const needed = quorum.size - quorum.reachable
+  const noun = voters.length < members.length ? 'voting machines' : 'machines'
+  const verb = quorum.reachable === 1 ? 'answers' : 'answer'
   return problem(
     'Nothing can be added or removed now',
-    `Only ${quorum.reachable} of ${voters.length} ${voters.length < members.length ? 'voting ' : ''}machines ${quorum.reachable === 1 ? 'answers' : 'answer'}, and ${quorum.size} are needed. ` +
+    `Only ${quorum.reachable} of ${voters.length} ${noun} ${verb}, and ${quorum.size} are needed. ` +
       `Start ${needed === 1 ? oneOf(missing) : `${needed} of ${allOf(missing)}`} again. You can still open what this machine has. ` +
       'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the connections. ' +
       'If the others are lost for good, see `pinset cluster recover --help`.',
@@ -124,34 +129,44 @@ export function blocked(status: ClusterStatus): Summary | null {
 }
 
 /** The case that machines run, but cannot take the changes of the cluster. */
-function stuck({ members }: ClusterStatus): Summary | null {
+function describeStuckMachines({ members }: ClusterStatus): Summary | undefined {
   const texts = obstacleTexts(members.filter(({ obstacle }) => obstacle?.kind !== 'behind'))
-  if (texts.length === 0) return null
+  if (texts.length === 0) return undefined
+
   const who = texts.length === 1 ? 'One machine is' : `${texts.length} machines are`
   return problem(`${who} stuck`, `${texts.join('. ')}.`)
 }
 
 /** The case that some pins are only on machines that do not answer. */
-function unreachablePins({ members }: ClusterStatus, peers: Known['peers'], copies: Known['copies']): Summary | null {
-  if (copies === null || copies.unreachable === 0) return null
+function describeUnreachablePins(
+  { members }: ClusterStatus,
+  peers: Known['peers'],
+  copies: Known['copies'],
+): Summary | undefined {
+  if (copies === undefined || copies.unreachable === 0) return undefined
+
   const { withoutCopy, unreachable } = copies
   const some = unreachable < withoutCopy ? numberText(unreachable) : undefined
   const subject = unreachable === 1 ? `${some ?? 'It'} is` : `${some ?? 'They'} are`
+
   const needed = members.filter(({ peerId, reachable }) => !reachable || peers.get(peerId)?.ipfs === null)
-  const advice = needed.map((member) => (member.reachable ? `the IPFS node of ${nameOf(member)}` : nameOf(member)))
+  const names = needed.map((member) => (member.reachable ? `the IPFS node of ${nameOf(member)}` : nameOf(member)))
+  const advice = names.length === 0 ? '' : ` Start ${names.length > 3 ? 'these machines' : allOf(names)} again.`
+
   return {
     tone: 'problem',
     title: `${copies.isExact ? '' : 'At least '}${countText(withoutCopy, 'pin has', 'pins have')} no reachable copy`,
-    detail: `${subject} kept only on machines that do not answer.${needed.length === 0 ? '' : ` Start ${needed.length > 3 ? 'these machines' : allOf(advice)} again.`}`,
+    detail: `${subject} kept only on machines that do not answer.${advice}`,
     isAboutPins: true,
   }
 }
 
 /** The case that nobody knows what some machine has. */
-function silent({ members }: ClusterStatus, peers: Known['peers']): Summary | null {
+function describeSilentMachine({ members }: ClusterStatus, peers: Known['peers']): Summary | undefined {
   for (const member of members) {
     const info = peers.get(member.peerId)
     if (info === undefined) return CONNECTING
+
     const name = nameOf(member)
     if (info.pins === null) {
       return {
@@ -164,20 +179,21 @@ function silent({ members }: ClusterStatus, peers: Known['peers']): Summary | nu
       return { tone: 'warning', title: `The IPFS node of ${name} does not answer`, detail: info.ipfsError }
     }
   }
-  return null
+  return undefined
 }
 
-function disconnected({ ipfsDisconnections: [first] = [] }: ClusterStatus): Summary | null {
-  if (first === undefined) return null
+function describeDisconnection({ ipfsDisconnections: [first] = [] }: ClusterStatus): Summary | undefined {
+  if (first === undefined) return undefined
   return { tone: 'warning', title: 'Some machines cannot exchange files', detail: fullSentence(first.message) }
 }
 
-function damaged({ members }: ClusterStatus, peers: Known['peers']): Summary | null {
+function describeDamage({ members }: ClusterStatus, peers: Known['peers']): Summary | undefined {
   const found = members
     .map((member) => ({ name: nameOf(member), text: damageText(peers.get(member.peerId)?.pins ?? {}) }))
     .filter(({ text }) => text !== '')
   const [first] = found
-  if (first === undefined) return null
+  if (first === undefined) return undefined
+
   return {
     tone: 'problem',
     title:
@@ -191,12 +207,14 @@ function damaged({ members }: ClusterStatus, peers: Known['peers']): Summary | n
 }
 
 /** Copies to a full disk fail, so the person has to know before. */
-function almostFull({ members }: ClusterStatus, peers: Known['peers']): Summary | null {
+function describeFullDisks({ members }: ClusterStatus, peers: Known['peers']): Summary | undefined {
   const full = members.filter(({ peerId }) => isAlmostFull(peers.get(peerId)?.storage ?? null))
-  if (full.length === 0) return null
+  if (full.length === 0) return undefined
+
+  const names = machinesText(full.map(nameOf).sort())
   return {
     tone: 'warning',
-    title: `${full.length === 1 ? 'The disk' : 'The disks'} of ${machinesText(full.map(nameOf).sort())} ${full.length === 1 ? 'is' : 'are'} almost full`,
+    title: full.length === 1 ? `The disk of ${names} is almost full` : `The disks of ${names} are almost full`,
     detail: 'Remove what you no longer need, and then see `pinset ipfs gc --help`. Or use a larger disk.',
   }
 }
@@ -224,12 +242,15 @@ interface Held extends PeerOnNode {
   readonly totalBytes: number | undefined
 }
 
-function heldPins({ members }: ClusterStatus, peers: Known['peers']): HeldPins {
+function countHeldPins({ members }: ClusterStatus, peers: Known['peers']): HeldPins {
   const known = members.flatMap((member) => {
-    const { pins: counts = null, ipfs } = (member.reachable && peers.get(member.peerId)) || {}
-    const machine = { peerId: member.peerId, ipfsPeerId: ipfs?.id, name: nameOf(member) }
-    return counts === null ? [] : { machine, counts, ...countProgress(counts) }
+    const info = member.reachable ? peers.get(member.peerId) : undefined
+    if (info === undefined || info.pins === null) return []
+
+    const machine = { peerId: member.peerId, ipfsPeerId: info.ipfs?.id, name: nameOf(member) }
+    return { machine, counts: info.pins, ...countProgress(info.pins) }
   })
+
   // A machine that is behind does not know the newest pins.
   const count = Math.max(0, ...known.map(({ all }) => all))
   return {
@@ -245,7 +266,7 @@ function heldPins({ members }: ClusterStatus, peers: Known['peers']): HeldPins {
   }
 }
 
-function missingMachines(
+function describeMissingMachines(
   { members, quorum }: ClusterStatus,
   off: readonly MemberStatus[],
   { count, isSpread, machines }: HeldPins,
@@ -254,6 +275,7 @@ function missingMachines(
   const names = machinesText(off.map(nameOf))
   const isOne = off.length === 1
   const sinceMs = isOne ? (off[0]?.respondedAtMs ?? null) : null
+
   const isKnown = count > 0 && machines.length === members.length - off.length
   const isComplete = isKnown && !isSpread && machines.every(({ missing }) => missing === 0)
   const withoutCopy = copies?.withoutCopy ?? 0
@@ -261,6 +283,7 @@ function missingMachines(
     withoutCopy === 0
       ? 'The others go on.'
       : `The other machines have no complete copy of ${countText(withoutCopy, 'pin')}.`
+
   return {
     tone: 'warning',
     title:
@@ -280,13 +303,19 @@ function missingMachines(
 }
 
 /** The case that some pins are not everywhere where they should be. */
-function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, copies: CopyCounts): Summary | null {
+function describeIncompletePins(
+  members: readonly MemberStatus[],
+  { machines }: HeldPins,
+  copies: CopyCounts,
+): Summary | undefined {
   const waiting = machines.filter(({ missing }) => missing > 0)
-  if (waiting.length === 0) return null
+  if (waiting.length === 0) return undefined
+
   const bytes = waiting.reduce((sum, each) => sum + each.bytes, 0)
   // Different machines may lack different pins. `copies` knows that, but stops counting at a limit.
   const count = Math.max(copies.unfinished, ...waiting.map(({ missing }) => missing))
   const pins = countText(count, 'pin')
+
   // The machines search for a long time, fail and search again. For a person, this is one state.
   if (bytes === 0 && copies.withoutCopy > 0 && copies.lacksRoom !== true) {
     const isOne = copies.withoutCopy === 1
@@ -300,6 +329,7 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
       isAboutPins: true,
     }
   }
+
   const failing = machines.filter(({ failed }) => failed > 0)
   if (failing.length > 0) {
     const failed = Math.max(copies.failed, ...failing.map((each) => each.failed))
@@ -311,6 +341,7 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
       isAboutPins: true,
     }
   }
+
   const target = waiting.length === members.length ? 'all machines' : machinesText(waiting.map(({ name }) => name))
   const totalBytes = waiting.reduce((sum, each) => sum + (each.totalBytes ?? Number.NaN), 0)
   const arrived = Number.isNaN(totalBytes) ? bytesText(bytes) : `${bytesText(bytes)} of ${bytesText(totalBytes)}`
@@ -322,18 +353,24 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
   }
 }
 
-function sharedNode({ machines }: HeldPins): Summary | null {
+function describeSharedNode({ machines }: HeldPins): Summary | undefined {
   const [sharing] = findSharedNodes(machines)
-  if (sharing === undefined) return null
+  if (sharing === undefined) return undefined
+
   const detail = 'So they keep only one copy together. Give each of them an IPFS node on its own disk.'
   return { tone: 'warning', title: sharedNodeText(sharing), detail }
 }
 
 /** The case that all other machines are away. */
-function onlyMachine(members: readonly MemberStatus[], { count }: HeldPins, copies: Known['copies']): Summary | null {
+function describeOnlyMachine(
+  members: readonly MemberStatus[],
+  { count }: HeldPins,
+  copies: Known['copies'],
+): Summary | undefined {
   const [here, ...others] = members.filter(({ reachable }) => reachable).map(nameOf)
   const away = silentNames(members)
-  if (others.length > 0 || away.length === 0 || count === 0) return null
+  if (others.length > 0 || away.length === 0 || count === 0) return undefined
+
   const absence = `${machinesText(away)} ${away.length === 1 ? 'is' : 'are'} away`
   const { onOneDisk } = copies ?? {}
   if (onOneDisk === undefined || onOneDisk === 0) {
@@ -341,6 +378,7 @@ function onlyMachine(members: readonly MemberStatus[], { count }: HeldPins, copi
       onOneDisk === 0 ? 'Each pin was last seen there too.' : 'Open a pin to see whether it was last seen there.'
     return good('Everything is on this machine', `${countText(count, 'pin')}. ${absence}. ${rest}`)
   }
+
   return {
     tone: 'warning',
     title: `${countText(onOneDisk, 'pin is', 'pins are')} only on ${here}`,
@@ -350,7 +388,7 @@ function onlyMachine(members: readonly MemberStatus[], { count }: HeldPins, copi
 
 const INVITE = 'To survive a broken disk, add two more machines: `pinset invite`'
 
-function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary {
+function describeCompletePins(status: ClusterStatus, { count, isSpread }: HeldPins): Summary {
   const { members, quorum } = status
   const relayed = relayWarning(status)
   const machines = members.length
@@ -359,11 +397,14 @@ function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary
     const title = machines === 1 ? 'This machine is ready' : `${all} are ready`
     return good(title, machines === 1 ? INVITE : `New files and folders are kept on ${homeText(status)}.${relayed}`)
   }
+
   const pins = countText(count, 'pin', 'pins, counting all versions')
   if (machines === 1) return good('Everything is on this machine', `${pins}. ${INVITE}`)
+
   // Some pins may have only one copy.
   const spread = `${pins}. Some are not on all machines. Open a pin to see where it is.${relayed}`
   if (isSpread) return good('Everything has all of its copies', spread)
+
   const remedy =
     relayed ||
     (machines === 2
@@ -387,8 +428,9 @@ function relayWarning({ members, quorum, connections = [] }: ClusterStatus): str
 }
 
 /** What the other machines can do without this one, by the last known status. */
-export function othersText(status: ClusterStatus | null): string {
-  if (status === null || status.members.length < 2) return ''
+export function othersText(status: ClusterStatus | undefined): string {
+  if (status === undefined || status.members.length < 2) return ''
+
   const { members, peerId, quorum } = status
   const voters = members.filter((each) => each.peerId !== peerId && isWorking(each) && each.suffrage === 'voter')
   return voters.length >= quorum.size

@@ -5,7 +5,6 @@ import {
   messageOf,
   NoLeaderError,
   SecretFilesError,
-  type Pin,
   type ListedRequest,
 } from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
@@ -62,7 +61,8 @@ export function homeText({ members, replication }: Pick<ClusterStatus, 'members'
   return countText(replication.max === -1 ? all : Math.min(all, replication.max), 'machine')
 }
 
-export function titleOf({ name, cid }: { readonly name: string; readonly cid: Pin['cid'] | string }): string {
+/** The name of a pin, or else its short CID. */
+export function titleOf({ name, cid }: Pick<ListedRequest, 'name' | 'cid'>): string {
   return name === '' ? shortId(cid.toString()) : readable(name)
 }
 

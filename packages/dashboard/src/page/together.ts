@@ -14,6 +14,7 @@ export function together(delayMs: number, task: (signal: AbortSignal) => Promise
     isPlanned = false
     await task(AbortSignal.timeout(MAX_TASK_MS)).catch(() => {})
   }
+
   return () => {
     if (isPlanned) return
     isPlanned = true
@@ -25,6 +26,8 @@ export function together(delayMs: number, task: (signal: AbortSignal) => Promise
 
 /** Runs the task at this interval while the person can see the page, until the signal is aborted. */
 export function repeat(everyMs: number, task: () => void, signal: AbortSignal): void {
-  const timer = setInterval(() => document.hidden || task(), everyMs)
+  const timer = setInterval(() => {
+    if (!document.hidden) task()
+  }, everyMs)
   signal.addEventListener('abort', () => clearInterval(timer))
 }

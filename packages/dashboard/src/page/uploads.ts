@@ -11,13 +11,7 @@ export interface Upload {
   readonly id: number
   readonly chosen: Chosen
   readonly totalBytes: number
-  readonly sentBytes: number
-  /** `storing`: everything was sent, and the peer writes it to its disk. */
-  readonly state: 'waiting' | 'sending' | 'storing' | 'failed'
-  /** Why it has failed. */
-  readonly error: string
-  /** It has failed because of its name, so the person can choose another name. */
-  readonly obstacle?: Obstacle['kind'] | undefined
+  readonly state: UploadState
   /** The person wants it as the next version of its name. */
   readonly isConfirmed: boolean
   /** The browser cannot read these. */
@@ -25,7 +19,15 @@ export interface Upload {
   readonly controller: AbortController
 }
 
-interface Obstacle {
+type UploadState =
+  | { readonly kind: 'waiting' }
+  | { readonly kind: 'sending'; readonly sentBytes: number }
+  /** Everything was sent, and the peer writes it to its disk. */
+  | { readonly kind: 'storing' }
+  | { readonly kind: 'failed'; readonly reason: string; readonly obstacle: Obstacle['kind'] | undefined }
+
+/** A failure because of the name. The person can choose another name. */
+export interface Obstacle {
   readonly kind: 'public' | 'source' | 'secrets'
   readonly text: string
 }
@@ -42,7 +44,7 @@ export class Uploads {
   }
 
   get isBusy(): boolean {
-    return this.all.value.some(({ state }) => state !== 'failed')
+    return this.all.value.some(({ state }) => state.kind !== 'failed')
   }
 
   add(all: readonly Chosen[], { isConfirmed = false } = {}): void {
@@ -50,13 +52,12 @@ export class Uploads {
       id: this.#lastId + 1 + at,
       chosen,
       totalBytes: chosen.files.reduce((sum, { file }) => sum + (file instanceof File ? file.size : 0), 0),
-      sentBytes: 0,
-      state: 'waiting',
-      error: '',
+      state: { kind: 'waiting' },
       isConfirmed,
       missing: new Set(chosen.files.filter(({ file }) => file === 'unreadable')),
       controller: new AbortController(),
     }))
+
     this.#lastId += added.length
     this.all.value = [...this.all.value, ...added]
     void this.#run()
@@ -81,16 +82,18 @@ export class Uploads {
   async #run(): Promise<void> {
     if (this.#isRunning) return
     this.#isRunning = true
-    const findNext = (): Upload | undefined => this.all.value.find(({ state }) => state === 'waiting')
+
+    const findNext = (): Upload | undefined => this.all.value.find(({ state }) => state.kind === 'waiting')
     for (let next = findNext(); next !== undefined; next = findNext()) await this.#attempt(next)
     this.#isRunning = false
   }
 
   async #attempt(upload: Upload): Promise<void> {
     const { id, chosen, missing, controller } = upload
-    const fail = (error: string, obstacle?: Obstacle['kind']): void =>
-      this.#change(id, { state: 'failed', error, obstacle })
+    const fail = (reason: string, obstacle?: Obstacle['kind']): void =>
+      this.#setState(id, { kind: 'failed', reason, obstacle })
     if (missing.size === chosen.files.length) return fail(missingText(missing))
+
     const files = chosen.files.filter((file) => !missing.has(file))
     try {
       const obstacle = upload.isConfirmed ? undefined : await findObstacle(chosen.name, controller.signal)
@@ -100,6 +103,7 @@ export class Uploads {
       if (missing.size > 0) {
         return fail(missingText(missing, `Everything else is in a partial version of “${chosen.name}”. `))
       }
+
       this.remove(upload)
       this.#onAdded(chosen.name, root)
     } catch (error) {
@@ -112,25 +116,25 @@ export class Uploads {
       const unreadable = await unreadableOf(files)
       if (controller.signal.aborted) return
       if (unreadable.length === 0) return fail(reasonOf(error))
+
       for (const file of unreadable) missing.add(file)
-      this.#change(id, { state: 'waiting' })
+      this.#setState(id, { kind: 'waiting' })
     }
   }
 
   async #send(upload: Upload, files: readonly ChosenFile[]): Promise<AddedRoot> {
     const { id, chosen, totalBytes, missing, controller } = upload
-    this.#change(id, { state: 'sending' })
+    this.#setState(id, { kind: 'sending', sentBytes: 0 })
     const onProgress = (sentBytes: number): void =>
-      this.#change(id, {
-        sentBytes: Math.min(sentBytes, totalBytes),
-        state: sentBytes < totalBytes ? 'sending' : 'storing',
-      })
+      this.#setState(id, sentBytes < totalBytes ? { kind: 'sending', sentBytes } : { kind: 'storing' })
     const uploader = createClient({ url: client.url, fetch: fetchWithProgress(onProgress) })
+
     const entries = files.map(({ path, file }) =>
       file instanceof File ? { path, content: file, attributes: { mtimeMs: file.lastModified } } : { path },
     )
     const { signal } = controller
     const options = { pin: { name: chosen.name, isPartial: missing.size > 0 }, preserveMtime: true, signal }
+
     let root: AddedRoot | undefined
     for await (const entry of uploader.add(entries, options)) {
       if (entry.requestId !== undefined) root = entry
@@ -139,8 +143,8 @@ export class Uploads {
     return root
   }
 
-  #change(id: number, change: Partial<Upload>): void {
-    this.all.value = this.all.value.map((upload) => (upload.id === id ? { ...upload, ...change } : upload))
+  #setState(id: number, state: UploadState): void {
+    this.all.value = this.all.value.map((upload) => (upload.id === id ? { ...upload, state } : upload))
   }
 }
 
@@ -166,8 +170,12 @@ async function unreadableOf(files: readonly ChosenFile[]): Promise<readonly Chos
   const found = []
   for (const each of files) {
     if (!(each.file instanceof File)) continue
-    const read = each.file.slice(0, 1).arrayBuffer()
-    if (!(await read.then(Boolean, () => false))) found.push(each)
+
+    try {
+      await each.file.slice(0, 1).arrayBuffer()
+    } catch {
+      found.push(each)
+    }
   }
   return found
 }
@@ -187,6 +195,7 @@ function fetchWithProgress(onProgress: (sentBytes: number) => void): Fetch {
       for (const [name, value] of Object.entries({ ...headers, ...session.authorization() })) {
         request.setRequestHeader(name, value)
       }
+
       request.upload.addEventListener('progress', ({ loaded }) => onProgress(loaded))
       request.addEventListener('error', () => reject(new TypeError('the connection was lost')))
       request.addEventListener('abort', () => reject(new DOMException('the upload was cancelled', 'AbortError')))
@@ -197,6 +206,7 @@ function fetchWithProgress(onProgress: (sentBytes: number) => void): Fetch {
         const init = { status, statusText, headers: error === null ? {} : { 'x-pinset-error': error } }
         resolve(new Response(status === 204 ? null : responseText, init))
       })
+
       signal?.addEventListener('abort', () => request.abort())
       request.send(body as Blob)
     })

@@ -42,7 +42,7 @@ export function pageUrlOf(content: Content): string {
  * `localhost` has such origins. Undefined: the page has another address, or needs a token.
  */
 export function siteUrlOf(content: Content): string | undefined {
-  if (session.token.value !== null && !session.isTokenOptional.value) return undefined
+  if (session.token.value !== undefined && !session.isTokenOptional.value) return undefined
 
   const url = new URL(`${client.url}/ipfs/${content.pin.cid.toString()}`)
   if (content.path !== '' || !url.pathname.startsWith('/ipfs/') || url.protocol !== 'http:') return undefined
@@ -62,7 +62,7 @@ export function downloadUrlOf({ pin, path, name }: Content, format?: Archive): s
 /** A person without credentials is on the machine of the peer, and needs no signature. */
 function signed({ pin, path, name }: Content): string {
   const token = session.token.value
-  if (token === null) return `${client.url}/ipfs/${pin.cid.toString()}${encodePath(path)}`
+  if (token === undefined) return `${client.url}/ipfs/${pin.cid.toString()}${encodePath(path)}`
 
   const signedUrl = { requestId: pin.id, path, expireAtMs: endOfTomorrow(), epoch: epoch.value }
   return `${client.url}${signedPath(token, signedUrl, name)}`

@@ -35,8 +35,8 @@ interface PagerProps {
   /** The position of the first row, from 0. */
   readonly first: number
   readonly count: number
-  /** Null: not known. */
-  readonly total: number | null
+  /** Undefined: not known. */
+  readonly total: number | undefined
   readonly hasNext?: boolean
   readonly onTurn: (step: 1 | -1) => void
 }
@@ -48,17 +48,19 @@ interface PagerProps {
 export function Pager(props: PagerProps): JSX.Element | null {
   const { label, first, count, total, hasNext = first + count < (total ?? 0), onTurn } = props
   if (first === 0 && !hasNext) return null
+
   const turn = ({ target }: MouseEvent, step: 1 | -1): void => {
     onTurn(step)
     const list = (target as Element).closest('nav')?.previousElementSibling
     if (list && list.getBoundingClientRect().top < 0) list.scrollIntoView()
   }
+
   // A disabled button would lose the focus.
   return (
     <nav class="pager row small" aria-label={`Pages of ${label}`}>
       <span class="soft grow" aria-live="polite">
         {numberText(first + 1)}–{numberText(first + count)}
-        {total === null ? ', sorted by name' : ` of ${numberText(total)}`}
+        {total === undefined ? ', sorted by name' : ` of ${numberText(total)}`}
       </span>
       <Button
         label="Previous"

@@ -22,27 +22,29 @@ import { Removed } from './removed.tsx'
 const REFRESH_MS = 10_000
 
 export function Files(): JSX.Element {
-  const last = useRef<Place | null>(null)
+  const last = useRef<Place | undefined>(undefined)
   const refresh = (): void => (pins.filter.value.kind === 'incomplete' ? pins.refresh() : pins.refreshDomains())
   useTask((signal) => repeat(REFRESH_MS, refresh, signal))
 
   if (view.value === 'removed') return <Removed />
-  if (place.value === null) return <Names closed={last.current} />
+  if (place.value === undefined) return <Names closed={last.current} />
+
   last.current = place.value
   const { name, owner, cid } = last.current
-  return <NamePage key={name === '' ? cid : `${owner}/${name}`} place={place.value} />
+  return <NamePage key={name === undefined ? cid?.toString() : `${owner}/${name}`} place={place.value} />
 }
 
 /** @param closed - the name that was open before. Its row gets the focus. */
-function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
+function Names({ closed }: { readonly closed: Place | undefined }): JSX.Element {
   useEffect(() => pins.show(), [])
   const page = pins.page.value
   useLayoutEffect(() => {
-    const hash = closed && placeToHash({ ...closed, version: 0, path: '', file: '' })
+    const hash = closed && placeToHash({ name: closed.name, owner: closed.owner, cid: closed.cid })
     for (const link of document.querySelectorAll<HTMLAnchorElement>('.row-link')) {
       if (link.hash === hash) link.focus()
     }
-  }, [page === null])
+  }, [page === undefined])
+
   const names = page?.rows.filter(({ id, versions }) => versions > 1 || !removals.has(id)) ?? []
   const isEmpty = page?.filter.kind === 'everything' && page.number === 0 && names.length === 0
   const wasEmpty = useRef(false)
@@ -56,10 +58,10 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
       <Alert text={pins.error.value}>
         <Button label="Try again" look="link" onClick={() => pins.refresh()} />
       </Alert>
-      {page === null && pins.error.value === '' && <p class="soft late">Reading the list…</p>}
-      {page !== null && names.length === 0 && <NothingFound filter={page.filter} />}
-      {page !== null && names.length > 0 && <NameTable rows={names} isByCid={page.isByCid} />}
-      {page !== null && (
+      {page === undefined && pins.error.value === undefined && <p class="soft late">Reading the list…</p>}
+      {page !== undefined && names.length === 0 && <NothingFound filter={page.filter} />}
+      {page !== undefined && names.length > 0 && <NameTable rows={names} isByCid={page.isByCid} />}
+      {page !== undefined && (
         <Pager
           label="pins"
           first={page.number * PAGE_ROWS}
@@ -91,7 +93,7 @@ function Nothing(): JSX.Element {
       <h2>{mayAdd ? 'Add the first file or folder' : 'Nothing is pinned yet'}</h2>
       {!mayAdd && <p class="soft">You can look at everything here, but not add files.</p>}
       {mayAdd && <p class="for-mouse soft">You can also drop it anywhere on this page.</p>}
-      {mayAdd && status !== null && status.members.length > 1 && (
+      {mayAdd && status !== undefined && status.members.length > 1 && (
         <p class="soft">It is kept on {homeText(status)}, so you still have it if a disk breaks.</p>
       )}
       {mayAdd && <AddButtons />}
@@ -102,5 +104,5 @@ function Nothing(): JSX.Element {
 function NothingFound({ filter }: { readonly filter: Filter }): JSX.Element | null {
   if (filter.kind === 'everything') return null
   if (filter.kind === 'incomplete') return <p class="soft">Every pin is complete.</p>
-  return ipfsAddressIn(filter.text) === null ? <p class="soft">No pin has “{filter.text}” in its name.</p> : null
+  return ipfsAddressIn(filter.text) === undefined ? <p class="soft">No pin has “{filter.text}” in its name.</p> : null
 }

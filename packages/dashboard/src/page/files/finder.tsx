@@ -23,12 +23,15 @@ export function Finder({ isFirst }: { readonly isFirst: boolean }): JSX.Element 
   useEffect(() => {
     const filter = pins.filter.value
     if (wanted === (filter.kind === 'text' ? filter.text : '')) return
+
     const next: Filter = wanted === '' ? { kind: 'everything' } : { kind: 'text', text: wanted }
     const timer = setTimeout(() => pins.find(next), TYPING_MS)
     return () => clearTimeout(timer)
   }, [wanted])
   if (isFirst && !mayPin) return null
-  const label = isFirst ? 'Or paste a CID to pin it' : mayPin ? 'Find by name, or paste a CID' : 'Find by name or CID'
+
+  const findLabel = mayPin ? 'Find by name, or paste a CID' : 'Find by name or CID'
+  const label = isFirst ? 'Or paste a CID to pin it' : findLabel
   return (
     <div>
       <div class="row wraps">
@@ -53,7 +56,7 @@ function usePastedText(): [string, (text: string) => void] {
     const paste = ({ clipboardData, target }: ClipboardEvent): void => {
       if (clipboardData === null || target instanceof HTMLInputElement) return
       if (clipboardData.files.length > 0 && session.may('add')) uploads.add(chosenFromInput(clipboardData.files))
-      else if (ipfsAddressIn(clipboardData.getData('text')) !== null) setText(clipboardData.getData('text'))
+      else if (ipfsAddressIn(clipboardData.getData('text')) !== undefined) setText(clipboardData.getData('text'))
     }
     addEventListener('paste', paste, { signal })
   })
@@ -65,8 +68,9 @@ function PinAddress({ text, onDone }: { readonly text: string; readonly onDone: 
   const [name, setName] = useState('')
   const page = pins.page.value
   const isNew = page?.filter.kind === 'text' && ipfsAddressIn(page.filter.text) === address && page.rows.length === 0
-  if (address === null || !isNew) return null
+  if (address === undefined || !isNew) return null
   if (!session.may('add')) return <p class="soft">{shortId(address)} is not pinned.</p>
+
   const status = cluster.status.value
   const pin = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault()
@@ -75,6 +79,7 @@ function PinAddress({ text, onDone }: { readonly text: string; readonly onDone: 
     const options = { name: name.trim(), ...(gateway !== undefined && { origins: [gateway] }) }
     if (await notices.report(client.pin(address, options), message)) onDone()
   }
+
   return (
     <form id="pin-address" class="pin-address note row wraps" onSubmit={(event) => void pin(event)}>
       <p>
@@ -88,7 +93,7 @@ function PinAddress({ text, onDone }: { readonly text: string; readonly onDone: 
         onInput={(event) => setName(event.currentTarget.value)}
       />
       <button type="submit" class="button primary">
-        Pin it{status !== null && ` on ${homeText(status)}`}
+        Pin it{status !== undefined && ` on ${homeText(status)}`}
       </button>
     </form>
   )

@@ -9,7 +9,7 @@ import { DialogButton } from '../parts/dialog.tsx'
 import { useTask } from '../parts/hooks.ts'
 import { StateMark } from '../parts/icons.tsx'
 import type { NamePage } from '../state/pin-list.ts'
-import { placeOf, placeToHash } from '../state/place.ts'
+import { rowToHash } from '../state/place.ts'
 import { titleOf } from '../text.ts'
 import { ChangeCopies } from './changes/change-copies.tsx'
 import { MakePrivate } from './changes/make-private.tsx'
@@ -56,8 +56,8 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     title: 'Last check',
     class: 'not-on-phone',
-    isNeeded: ({ copies }) => copies.checkedMs !== null,
-    cell: ({ copies: { checkedMs } }) => checkedMs !== null && <Time ms={checkedMs} />,
+    isNeeded: ({ copies }) => copies.checkedMs !== undefined,
+    cell: ({ copies: { checkedMs } }) => checkedMs !== undefined && <Time ms={checkedMs} />,
   },
   {
     title: 'Added',
@@ -72,9 +72,10 @@ const OWNER: Column<Row> = { title: 'Owner', class: '', cell: ({ owner }) => own
 export function NameTable({ rows: names, isByCid }: Pick<NamePage, 'rows' | 'isByCid'>): JSX.Element {
   const cids = names.map(({ cid }) => cid.toString())
   useTask((signal) => statuses.show(cids, signal), [cids.join()])
+
   const rows = names.map((name): Row => {
     const info = statuses.all.value.get(name.cid.toString())
-    const key = placeToHash(placeOf(name, !isByCid))
+    const key = rowToHash(name, isByCid)
     const copies = copiesOf(cluster.members.value, name, info)
     return { ...name, key, bytes: name.bytes ?? info?.bytes ?? null, copies }
   })

@@ -24,7 +24,8 @@ export function Page(): JSX.Element {
   const status = cluster.status.value
   const isOverview = view.value === 'list'
   const hasOwnHeading = view.value === 'name' || view.value === 'removed'
-  const hold = status === null ? undefined : findHold(status)
+  const hold = status === undefined ? undefined : findHold(status)
+
   return (
     <>
       <header class="top row spread">
@@ -35,13 +36,13 @@ export function Page(): JSX.Element {
         <Connection />
       </header>
       <main class={cluster.contact.value === 'lost' ? 'is-old' : ''}>
-        {(!hasOwnHeading || status === null || cluster.contact.value !== 'live') && <Headline />}
+        {(!hasOwnHeading || status === undefined || cluster.contact.value !== 'live') && <Headline />}
         {!isOverview && hold !== undefined && <Problems problems={[hold]} />}
-        {view.value === 'machines' && status !== null && <Machines status={status} />}
+        {view.value === 'machines' && status !== undefined && <Machines status={status} />}
         {view.value === 'users' && <Users />}
-        {isOverview && status !== null && <MachineBar status={status} />}
+        {isOverview && status !== undefined && <MachineBar status={status} />}
         {isOverview && <Problems problems={status?.problems ?? []} />}
-        {(isOverview || hasOwnHeading) && status !== null && <Files />}
+        {(isOverview || hasOwnHeading) && status !== undefined && <Files />}
       </main>
       <DropArea />
       <Dialog />
@@ -60,13 +61,14 @@ function isPortInDoubt(): boolean {
 function Connection(): JSX.Element {
   const here = cluster.here.value
   const isConnected = here !== undefined && cluster.contact.value === 'live'
-  const maySignIn = isConnected && session.token.value === null && !session.isLocked.value
+  const maySignIn = isConnected && session.token.value === undefined && !session.isLocked.value
   const signOut = (): void => {
     if (uploads.isBusy && !confirm('Sign out, and cancel the uploads?')) return
 
     notices.close()
     session.signOut()
   }
+
   return (
     <p class="connection row soft small">
       {here !== undefined && <span class="cut">Connected to {nameOf(here)}</span>}
@@ -87,7 +89,7 @@ function Connection(): JSX.Element {
         </span>
       )}
       {maySignIn && <Button label="Sign in" look="plain" onClick={() => session.askForToken()} />}
-      {session.token.value !== null && (
+      {session.token.value !== undefined && (
         <Button label={`Sign out ${session.user.value.name}`} look="plain" onClick={signOut} />
       )}
     </p>
@@ -101,10 +103,12 @@ function Headline(): JSX.Element {
   useEffect(() => {
     document.title = `${summary.title} – Pinset`
   }, [summary.title])
+
   const showWhich = (): void => {
     showFiles()
     pins.find({ kind: 'incomplete', onlyWithoutCopy: summary.tone === 'problem' })
   }
+
   return (
     <section class={`headline tone-${summary.tone}`} aria-live="polite">
       <StateMark mark={TONE_MARKS[summary.tone]} size={34} />
@@ -140,7 +144,7 @@ function summarize(): Summary {
       detail: `This page needs it to show the cluster. Start it again with \`pinset up\`, and the page continues by itself.${othersText(status)}`,
     }
   }
-  if (status === null) return CONNECTING
+  if (status === undefined) return CONNECTING
   return summaryOf({ status, peers: cluster.peers.value, copies: cluster.copies.value })
 }
 
@@ -153,9 +157,11 @@ function DropArea(): JSX.Element | null {
       if (session.may('add')) setIsOver(true)
       else event.dataTransfer.dropEffect = 'none'
     }
+
     const leave = (event: DragEvent): void => {
       if (event.relatedTarget === null) setIsOver(false)
     }
+
     const drop = (event: DragEvent): void => {
       event.preventDefault()
       setIsOver(false)
@@ -163,10 +169,12 @@ function DropArea(): JSX.Element | null {
       if (event.dataTransfer.types.includes('Files')) showFiles()
       void chosenFromDrop(event.dataTransfer).then((chosen) => uploads.add(chosen))
     }
+
     addEventListener('dragover', over, { signal })
     addEventListener('dragleave', leave, { signal })
     addEventListener('drop', drop, { signal })
   })
+
   const status = cluster.status.value
-  return isOver ? <div class="drop-area">Drop to keep it{status !== null && ` on ${homeText(status)}`}</div> : null
+  return isOver ? <div class="drop-area">Drop to keep it{status !== undefined && ` on ${homeText(status)}`}</div> : null
 }

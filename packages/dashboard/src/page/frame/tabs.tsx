@@ -29,9 +29,10 @@ export function Tabs(): JSX.Element {
 /** The page of a name shows nothing else about the machines. */
 function FailedCount(): JSX.Element | null {
   const status = cluster.status.value
-  const conditions = status === null ? [] : conditionsOf({ status, peers: cluster.peers.value })
+  const conditions = status === undefined ? [] : conditionsOf({ status, peers: cluster.peers.value })
   const failed = conditions.filter(({ level }) => level === 'failed').length
   if (failed === 0) return null
+
   return (
     <span class="tag failed-count">
       {' '}

@@ -14,8 +14,8 @@ export interface Condition {
   readonly level: (typeof LEVELS)[number]
   readonly mark: Mark
   readonly text: string
-  /** What to do, with commands between backquotes. Empty: nothing. */
-  readonly advice: string
+  /** What to do, with commands between backquotes. */
+  readonly advice?: string
 }
 
 type State = Omit<Condition, 'member'>
@@ -24,7 +24,10 @@ type Machines = Pick<Known, 'status' | 'peers'>
 /** The conditions of all members: the most urgent first, and then by name. */
 export function conditionsOf(known: Machines): Condition[] {
   return byName(known.status.members)
-    .map((member) => ({ member, ...(member.reachable ? running(member, known) : silent(member, known)) }))
+    .map((member) => ({
+      member,
+      ...(member.reachable ? describeRunning(member, known) : describeSilent(member, known)),
+    }))
     .sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
 }
 
@@ -32,40 +35,44 @@ export function needsAttention({ level }: Condition): boolean {
   return level === 'failed' || level === 'warning'
 }
 
-function silent(member: MemberStatus, { status: { quorum } }: Machines): State {
+function describeSilent(member: MemberStatus, { status: { quorum } }: Machines): State {
   const since = member.respondedAtMs === null ? '' : ` since ${timeText(member.respondedAtMs)}`
-  if (isSpare(member)) return { level: 'away', mark: 'off', text: `Away${since}`, advice: '' }
+  if (isSpare(member)) return { level: 'away', mark: 'off', text: `Away${since}` }
+
   const mayRemove = quorum.reachable >= quorum.size && !member.mayBeAway
   const removal = mayRemove ? ' If it is gone for good, an administrator can remove it here.' : ''
   return failed(`No answer${since}`, `Check its power and its network, and run \`pinset up\` there.${removal}`)
 }
 
-function running(member: MemberStatus, { status, peers }: Machines): State {
+function describeRunning(member: MemberStatus, { status, peers }: Machines): State {
   const info = peers.get(member.peerId)
   const { obstacle } = member
-  if (obstacle?.kind === 'behind') return catchingUp(member, status)
+  if (obstacle?.kind === 'behind') return describeLag(member, status)
   if (obstacle !== undefined) return failed('Stuck', `${obstacleText(member, obstacle)}.`)
-  if (member.suffrage === 'learner' && member.wanted === 'voter') return catchingUp(member, status)
+  if (member.suffrage === 'learner' && member.wanted === 'voter') return describeLag(member, status)
+
   if (info === undefined) return fine('unknown', 'Running')
   if (info.pins === null) return fine('arriving', 'Starting')
   if (info.ipfs === null) return failed('Its IPFS node does not answer', sentence(info.ipfsError))
+
   const damage = damageText(info.pins)
   if (damage !== '') return failed(damage, 'It repairs them from other machines. Check its disk.')
   if (isAlmostFull(info.storage)) {
     return warning('Disk almost full', 'Remove what you no longer need, and then see `pinset ipfs gc --help`.')
   }
-  return holding(info.pins)
+  return describePins(info.pins)
 }
 
-function catchingUp({ matchIndex, appliedIndex }: MemberStatus, { commitIndex }: Known['status']): State {
+function describeLag({ matchIndex, appliedIndex }: MemberStatus, { commitIndex }: Known['status']): State {
   const lag = commitIndex - (matchIndex ?? appliedIndex ?? commitIndex)
   return fine('arriving', lag > 0 ? `Catching up, ${countText(lag, 'change')} behind` : 'Catching up')
 }
 
-function holding(pins: PinCounts): State {
+function describePins(pins: PinCounts): State {
   const { all, done, failed: missing } = countProgress(pins)
   const { remote = 0 } = pins.byStatus
   const wanted = all - remote
+
   if (missing > 0) return warning(`${countText(missing, 'pin')} missing`, '`pinset status` shows the reason.')
   if (done < all) return fine('arriving', `${numberText(done - remote)} of ${countText(wanted, 'pin')}`)
   if (wanted === 0) return fine('done', 'Ready')
@@ -75,4 +82,4 @@ function holding(pins: PinCounts): State {
 
 const failed = (text: string, advice: string): State => ({ level: 'failed', mark: 'failed', text, advice })
 const warning = (text: string, advice: string): State => ({ level: 'warning', mark: 'failed', text, advice })
-const fine = (mark: Mark, text: string): State => ({ level: 'running', mark, text, advice: '' })
+const fine = (mark: Mark, text: string): State => ({ level: 'running', mark, text })

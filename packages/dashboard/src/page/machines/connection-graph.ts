@@ -21,6 +21,7 @@ export function edgesOf({ members, connections = [], ipfsDisconnections = [] }: 
       .filter((member) => members.length > MAX_MACHINES_WITH_ALL_CONNECTIONS || isSpare(member))
       .map(({ peerId }) => peerId),
   )
+
   const shown = connections.filter(({ peerIds }) => !peerIds.some((peerId) => leftOut.has(peerId)))
   return [
     ...(['direct', 'relayed', 'down'] as const).flatMap((kind) =>
@@ -37,6 +38,7 @@ export function edgesOf({ members, connections = [], ipfsDisconnections = [] }: 
 export function connectionProblems(status: ClusterStatus): string[] {
   const running = new Set(status.members.filter(({ reachable }) => reachable).map(({ peerId }) => peerId))
   const edges = edgesOf(status).filter(({ peerIds }) => peerIds.every((peerId) => running.has(peerId)))
+
   const text = (kind: Edge['kind'], noun: string, state: string): string[] => {
     const count = edges.filter((edge) => edge.kind === kind).length
     return count === 0 ? [] : [`${countText(count, noun)} ${count === 1 ? 'is' : 'are'} ${state}`]

@@ -63,7 +63,8 @@ function nodeKindOf({ member, level }: Condition, { leader }: ClusterStatus): No
 
 function Graph({ status, conditions }: Props): JSX.Element {
   const kinds = new Map(conditions.map((condition) => [condition.member.peerId, nodeKindOf(condition, status)]))
-  const [pointedAt, setPointedAt] = useState<PeerId | null>(null)
+  const [pointedAt, setPointedAt] = useState<PeerId>()
+
   const members = byName(status.members)
   const count = members.length
   const isCrowded = count > MAX_LEVEL_NAMES
@@ -73,12 +74,14 @@ function Graph({ status, conditions }: Props): JSX.Element {
   const longestName = Math.min(MAX_NAME_CHARACTERS, Math.max(...members.map((member) => nameOf(member).length)))
   const nameWidth = nodeRadius + 14 + 0.66 * fontSize * longestName
   const halfWidth = Math.max(MIN_HALF_WIDTH, radius + nameWidth)
+
   // Two machines are side by side. Otherwise the first one is at the top.
   const angleOf = (at: number): number => (at / count) * 2 * Math.PI - (count === 2 ? Math.PI : Math.PI / 2)
   const points = new Map(members.map(({ peerId }, at) => [peerId, polar(angleOf(at), radius)]))
   const heights = [...points.values()].map(({ y }) => y)
   const margin = isCrowded ? nameWidth : 50
   const top = Math.min(...heights) - margin
+
   return (
     <svg
       class="graph card"
@@ -92,7 +95,8 @@ function Graph({ status, conditions }: Props): JSX.Element {
       {edgesOf(status).map((edge) => {
         const [from, to] = edge.peerIds.map((peerId) => points.get(peerId))
         if (from === undefined || to === undefined) return null
-        if (pointedAt !== null && !edge.peerIds.includes(pointedAt)) return null
+        if (pointedAt !== undefined && !edge.peerIds.includes(pointedAt)) return null
+
         const relay = edge.relay === undefined ? undefined : points.get(edge.relay)
         const line = { kind: edge.kind, from, to, control: controlOf(edge.kind, from, to, relay) }
         return <Line key={`${edge.kind} ${edge.peerIds.join()}`} {...line} />
@@ -104,7 +108,7 @@ function Graph({ status, conditions }: Props): JSX.Element {
             key={member.peerId}
             class={`node node-${kind}`}
             onMouseEnter={() => setPointedAt(member.peerId)}
-            onMouseLeave={() => setPointedAt(null)}
+            onMouseLeave={() => setPointedAt(undefined)}
           >
             <title>{`${nameOf(member)}: ${NODE_NAMES[kind]}`}</title>
             <Shape kind={kind} {...polar(angleOf(at), radius)} radius={nodeRadius} />
@@ -133,6 +137,7 @@ function controlOf(kind: Edge['kind'], from: Point, to: Point, relay: Point | un
   const [width, height] = [to.x - from.x, to.y - from.y]
   if (kind !== 'direct' && Math.hypot(width, height) < MIN_LINE_LENGTH) return between(middle, { x: 0, y: 0 }, 0.8)
   if (kind !== 'ipfs') return relay ?? middle
+
   const inwards = Math.sign(height * middle.x - width * middle.y) || 1
   return { x: middle.x - (inwards * height) / 4, y: middle.y + (inwards * width) / 4 }
 }
@@ -168,11 +173,13 @@ function Name({ name, angle, distance, isTurned }: NameProps): JSX.Element {
   const { x, y } = polar(angle, distance)
   const isLeft = x < -1
   const isCentred = !isTurned && Math.abs(x) < 0.1 * distance
+  const side = isLeft ? 'end' : 'start'
   const degrees = isTurned ? (angle * 180) / Math.PI + (isLeft ? 180 : 0) : 0
+
   return (
     <text
       transform={`translate(${x} ${y + (isCentred ? Math.sign(y) * 6 : 0)}) rotate(${degrees})`}
-      text-anchor={isCentred ? 'middle' : isLeft ? 'end' : 'start'}
+      text-anchor={isCentred ? 'middle' : side}
       dominant-baseline="central"
     >
       {shortName(name)}
@@ -193,6 +200,7 @@ function Legend({ status, conditions }: Props): JSX.Element {
   const edgeKinds = edgesOf(status).map(({ kind }) => kind)
   const present = <Kind extends string>(names: Readonly<Record<Kind, string>>, kinds: readonly Kind[]): Kind[] =>
     (Object.keys(names) as Kind[]).filter((kind) => kinds.includes(kind))
+
   return (
     <ul class="legend row wraps soft small" aria-hidden="true">
       {present(NODE_NAMES, nodeKinds).map((kind) => (

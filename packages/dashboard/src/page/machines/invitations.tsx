@@ -18,12 +18,14 @@ const REFRESH_MS = 3000
 export function OpenInvitations(): JSX.Element | null {
   const read = (signal: AbortSignal): Promise<OpenInvitation[]> => Array.fromAsync(client.invitations({ signal }))
   const { value: open = [], refresh } = useReading(read, { everyMs: REFRESH_MS })
+
   const revoke = async (invitation: OpenInvitation): Promise<void> => {
     const message = `The invitation for ${guestOf(invitation)} does not work any more`
     await notices.report(client.rmInvitation(invitation.id), message)
     refresh()
   }
   if (open.length === 0) return null
+
   return (
     <ul class="invitations stack" aria-label="Open invitations">
       {open.map((invitation) => (
@@ -58,6 +60,7 @@ async function invite(field: Field): Promise<void> {
   if (members.some((member) => member.name === name)) {
     throw new Error(`the cluster has a machine with the name ${name}. Choose another name`)
   }
+
   const expireAtMs = Date.now() + Number(field('validMs'))
   const created = await client.invite({ name, expireAtMs, mayBeAway: field('mayBeAway') !== '' })
   openDialog(<JoinCommand {...created} before={members.map(({ peerId }) => peerId)} />)
@@ -111,6 +114,7 @@ function JoinCommand(props: CreatedInvitation & { readonly before: readonly Peer
       </Form>
     )
   }
+
   return (
     <Form title={`Run this on ${name}`}>
       <p>

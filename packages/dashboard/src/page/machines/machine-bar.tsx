@@ -16,12 +16,14 @@ export function MachineBar({ status }: { readonly status: ClusterStatus }): JSX.
   const problems = all.filter(needsAttention)
   const shown = problems.length > MAX_PROBLEMS ? problems.slice(0, MAX_PROBLEMS - 1) : problems
   const [firstHidden] = problems.slice(shown.length)
+
   const others = all.slice(problems.length)
   const {
     named = [],
     running = [],
     away = [],
   } = Object.groupBy(others, ({ level }) => (all.length <= MAX_NAMES ? 'named' : level))
+
   return (
     <ul class="machine-bar row wraps" aria-label="Machines">
       {shown.map(namedPill)}

@@ -23,6 +23,7 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
   useReading((signal) => cluster.readStatus(signal), { everyMs: REFRESH_MS })
   const invite = (): void => openDialog(<Invite />)
   const conditions = conditionsOf({ status, peers: cluster.peers.value })
+
   return (
     <div class="view machines">
       <section aria-label="Machines">
@@ -67,7 +68,7 @@ function Machine({ member, level, mark, text, advice }: Condition): JSX.Element 
         <StateMark mark={mark} /> {text}
       </p>
       {storage !== null && <Disk {...storage} />}
-      {advice !== '' && <p class="machine-advice small">{withCode(advice)}</p>}
+      {advice !== undefined && <p class="machine-advice small">{withCode(advice)}</p>}
       {session.may('admin') && cluster.members.value.length > 1 && (
         <DialogButton
           label="Remove"

@@ -13,6 +13,7 @@ export function AddButtons(): JSX.Element {
     uploads.add(chosenFromInput(input.files ?? []))
     input.value = ''
   }
+
   return (
     <div class="add-buttons row wraps">
       <Button label="Add files" icon="plus" look="primary" disabled={disabled} onClick={() => files.current?.click()} />

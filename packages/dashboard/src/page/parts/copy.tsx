@@ -29,13 +29,17 @@ export function copy(text: string, message: string): void {
 async function writeClipboard(text: string): Promise<void> {
   const writing = navigator.clipboard?.writeText(text).then(() => true)
   if (await writing?.catch(() => false)) return
+
   const focused = document.activeElement
   const field = document.createElement('textarea')
   field.value = text
-  ;(document.querySelector('dialog[open]') ?? document.body).append(field)
+  const parent = document.querySelector('dialog[open]') ?? document.body
+  parent.append(field)
+
   field.select()
   const isCopied = document.execCommand('copy')
   field.remove()
   if (focused instanceof HTMLElement) focused.focus()
+
   if (!isCopied) throw new Error(`The browser did not allow copying. Copy this: ${text}`)
 }

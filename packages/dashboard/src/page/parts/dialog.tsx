@@ -8,9 +8,9 @@ import { reasonOf } from '../text.ts'
 import { Alert, Button, type ButtonProps } from './elements.tsx'
 import { StateMark } from './icons.tsx'
 
-const content = signal<JSX.Element | null>(null)
+const content = signal<JSX.Element>()
 /** The form whose action runs. */
-const submitted = signal<JSX.Element | null>(null)
+const submitted = signal<JSX.Element>()
 const isBusy = computed(() => submitted.value === content.value)
 
 /**
@@ -22,7 +22,7 @@ export function openDialog(form: JSX.Element): void {
 }
 
 export function closeDialog(): void {
-  content.value = null
+  content.value = undefined
 }
 
 // The dialog belongs to the view that has opened it.
@@ -30,8 +30,9 @@ addEventListener('hashchange', closeDialog)
 
 export function Dialog(): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
-  const isOpen = content.value !== null
+  const isOpen = content.value !== undefined
   useLayoutEffect(() => (isOpen ? dialog.current?.showModal() : dialog.current?.close()), [isOpen])
+
   return (
     <dialog
       ref={dialog}
@@ -77,7 +78,7 @@ interface FormProps {
 export function Form(props: RenderableProps<FormProps>): JSX.Element {
   const { title, action, isDangerous = false, mayStop = false, run, children } = props
   const form = useRef<HTMLFormElement>(null)
-  const [error, setError] = useState('')
+  const [error, setError] = useState<string>()
   const [progress, setProgress] = useState<string>()
   const [shown] = useState(() => new AbortController())
 
@@ -93,7 +94,7 @@ export function Form(props: RenderableProps<FormProps>): JSX.Element {
     const fields = new FormData(event.currentTarget as HTMLFormElement)
     const field: Field = (name) => ((fields.get(name) as string | null) ?? '').trim()
     submitted.value = step
-    setError('')
+    setError(undefined)
 
     try {
       await run?.(field, { signal: shown.signal, report: setProgress })
@@ -103,7 +104,7 @@ export function Form(props: RenderableProps<FormProps>): JSX.Element {
     }
 
     setProgress(undefined)
-    if (submitted.value === step) submitted.value = null
+    if (submitted.value === step) submitted.value = undefined
   }
 
   return (

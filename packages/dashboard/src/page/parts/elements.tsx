@@ -22,9 +22,9 @@ export function Button({ label, icon, look, ...attributes }: ButtonProps): JSX.E
   )
 }
 
-/** Shows nothing for an empty text. */
-export function Alert({ text, children }: RenderableProps<{ readonly text: string }>): JSX.Element | null {
-  if (text === '') return null
+/** Shows nothing without a text. */
+export function Alert({ text, children }: RenderableProps<{ readonly text: string | undefined }>): JSX.Element | null {
+  if (text === undefined) return null
   return (
     <p class="error" role="alert">
       {withCode(text)} {children}

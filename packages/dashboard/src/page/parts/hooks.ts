@@ -17,8 +17,8 @@ export function useTask(start: (signal: AbortSignal) => void, inputs: Inputs = [
 export interface Reading<Value> {
   /** Undefined: not read yet. After an error, the last value stays. */
   readonly value?: Value | undefined
-  /** Why the last read has failed. Empty: it has not. */
-  readonly error: string
+  /** Why the last read has failed. */
+  readonly error?: string
   /** Reads again now. */
   readonly refresh: () => void
 }
@@ -33,25 +33,29 @@ export function useReading<Value>(
   read: (signal: AbortSignal) => Promise<Value>,
   { key = '', everyMs }: { readonly key?: string; readonly everyMs?: number } = {},
 ): Reading<Value> {
-  const [last, setLast] = useState({ key, value: undefined as Value | undefined, error: '' })
+  const [last, setLast] = useState<Omit<Reading<Value>, 'refresh'> & { readonly key: string }>({ key })
   const readSoon = useRef(() => {})
+
   // A refused token counts as a wrong guess each time.
   const isLocked = session.isLocked.value
   const follow = (signal: AbortSignal): void => {
     if (isLocked) return
+
     readSoon.current = together(0, async (limit) => {
       try {
         const value = await read(AbortSignal.any([signal, limit]))
-        if (!signal.aborted) setLast({ key, value, error: '' })
+        if (!signal.aborted) setLast({ key, value })
       } catch (error) {
         if (signal.aborted) return
         setLast((old) => ({ key, value: old.key === key ? old.value : undefined, error: reasonOf(error) }))
       }
     })
+
     readSoon.current()
     if (everyMs === undefined) signal.addEventListener('abort', pins.changes.subscribe(readSoon.current))
     else repeat(everyMs, readSoon.current, signal)
   }
+
   useTask(follow, [key, isLocked])
-  return { ...(last.key === key ? last : { error: '' }), refresh: () => readSoon.current() }
+  return { ...(last.key === key && last), refresh: () => readSoon.current() }
 }

@@ -39,13 +39,13 @@ export function Icon({ name, size = 18 }: { readonly name: IconName; readonly si
 interface MarkProps {
   readonly mark: Mark
   /** How much has arrived, from 0 to 1, if this is known. */
-  readonly share?: number | null
+  readonly share?: number | undefined
   readonly size?: number
 }
 
 /** The state of something as a small picture. */
-export function StateMark({ mark, share = null, size = 18 }: MarkProps): JSX.Element {
-  const turning = mark === 'arriving' && share === null ? ' mark-turning' : ''
+export function StateMark({ mark, share, size = 18 }: MarkProps): JSX.Element {
+  const turning = mark === 'arriving' && share === undefined ? ' mark-turning' : ''
   return (
     <svg class={`mark mark-${mark}${turning}`} width={size} height={size} viewBox="0 0 24 24" aria-hidden="true">
       {mark === 'done' && <path d={circle(12, 12, 10)} class="area" />}

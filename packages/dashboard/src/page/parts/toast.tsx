@@ -9,12 +9,14 @@ import { Icon } from './icons.tsx'
 export function Toast(): JSX.Element {
   const notice = notices.current.value
   const popover = useRef<HTMLDivElement>(null)
+
   // As a popover, the message is also above an open dialog.
   useLayoutEffect(() => {
-    if (notice === null) return
+    if (notice === undefined) return
     popover.current?.showPopover()
     return () => popover.current?.hidePopover()
   }, [notice])
+
   return (
     <div role="status">
       <div

@@ -3,33 +3,25 @@ import { bytesText, numberText } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { uploads } from '../app.ts'
-import type { Upload } from '../uploads.ts'
+import type { Obstacle, Upload } from '../uploads.ts'
 import { Form, openDialog } from './dialog.tsx'
 import { Button, withCode } from './elements.tsx'
 import { StateMark } from './icons.tsx'
 
 /** A person may add hundreds of photos at once. */
 const MAX_WAITING = 3
+const MARKS = { waiting: 'waiting', sending: 'arriving', storing: 'arriving', failed: 'failed' } as const
 
 export function UploadList(): JSX.Element | null {
   const all = uploads.all.value
   if (all.length === 0) return null
-  const later = all.filter(({ state }) => state === 'waiting').slice(MAX_WAITING)
+
+  const later = all.filter(({ state }) => state.kind === 'waiting').slice(MAX_WAITING)
   const shown = all.filter((upload) => !later.includes(upload))
   return (
     <ul class="uploads" aria-label="Being added">
       {shown.map((upload) => (
-        <li key={upload.id} class={upload.state === 'failed' ? 'upload row wraps is-warning' : 'upload row wraps'}>
-          <StateMark
-            mark={upload.state === 'failed' ? 'failed' : upload.state === 'waiting' ? 'waiting' : 'arriving'}
-            share={upload.state === 'sending' ? upload.sentBytes / Math.max(1, upload.totalBytes) : null}
-            size={22}
-          />
-          <strong>{upload.chosen.name}</strong>
-          <span class="soft grow">{withCode(textOf(upload))}</span>
-          {upload.state === 'failed' && <Choices upload={upload} />}
-          <Button label={upload.state === 'failed' ? 'Dismiss' : 'Cancel'} onClick={() => uploads.remove(upload)} />
-        </li>
+        <UploadRow key={upload.id} upload={upload} />
       ))}
       {later.length > 0 && (
         <li class="upload row wraps">
@@ -41,8 +33,24 @@ export function UploadList(): JSX.Element | null {
   )
 }
 
-function Choices({ upload }: { readonly upload: Upload }): JSX.Element {
-  const { obstacle } = upload
+function UploadRow({ upload }: { readonly upload: Upload }): JSX.Element {
+  const { state, chosen, totalBytes } = upload
+  const hasFailed = state.kind === 'failed'
+  const share = state.kind === 'sending' ? state.sentBytes / Math.max(1, totalBytes) : undefined
+
+  return (
+    <li class={hasFailed ? 'upload row wraps is-warning' : 'upload row wraps'}>
+      <StateMark mark={MARKS[state.kind]} share={share} size={22} />
+      <strong>{chosen.name}</strong>
+      <span class="soft grow">{withCode(textOf(upload))}</span>
+      {hasFailed && <Choices upload={upload} obstacle={state.obstacle} />}
+      <Button label={hasFailed ? 'Dismiss' : 'Cancel'} onClick={() => uploads.remove(upload)} />
+    </li>
+  )
+}
+
+function Choices(props: { readonly upload: Upload; readonly obstacle: Obstacle['kind'] | undefined }): JSX.Element {
+  const { upload, obstacle } = props
   if (obstacle === undefined) return <Button label="Try again" onClick={() => uploads.repeat(upload)} />
 
   const question = (
@@ -57,6 +65,7 @@ function Choices({ upload }: { readonly upload: Upload }): JSX.Element {
       </label>
     </Form>
   )
+
   return (
     <>
       <Button label="Choose another name" onClick={() => openDialog(question)} />
@@ -70,8 +79,15 @@ function Choices({ upload }: { readonly upload: Upload }): JSX.Element {
   )
 }
 
-function textOf({ state, sentBytes, totalBytes, error }: Upload): string {
-  if (state === 'waiting') return 'Waiting'
-  if (state === 'sending') return `${bytesText(sentBytes)} of ${bytesText(totalBytes)}`
-  return state === 'storing' ? 'Saving' : error
+function textOf({ state, totalBytes }: Upload): string {
+  switch (state.kind) {
+    case 'waiting':
+      return 'Waiting'
+    case 'sending':
+      return `${bytesText(state.sentBytes)} of ${bytesText(totalBytes)}`
+    case 'storing':
+      return 'Saving'
+    case 'failed':
+      return state.reason
+  }
 }

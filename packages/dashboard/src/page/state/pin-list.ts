@@ -27,8 +27,8 @@ export interface NamePage {
   /** From 0. */
   readonly number: number
   readonly hasNext: boolean
-  /** The number of rows on all pages. Null: the list is long. */
-  readonly total: number | null
+  /** The number of rows on all pages. Undefined: the list is long. */
+  readonly total: number | undefined
   /** The rows have the selected CIDs, which need not be the newest versions. */
   readonly isByCid: boolean
 }
@@ -43,9 +43,9 @@ const MAX_PAUSE_MS = 5000
 
 export class PinList {
   readonly filter = signal<Filter>({ kind: 'everything' })
-  /** Null: not read yet. After `find`, the old page stays until the new one has arrived. */
-  readonly page = signal<NamePage | null>(null)
-  readonly error = signal('')
+  /** Undefined: not read yet. After `find`, the old page stays until the new one has arrived. */
+  readonly page = signal<NamePage>()
+  readonly error = signal<string>()
   /** Grows when the pinset may have changed. */
   readonly changes = signal(0)
   readonly #domains = signal<readonly DomainStatus[]>([])
@@ -80,7 +80,8 @@ export class PinList {
 
   turn(step: 1 | -1): void {
     const page = this.page.value
-    if (page === null || page.filter !== this.filter.value) return
+    if (page === undefined || page.filter !== this.filter.value) return
+
     const before = this.#before.slice(0, page.number)
     this.#begin(step === -1 ? before.slice(0, -1) : [...before, ...page.rows.slice(-1)])
   }
@@ -108,8 +109,8 @@ export class PinList {
     this.#reading.abort()
     this.#reading = new AbortController()
 
-    this.page.value = null
-    this.error.value = ''
+    this.page.value = undefined
+    this.error.value = undefined
     this.#domains.value = []
     this.filter.value = { kind: 'everything' }
     this.#before = []
@@ -126,14 +127,17 @@ export class PinList {
   async #read(limit: AbortSignal): Promise<void> {
     const wanted = this.#reading.signal
     const startMs = performance.now()
+
     try {
       const page = await this.#readPage(AbortSignal.any([wanted, limit]))
       if (wanted.aborted) return
+
       this.#readMs = performance.now() - startMs
       if (page.rows.length === 0 && page.number > 0) return this.#begin(this.#before.slice(0, -1))
-      this.#isLong = page.total === null && (page.hasNext || page.number > 0)
+
+      this.#isLong = page.total === undefined && (page.hasNext || page.number > 0)
       this.page.value = page
-      this.error.value = ''
+      this.error.value = undefined
     } catch (error) {
       if (!wanted.aborted) this.error.value = reasonOf(error)
     }
@@ -144,34 +148,44 @@ export class PinList {
     const number = this.#before.length
     const cids = await this.#cidsOf(filter, signal)
     const search = filter.kind === 'text' ? filter.text : undefined
-    const page = (rows: readonly ListedName[], total: number | null): NamePage => {
+    const page = (rows: readonly ListedName[], total: number | undefined): NamePage => {
       const hasNext = rows.length > PAGE_ROWS
-      return { filter, number, total, hasNext, rows: rows.slice(0, PAGE_ROWS), isByCid: cids !== null }
+      return { filter, number, total, hasNext, rows: rows.slice(0, PAGE_ROWS), isByCid: cids !== undefined }
     }
+
     if (!this.#isLong) {
-      const selection = cids === null ? { search } : { cids }
+      const selection = cids === undefined ? { search } : { cids }
       const rows = await Array.fromAsync(client.names({ ...selection, limit: MAX_SHORT_ROWS + 1, signal }))
-      if (rows.length <= MAX_SHORT_ROWS || cids !== null) {
+      if (rows.length <= MAX_SHORT_ROWS || cids !== undefined) {
         return page(rows.sort((a, b) => b.createdMs - a.createdMs).slice(number * PAGE_ROWS), rows.length)
       }
+
       // The list was short until now, so the earlier pages had another order.
       if (!signal.aborted) this.#before = []
-      return { ...page(rows, null), number: 0 }
+      return { ...page(rows, undefined), number: 0 }
     }
+
     const after = this.#before.at(-1)
-    return page(await Array.fromAsync(client.names({ search, after, limit: PAGE_ROWS + 1, signal })), null)
+    return page(await Array.fromAsync(client.names({ search, after, limit: PAGE_ROWS + 1, signal })), undefined)
   }
 
-  /** Null: the filter selects by name. */
-  async #cidsOf(filter: Filter, signal: AbortSignal): Promise<readonly string[] | null> {
-    if (filter.kind !== 'incomplete') {
-      const address = filter.kind === 'text' ? ipfsAddressIn(filter.text) : null
-      return address === null ? null : address.startsWith('/') ? [] : [address]
+  /** Undefined: the filter selects by name. */
+  async #cidsOf(filter: Filter, signal: AbortSignal): Promise<readonly string[] | undefined> {
+    if (filter.kind === 'everything') return undefined
+
+    if (filter.kind === 'text') {
+      const address = ipfsAddressIn(filter.text)
+      if (address === undefined) return undefined
+      // A path matches no row, so the page offers to pin it.
+      return address.startsWith('/') ? [] : [address]
     }
+
     const cids = []
     for await (const info of client.statusAll({ filter: ['error', 'pinning', 'queued'], signal })) {
       if (filter.onlyWithoutCopy === true && countCopies(info).isReachable) continue
-      if (cids.push(info.cid.toString()) === MAX_INCOMPLETE) break
+
+      cids.push(info.cid.toString())
+      if (cids.length === MAX_INCOMPLETE) break
     }
     return cids
   }

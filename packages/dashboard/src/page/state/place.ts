@@ -6,53 +6,69 @@ import { cidFromText } from '@pinset/endpoints'
 import type { ListedName } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 
-/** A folder or a file in one version of a name. */
+/** A folder or a file in one version of a name. It has a name, a CID, or both. */
 export interface Place {
-  /** Empty: the pins without a name for `cid`. */
-  readonly name: string
-  /** Empty: the administrators. */
-  readonly owner: string
-  /** The newest version with this CID. Empty: any CID. */
-  readonly cid: string
-  /** 0: the newest version. */
-  readonly version: number
-  /** The folder below the root, without a slash at its ends. */
-  readonly path: string
-  /** The open file in this folder. Empty: none. */
-  readonly file: string
+  /** Missing: the pins without a name for `cid`. */
+  readonly name?: string | undefined
+  /** Missing: the administrators. For pins without a name: any owner. */
+  readonly owner?: string | undefined
+  /** Selects the newest version with this CID. */
+  readonly cid?: CID | undefined
+  /** Missing: the newest version. */
+  readonly version?: number | undefined
+  /** The folder below the root, without a slash at its ends. Missing: the root. */
+  readonly path?: string | undefined
+  /** The open file in this folder. */
+  readonly file?: string | undefined
 }
 
-/** Null: the hash names no pin. */
-export function hashToPlace(hash: string): Place | null {
+type CID = ListedName['cid']
+
+/** @returns undefined if the hash names no pin, or has a malformed CID. */
+export function hashToPlace(hash: string): Place | undefined {
   const fields = new URLSearchParams(hash.slice(1))
-  const text = (name: keyof Place): string => fields.get(name) ?? ''
+  const read = (key: keyof Place): string | undefined => fields.get(key) || undefined
   const place = {
-    name: text('name'),
-    owner: text('owner'),
-    cid: text('cid'),
-    version: Number.parseInt(text('version'), 10) || 0,
-    path: text('path').split('/').filter(isAddressable).join('/'),
-    file: text('file'),
+    name: read('name'),
+    owner: read('owner'),
+    version: Number(read('version')) || undefined,
+    path: read('path')?.split('/').filter(isAddressable).join('/') || undefined,
+    file: read('file'),
   }
-  if (place.name !== '' && place.cid === '') return place
-  return attempt(() => ({ ...place, cid: cidFromText(place.cid).toString() })) ?? null
+
+  const cid = read('cid')
+  if (cid !== undefined) return attempt(() => ({ ...place, cid: cidFromText(cid) }))
+  return place.name === undefined ? undefined : place
 }
 
+/** Leaves out missing and empty fields, so each place has one hash. */
 export function placeToHash({ name, owner, cid, version, path, file }: Place): string {
-  const fields = Object.entries({ name, owner, cid, version: version || '', path, file })
-  const given = fields.flatMap(([key, value]) => (value === '' ? [] : [[key, String(value)]]))
-  return `#${new URLSearchParams(given).toString().replaceAll('%2F', '/')}`
+  const fields = new URLSearchParams()
+  for (const [key, value] of Object.entries({ name, owner, cid, version, path, file })) {
+    if (value) fields.set(key, value.toString())
+  }
+  return `#${fields.toString().replaceAll('%2F', '/')}`
 }
 
 /**
- * The root of a name.
+ * The hash that opens a row of the list.
  *
- * @param isNewest - false: the version with this CID.
+ * @param isByCid - open the version with the CID of the row, instead of the newest one.
  */
-export function placeOf({ name, owner, cid }: Pick<ListedName, 'name' | 'owner' | 'cid'>, isNewest = true): Place {
-  const root = { version: 0, path: '', file: '' }
-  if (name === '') return { ...root, name, owner: '', cid: cid.toString() }
-  return { ...root, name, owner, cid: isNewest ? '' : cid.toString() }
+export function rowToHash({ name, owner, cid }: ListedName, isByCid: boolean): string {
+  if (name === '') return placeToHash({ cid })
+  return placeToHash({ name, owner, cid: isByCid ? cid : undefined })
+}
+
+/** The same folder or file in the newest version. */
+export function inNewest({ name, owner, path, file }: Place): Place {
+  return { name, owner, path, file }
+}
+
+/** The names of the folders below the root, followed by the name of the open file. */
+export function segmentsOf({ path, file }: Place): readonly string[] {
+  const folders = path?.split('/') ?? []
+  return file === undefined ? folders : [...folders, file]
 }
 
 /**

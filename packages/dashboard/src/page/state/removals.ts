@@ -14,8 +14,8 @@ interface Removal {
   readonly cid: string
   /** The revisions at which this CID was pinned again or changed, since the person has asked for the removal. */
   readonly changes: number[]
-  /** Null: not removed yet. */
-  revision: number | null
+  /** The revision of the removal, once it is done. */
+  revision?: number
 }
 
 export class Removals {
@@ -29,10 +29,11 @@ export class Removals {
 
   /** @param remark - follows the title in the message. */
   remove({ id, cid }: ListedRequest, title: string, remark = ''): void {
-    const removal: Removal = { cid: cid.toString(), changes: [], revision: null }
+    const removal: Removal = { cid: cid.toString(), changes: [] }
     const onEnd = (): void => {
       if (this.has(id)) void this.#finish(id, removal, title)
     }
+
     notices.show(`Removing ${title}${remark}`, { action: { label: 'Undo', run: () => this.cancel(id) }, onEnd })
     this.#all.value = new Map([...this.#all.value, [id, removal]])
   }
@@ -47,11 +48,16 @@ export class Removals {
 
   handle(event: ClusterEvent): void {
     if (event.kind !== 'pin') return
+
     for (const [id, { cid, changes, revision }] of this.#all.value) {
       if (cid !== event.pin.cid.toString()) continue
-      if (revision === null) changes.push(event.revision)
-      // An import can bring a request back with its id.
-      else if (event.revision > revision) this.cancel(id)
+
+      if (revision === undefined) {
+        changes.push(event.revision)
+      } else if (event.revision > revision) {
+        // A request that comes back has its old id.
+        this.cancel(id)
+      }
     }
   }
 

@@ -20,6 +20,7 @@ export class Statuses {
     this.#cids = [...new Set(cids)]
     this.#askSoon()
     repeat(REFRESH_MS, this.#askSoon, signal)
+
     signal.addEventListener('abort', () => {
       this.#cids = []
     })
@@ -29,11 +30,13 @@ export class Statuses {
     if (event.kind === 'missed' || event.kind === 'members') this.#askSoon()
     if (event.kind === 'shard' && this.#cids.includes(event.cid.toString())) this.#askSoon()
     if (event.kind !== 'status' || !this.#cids.includes(event.cid.toString())) return
+
     const { cid, peerId, ...change } = event
     const info = this.all.value.get(cid.toString())
     // The error in an event has no advice.
     const isStuck = change.error !== '' && change.progress === undefined
     if (info === undefined || change.status !== 'pinning' || isStuck) return this.#askSoon()
+
     // Progress comes twice a second from each machine.
     const peers = info.peers.map((peer) => (peer.peerId === peerId ? { ...peer, ...change } : peer))
     this.all.value = new Map([...this.all.value, [cid.toString(), { ...info, peers }]])
@@ -45,6 +48,7 @@ export class Statuses {
 
   async #ask(signal: AbortSignal): Promise<void> {
     if (this.#cids.length === 0) return
+
     const infos = await Array.fromAsync(client.statusAll({ cids: this.#cids, signal }))
     this.all.value = new Map(infos.map((info) => [info.cid.toString(), info]))
   }

@@ -18,16 +18,19 @@ export const SCOPE_NAMES: Readonly<Record<Scope, { readonly name: string; readon
 
 export function AddUser({ onAdded }: { readonly onAdded: () => void }): JSX.Element {
   const [scope, setScope] = useState('pin')
+
   const run = async (field: Field): Promise<void> => {
     const maxBytes = field('maxBytes') === '' ? undefined : parseBytes(field('maxBytes'))
     if (maxBytes !== undefined && !Number.isSafeInteger(maxBytes)) {
       throw new Error('write the quota like 10 GB or 500 MB, or leave it empty')
     }
+
     const expireAtMs = field('days') === '' ? null : Date.now() + Number(field('days')) * DAY_MS
     const added = await client.addUser({ name: field('name'), scope: scope as Scope, maxBytes, expireAtMs })
     openDialog(<Token {...added} />)
     onAdded()
   }
+
   return (
     <Form title="Add a user" action="Add the user" run={run}>
       <label>

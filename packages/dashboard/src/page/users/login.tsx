@@ -10,11 +10,11 @@ import { reasonOf, fullSentence } from '../text.ts'
 
 interface Failure {
   readonly text: string
-  readonly detail?: string
+  readonly detail?: string | undefined
 }
 
 export function Login(): JSX.Element {
-  const hasRefusedToken = session.token.value !== null
+  const hasRefusedToken = session.token.value !== undefined
   const mayCancel = hasRefusedToken || session.user.value.name === LOCAL_USER
   const dialog = useRef<HTMLDialogElement>(null)
   const [hasPassword, setHasPassword] = useState(false)
@@ -31,7 +31,10 @@ export function Login(): JSX.Element {
 
     setFailure(undefined)
     try {
-      await session.signIn({ name: text('name').trim(), token: hasPassword ? text('password') : text('token').trim() })
+      await session.signIn({
+        name: text('name').trim() || undefined,
+        token: hasPassword ? text('password') : text('token').trim(),
+      })
     } catch (error) {
       dialog.current?.querySelector<HTMLInputElement>('[type=password]')?.select()
       const isWrong = error instanceof UnauthorizedError
@@ -54,7 +57,7 @@ export function Login(): JSX.Element {
           If you run this peer, open <code>sign-in.html</code> in its data directory, or paste the text of{' '}
           <code>local.token</code>.
         </p>
-        {failure !== undefined && <Alert text={failure.text} />}
+        <Alert text={failure?.text} />
         {failure?.detail !== undefined && <p class="soft">{withCode(fullSentence(failure.detail))}</p>}
         {hasPassword && (
           <label>

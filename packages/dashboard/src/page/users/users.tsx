@@ -46,7 +46,8 @@ export function Users(): JSX.Element {
 async function readUsers(signal: AbortSignal): Promise<readonly UserWithUsage[]> {
   const found = []
   for await (const user of client.users({ signal })) {
-    if (found.push(user) > MAX_USERS) break
+    found.push(user)
+    if (found.length > MAX_USERS) break
   }
   return found
 }
@@ -66,6 +67,7 @@ function User(props: UserProps): JSX.Element {
     hasOwnPins && owner !== '' && usageText(user),
     expireAtMs !== null && `${expireAtMs <= Date.now() ? 'Expired' : 'Expires'} ${timeText(expireAtMs)}`,
   ]
+
   return (
     <li class="user">
       <h3 dir="auto">{name}</h3>
@@ -89,6 +91,7 @@ function RemoveUser({ user: { name, owner, pins }, users, onRemoved }: UserProps
     notices.show(`${name} was removed`)
     onRemoved()
   }
+
   return (
     <Form title={`Remove ${name}?`} action="Remove the user" isDangerous run={run}>
       <p>

@@ -9,7 +9,7 @@ import { session } from '../../app.ts'
 import type { Copies } from '../../copies.ts'
 import { useTask } from '../../parts/hooks.ts'
 import { Icon } from '../../parts/icons.tsx'
-import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
+import { isAddressable, type Place, placeToHash, segmentsOf } from '../../state/place.ts'
 import { readable, titleOf } from '../../text.ts'
 import { type Archive, type Content, downloadUrlOf, inFolder, pageUrlOf, siteUrlOf } from '../content-urls.ts'
 import { FolderTable } from './folder-table.tsx'
@@ -31,6 +31,7 @@ interface Props {
 export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boolean }): JSX.Element {
   const { cid, name } = props.pin
   const root = { pin: props.pin, path: '', name: name || cid.toString() }
+
   if (!session.may('read')) {
     return (
       <Message title="You cannot open files">
@@ -46,6 +47,7 @@ export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boo
     )
   }
   if (cid.code === RAW || cid.code === DAG_PB) return <Tree {...props} />
+
   return (
     <Message title="This is not a file or a folder" action={<DownloadButton content={root} format="car" />}>
       It is other IPFS data. A CAR file has all of its blocks.
@@ -55,27 +57,31 @@ export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boo
 
 function Tree({ place, pin, copies }: Props): JSX.Element {
   const { cid } = pin
+  const { path = '' } = place
   const [clicks, setClicks] = useState(0)
   const attempt = `${clicks} ${copies.complete}`
-  const listing = useListing(cid, place.path, attempt)
+  const listing = useListing(cid, path, attempt)
   const { entries, state, error } = listing
-  const folder = { pin, path: place.path, name: place.path.split('/').at(-1) || pin.name || cid.toString() }
+
+  const folder = { pin, path, name: place.path?.split('/').at(-1) ?? (pin.name || cid.toString()) }
   // The API lists a file as its own only entry.
-  const isFilePin = place.path === '' && entries[0]?.cid.equals(cid) === true
+  const isFilePin = place.path === undefined && entries[0]?.cid.equals(cid) === true
   const file = isFilePin ? entries[0] : entries.find((entry) => entry.name === place.file && isFile(entry))
   const content = file === undefined || isFilePin ? folder : inFolder(folder, file)
   const unreadable = (error: unknown): JSX.Element => (
     <Unreadable error={error} copies={copies} onRetry={() => setClicks(clicks + 1)} />
   )
-  const isFolder = !isFilePin && place.file === '' && (entries.length > 0 || state === 'complete')
-  const isWrongPath = error instanceof NotFoundError && (place.path !== '' || place.file !== '')
+
+  const isFolder = !isFilePin && place.file === undefined && (entries.length > 0 || state === 'complete')
+  const isWrongPath = error instanceof NotFoundError && segmentsOf(place).length > 0
   const isUnreadable = (state === 'failed' && !isWrongPath) || (state === 'reading' && !isFolder)
   const isWebsite = isFolder && entries.some(({ name }) => name === 'index.html')
   const siteUrl = siteUrlOf(folder)
+
   return (
     <>
       <div class="browser-bar row wraps">
-        <Breadcrumbs place={isFilePin ? { ...place, file: '' } : place} title={titleOf(pin)} />
+        <Breadcrumbs place={isFilePin ? { ...place, file: undefined } : place} title={titleOf(pin)} />
         {file !== undefined && <span class="soft">{bytesText(file.contentBytes)}</span>}
         <div class="actions row wraps">
           {isWebsite && (
@@ -102,7 +108,7 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
       )}
       {(isFolder || (file !== undefined && !isFilePin)) && (
         // The table keeps its filter and its page while a file is open.
-        <FolderTable key={place.path} place={place} folder={folder} listing={listing} isHidden={!isFolder} />
+        <FolderTable key={path} place={place} folder={folder} listing={listing} isHidden={!isFolder} />
       )}
       {file === undefined && (isUnreadable ? unreadable(error) : !isFolder && <Absent place={place} />)}
     </>
@@ -112,8 +118,8 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
 function Absent({ place }: Pick<Props, 'place'>): JSX.Element {
   return (
     <Message title="Not in this version">
-      This version has no “{readable(place.file || place.path)}”.{' '}
-      <a href={placeToHash({ ...place, path: '', file: '' })}>Show what it has</a>
+      This version has no “{readable(place.file ?? place.path ?? '/')}”.{' '}
+      <a href={placeToHash({ ...place, path: undefined, file: undefined })}>Show what it has</a>
     </Message>
   )
 }
@@ -123,15 +129,16 @@ function isFile({ kind, name }: IpfsLink): boolean {
 }
 
 function Breadcrumbs({ place, title }: { readonly place: Place; readonly title: string }): JSX.Element {
-  const folders = place.path.split('/').filter((name) => name !== '')
-  const names = [title, ...folders, ...(place.file === '' ? [] : [place.file])]
+  const names = [title, ...segmentsOf(place)]
   const current = useRef<HTMLElement>(null)
+
   // The link that had the focus is gone.
   useEffect(() => {
     if (document.activeElement === document.body || document.activeElement?.checkVisibility() === false) {
       current.current?.focus()
     }
   }, [place.path, place.file])
+
   return (
     <nav class="breadcrumbs" aria-label="Folders">
       <ol>
@@ -142,7 +149,10 @@ function Breadcrumbs({ place, title }: { readonly place: Place; readonly title: 
                 {readable(name)}
               </strong>
             ) : (
-              <a href={placeToHash({ ...place, path: folders.slice(0, depth).join('/'), file: '' })} dir="auto">
+              <a
+                href={placeToHash({ ...place, path: segmentsOf(place).slice(0, depth).join('/'), file: undefined })}
+                dir="auto"
+              >
                 {readable(name)}
               </a>
             )}
@@ -167,15 +177,18 @@ function Neighbours({ place, entries }: Pick<Props, 'place'> & Pick<Listing, 'en
   const at = files.findIndex(({ name }) => name === place.file)
   const hashAt = (step: number): string | undefined => {
     const name = files[at + step]?.name
-    return name === undefined ? name : placeToHash({ ...place, file: name })
+    return name === undefined ? undefined : placeToHash({ ...place, file: name })
   }
   const [previous, next] = [hashAt(-1), hashAt(1)]
+
   const press = ({ key, target, altKey, metaKey, ctrlKey, shiftKey }: KeyboardEvent): void => {
     const hash = { ArrowLeft: previous, ArrowRight: next }[key]
     const isTaken = (target as Element).closest('input, select, audio, video, dialog, pre') !== null
-    if (hash !== undefined && !isTaken && !(altKey || metaKey || ctrlKey || shiftKey)) location.assign(hash)
+    const hasModifier = altKey || metaKey || ctrlKey || shiftKey
+    if (hash !== undefined && !isTaken && !hasModifier) location.assign(hash)
   }
   useTask((signal) => addEventListener('keydown', press, { signal }), [previous, next])
+
   if (files.length < 2) return null
   const link = (hash: string | undefined, text: string): JSX.Element | false =>
     hash !== undefined && (
@@ -183,6 +196,7 @@ function Neighbours({ place, entries }: Pick<Props, 'place'> & Pick<Listing, 'en
         {text}
       </a>
     )
+
   return (
     <nav class="pager row small" aria-label="Files of this folder">
       <span class="soft grow">

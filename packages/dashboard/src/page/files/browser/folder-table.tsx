@@ -48,6 +48,7 @@ export function FolderTable({ place, folder, listing: { entries, state }, isHidd
   const found = useMemo(() => entries.filter(({ name }) => name.toLowerCase().includes(wanted)), [entries, wanted])
   if (isHidden) return null
   if (entries.length === 0) return <Message title="This folder is empty" />
+
   // Another version may have fewer entries.
   const first = page * PAGE_ENTRIES < found.length ? page * PAGE_ENTRIES : 0
   const rows = found.slice(first, first + PAGE_ENTRIES).map((entry, at): Row => {
@@ -57,6 +58,7 @@ export function FolderTable({ place, folder, listing: { entries, state }, isHidd
     const target = kind === 'directory' ? { ...place, path: content.path } : { ...place, file: name }
     return { ...entry, key: first + at, content, hash: opens ? placeToHash(target) : undefined }
   })
+
   return (
     <>
       {(entries.length >= MIN_FILTERED || text !== '') && (

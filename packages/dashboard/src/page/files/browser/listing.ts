@@ -25,6 +25,7 @@ export function useListing(cid: Pin['cid'], path: string, attempt: string): List
   const key = `${cid.toString()}/${path}`
   const [found, setFound] = useState({ key, listing: READING })
   const [repeats, setRepeats] = useState(0)
+
   const last = useRef(attempt)
   useEffect(() => {
     const { state, entries } = found.listing
@@ -32,6 +33,7 @@ export function useListing(cid: Pin['cid'], path: string, attempt: string): List
     if (isStuck && attempt !== last.current) setRepeats(repeats + 1)
     last.current = attempt
   }, [attempt])
+
   const start = (signal: AbortSignal): void => {
     const show = (listing: Listing): void => {
       if (!signal.aborted) setFound({ key, listing })
@@ -40,6 +42,7 @@ export function useListing(cid: Pin['cid'], path: string, attempt: string): List
     void read(cid, { path, signal }, show)
   }
   useTask(start, [key, repeats])
+
   return found.key === key ? found.listing : READING
 }
 
@@ -53,7 +56,10 @@ async function read(
   const sorted = (): IpfsLink[] => [
     ...entries.sort((a, b) => isFolder(b) - isFolder(a) || compareNames(a.name, b.name)),
   ]
-  const timer = setInterval(() => entries.length > 0 && show({ entries: sorted(), state: 'reading' }), SHOW_MS)
+
+  const timer = setInterval(() => {
+    if (entries.length > 0) show({ entries: sorted(), state: 'reading' })
+  }, SHOW_MS)
   try {
     for await (const entry of client.list(cid, options)) {
       if (entries.length === MAX_ENTRIES) return show({ entries: sorted(), state: 'limited' })

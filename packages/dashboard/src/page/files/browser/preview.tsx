@@ -38,17 +38,22 @@ interface Props {
 export function Preview({ content, bytes, attempt, unreadable }: Props): JSX.Element {
   const url = urlOf(content)
   const [{ sample, error }, setFound] = useState<{ readonly sample?: Sample; readonly error?: unknown }>({})
+
   const start = (signal: AbortSignal): void => {
     if (bytes === 0 || sample !== undefined) return
     setFound({})
     readSample(url, signal).then(
       (read) => setFound({ sample: read }),
-      (cause: unknown) => signal.aborted || setFound({ error: cause }),
+      (cause: unknown) => {
+        if (!signal.aborted) setFound({ error: cause })
+      },
     )
   }
   useTask(start, [attempt])
+
   if (bytes === 0) return <Message title="This file is empty" />
   if (sample === undefined) return unreadable(error)
+
   const href = sample.type.startsWith('text/html') ? pageUrlOf(content) : url
   return (
     <div class="preview stack centered">
@@ -65,7 +70,9 @@ function Shown({ content, bytes, type, text }: Pick<Props, 'content' | 'bytes'> 
   const [hasFailed, setHasFailed] = useState(false)
   const media = { src: urlOf(content), onError: () => setHasFailed(true) }
   const [kind] = type.split('/')
+
   if (kind === 'image' && bytes <= MAX_PICTURE_BYTES && !hasFailed) return <img {...media} alt={name} />
+
   // Check the bytes before the media type, because `.ts` is the extension of TypeScript and of a video format.
   if (text !== null && type !== 'application/pdf') {
     return (
@@ -77,6 +84,7 @@ function Shown({ content, bytes, type, text }: Pick<Props, 'content' | 'bytes'> 
       </>
     )
   }
+
   if (hasFailed) {
     return (
       <Message title="No preview">The browser does not know this format, or could not read the whole file.</Message>
@@ -93,6 +101,7 @@ async function readSample(url: string, signal: AbortSignal): Promise<Sample> {
   if (!response.ok) {
     throw new Error((await readMessage(response)) ?? `the machine has responded with the status ${response.status}`)
   }
+
   const bytes = await response.arrayBuffer().catch((cause: unknown) => {
     throw new Error('the machine could not send the file; its log says why', { cause })
   })

@@ -32,6 +32,7 @@ interface Props {
 export function Unreadable({ error, copies: { complete, mark, isDamaged }, onRetry }: Props): JSX.Element {
   const retry = error !== undefined && <Button label="Read again" look="small" onClick={onRetry} />
   const isNowhere = complete === 0 && mark !== 'unknown'
+
   if (isDamaged && (isNowhere || error !== undefined)) {
     return (
       <Message title="A copy is damaged" action={retry}>
@@ -56,6 +57,7 @@ export function Unreadable({ error, copies: { complete, mark, isDamaged }, onRet
       </Message>
     )
   }
+
   if (error === undefined) return <p class="soft late">Reading…</p>
   return (
     <Message title="This cannot be read" action={retry}>

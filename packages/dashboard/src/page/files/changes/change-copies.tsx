@@ -29,7 +29,7 @@ export function ChangeCopies(props: ChangeProps & { readonly shown?: ListedReque
   }
 
   return (
-    <Form title={`Copies of ${subject}`} action="Change the copies" mayStop run={run}>
+    <Form title={`Copies of ${subject}`} action="Change" mayStop run={run}>
       <TargetList targets={targets} />
       <label>
         Keep each version on

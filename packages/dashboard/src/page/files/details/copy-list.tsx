@@ -24,10 +24,11 @@ export function CopyList({ shown, versions }: Pick<VersionProps, 'shown' | 'vers
     .map((member) => ({ member, ...copyOn(member, shown, info) }))
     .filter(({ mark }) => mark !== 'elsewhere')
     .sort((a, b) => Number(a.mark === 'done') - Number(b.mark === 'done'))
-  const reasons = copies.flatMap(({ reason }) => (reason === '' ? [] : sentence(reason)))
-  const [first = ''] = reasons
-  const isShared = reasons.length > 1 && reasons.every((reason) => reason === first)
+
+  const reasons = copies.flatMap(({ reason }) => (reason === undefined ? [] : sentence(reason)))
+  const sharedReason = reasons.length > 1 && new Set(reasons).size === 1 ? reasons[0] : undefined
   const recover = (): void => void notices.report(client.recover(shown.cid), `Trying ${titleOf(shown)} again`)
+
   return (
     <section class="panel card stack small" aria-labelledby="copies-title">
       <h2 id="copies-title">Copies</h2>
@@ -46,11 +47,11 @@ export function CopyList({ shown, versions }: Pick<VersionProps, 'shown' | 'vers
                 </>
               )}
             </span>
-            {reason !== '' && !isShared && <p class="reason">{withCode(sentence(reason))}</p>}
+            {reason !== undefined && sharedReason === undefined && <p class="reason">{withCode(sentence(reason))}</p>}
           </li>
         ))}
       </ul>
-      {isShared && <p class="reason">{withCode(first)}</p>}
+      {sharedReason !== undefined && <p class="reason">{withCode(sharedReason)}</p>}
       {session.may('pin') && (
         <div class="actions row wraps">
           {reasons.length > 0 && <Button label="Try again now" look="small" onClick={recover} />}

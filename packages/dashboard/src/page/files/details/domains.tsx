@@ -22,6 +22,7 @@ export function PublishedDomain({ domain, served, problem }: DomainStatus): JSX.
       <p>Visitors of this domain will get an error. The versions stay pinned and public.</p>
     </Form>
   )
+
   return (
     <div class="domain">
       <p>
@@ -48,8 +49,9 @@ export function PublishedDomain({ domain, served, problem }: DomainStatus): JSX.
 /** Undefined: the name is only for this computer, and this machine has no public gateway. */
 function findAddress(domain: string): string | undefined {
   if (!domain.endsWith('.localhost')) return `https://${domain}/`
+
   const gateway = cluster.here.value && cluster.peers.value.get(cluster.here.value.peerId)?.gateway
-  return gateway === undefined ? gateway : `http://${domain}:${new URL(gateway).port || 80}/`
+  return gateway === undefined ? undefined : `http://${domain}:${new URL(gateway).port || 80}/`
 }
 
 export function Publish({ name, owner }: OwnedName): JSX.Element {
@@ -59,11 +61,13 @@ export function Publish({ name, owner }: OwnedName): JSX.Element {
     const [newest] = await Array.fromAsync(client.requests({ name, owner, limit: 1, signal }))
     return newest && (await checkWebsite(newest.cid, client.list(newest.cid, { signal })))
   })
+
   const publish = async (host: string, allowSecrets: boolean): Promise<void> => {
     const { domain } = await client.publish(name, { domain: host, owner, allowSecrets })
     notices.show(`${title} is published as ${domain.domain}`)
     pins.refresh()
   }
+
   const run = async (field: Field): Promise<void> => {
     try {
       await publish(field('domain'), false)
@@ -82,6 +86,7 @@ export function Publish({ name, owner }: OwnedName): JSX.Element {
       )
     }
   }
+
   return (
     <Form title={`Publish ${title}`} action="Publish" run={run}>
       <label>

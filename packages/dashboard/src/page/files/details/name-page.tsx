@@ -10,8 +10,8 @@ import { DialogButton } from '../../parts/dialog.tsx'
 import { Alert } from '../../parts/elements.tsx'
 import { useReading, useTask } from '../../parts/hooks.ts'
 import { UploadList } from '../../parts/uploads.tsx'
-import { type Place, placeToHash } from '../../state/place.ts'
-import { titleOf } from '../../text.ts'
+import { inNewest, type Place, placeToHash } from '../../state/place.ts'
+import { readable, titleOf } from '../../text.ts'
 import { Browser } from '../browser/browser.tsx'
 import { Rename } from '../changes/rename.tsx'
 import { PageHeader, Time } from '../controls.tsx'
@@ -23,15 +23,17 @@ import { MAX_VERSIONS, OldVersion, type VersionProps, Versions } from './version
 const MAX_OTHERS = 20
 
 export function NamePage({ place }: { readonly place: Place }): JSX.Element {
-  const { name, owner, cid } = place
+  // The API has empty texts for a pin without a name, and for the administrators.
+  const { name = '', owner = '', cid } = place
   const { value, error } = useReading(async (signal) => {
     const selection = name === '' ? { cid } : { name, owner }
     const requests = await Array.fromAsync(client.requests({ ...selection, limit: MAX_VERSIONS, signal }))
     return requests.filter((request) => request.name === name)
   })
+
   const versions = value?.filter(({ id }) => !removals.has(id)) ?? []
   const shown = versions.find((each) => isAt(place, each))
-  const title = titleOf({ name, cid })
+  const title = cid === undefined ? readable(name) : titleOf({ name, cid })
   const mayRename = session.may('pin') && name !== '' && !isReservedOwner(owner)
 
   return (
@@ -53,21 +55,24 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
 }
 
 function isAt(place: Place, { cid, version, owner, name }: ListedRequest): boolean {
-  if (name === '') return place.owner === '' || place.owner === ownerToName(owner)
-  return (place.version || version) === version && (place.cid || cid.toString()) === cid.toString()
+  if (name === '') return place.owner === undefined || place.owner === ownerToName(owner)
+  return (place.version ?? version) === version && cid.equals(place.cid ?? cid)
 }
 
 function Version({ place, shown, versions }: VersionProps): JSX.Element {
   const cid = shown.cid.toString()
   useTask((signal) => statuses.show([cid], signal), [cid])
+
   const readContent = async (signal: AbortSignal): Promise<{ pin: Pin; requests: ListedRequest[] }> => ({
     pin: (await client.get(cid, { signal })).pin,
     requests: await Array.fromAsync(client.requests({ cid, limit: MAX_OTHERS, signal })),
   })
   const { value: content } = useReading(readContent, { key: cid })
+
   const others = content?.requests.filter(({ id }) => id !== shown.id && !removals.has(id)) ?? []
   const copies = copiesOf(cluster.members.value, shown, statuses.all.value.get(cid))
   const isDirect = shown.mode === 'direct' && content?.pin.mode !== 'recursive'
+
   return (
     <div class="name-columns">
       <div class="stack">
@@ -114,7 +119,7 @@ function Missing({ place, hasVersions }: { readonly place: Place; readonly hasVe
   if (!hasVersions) return <p class="note">This is not pinned. Perhaps it was removed, or the address is wrong.</p>
   return (
     <p class="note">
-      There is no such version. <a href={placeToHash({ ...place, cid: '', version: 0 })}>Show the newest version</a>
+      There is no such version. <a href={placeToHash(inNewest(place))}>Show the newest version</a>
     </p>
   )
 }

@@ -9,7 +9,7 @@ import { copy } from '../../parts/copy.tsx'
 import { DialogButton } from '../../parts/dialog.tsx'
 import { Button } from '../../parts/elements.tsx'
 import { useReading } from '../../parts/hooks.ts'
-import { isAddressable } from '../../state/place.ts'
+import { isAddressable, segmentsOf } from '../../state/place.ts'
 import { DAY_MS, readable, reasonOf, timeText, titleOf } from '../../text.ts'
 import { MakePrivate } from '../changes/make-private.tsx'
 import { versionsToTarget } from '../changes/targets.tsx'
@@ -62,8 +62,9 @@ const LIFETIMES = { 1: 'a day', 7: 'a week', 30: 'a month', 365: 'a year' }
 /** The link opens only the file or folder that the browser shows. It also works for people who have no token. */
 function CopyLink({ place, shown }: Pick<VersionProps, 'place' | 'shown'>): JSX.Element {
   const [days, setDays] = useState(7)
-  const names = [...place.path.split('/'), place.file].filter(isAddressable)
+  const names = segmentsOf(place).filter(isAddressable)
   const title = readable(names.at(-1) ?? titleOf(shown))
+
   const copyLink = async (): Promise<void> => {
     const expireAtMs = Date.now() + days * DAY_MS
     const url = await client.link(shown, { path: names.join('/'), expireAtMs })
@@ -74,6 +75,7 @@ function CopyLink({ place, shown }: Pick<VersionProps, 'place' | 'shown'>): JSX.
         : `Link copied. Whoever has it can see ${title} until ${timeText(expireAtMs)}`,
     )
   }
+
   return (
     <div class="actions row wraps">
       <Button

@@ -7,7 +7,7 @@ import { useState } from 'preact/hooks'
 import { client, notices, pins, removals, session } from '../../app.ts'
 import { Form, openDialog } from '../../parts/dialog.tsx'
 import { Button } from '../../parts/elements.tsx'
-import { type Place, placeToHash } from '../../state/place.ts'
+import { inNewest, type Place, placeToHash } from '../../state/place.ts'
 import { allOf, titleOf, versionText } from '../../text.ts'
 import { Remove } from '../changes/remove.tsx'
 import { versionsToTarget } from '../changes/targets.tsx'
@@ -31,15 +31,15 @@ export function Versions(props: VersionProps & { readonly others: readonly Liste
   const wanted = turned.id === shown.id ? turned.page : Math.floor(versions.indexOf(shown) / PAGE_VERSIONS)
   const page = Math.min(wanted, Math.ceil(versions.length / PAGE_VERSIONS) - 1)
   const rows = versions.slice(page * PAGE_VERSIONS, (page + 1) * PAGE_VERSIONS)
+
   const isNamed = shown.name !== ''
   const keep = versions[0]?.keep ?? 0
   const otherNames = others.filter(({ name, owner }) => name !== shown.name || (isNamed && owner !== shown.owner))
-  const hashOf = (each: ListedRequest): string =>
-    placeToHash(
-      isNamed
-        ? { ...place, cid: '', version: each === versions[0] ? 0 : each.version }
-        : { ...place, owner: ownerToName(each.owner) },
-    )
+  const hashOf = (each: ListedRequest): string => {
+    if (!isNamed) return placeToHash({ ...place, owner: ownerToName(each.owner) })
+    return placeToHash({ ...inNewest(place), version: each === versions[0] ? undefined : each.version })
+  }
+
   return (
     <section class="panel card stack small" aria-labelledby="versions-title">
       <h2 id="versions-title">{isNamed ? 'Versions' : 'Pins without a name'}</h2>
@@ -98,17 +98,19 @@ function RemoveButtons(props: VersionProps & { readonly isShared: boolean }): JS
     // The second click of a double click would remove the next version, and end the undo of this one.
     if (clicks > 1) return
     if (isLast && domains.length > 0) return askForAll()
+
     const remark = isShared ? '. Another pin keeps the content' : ''
     removals.remove(shown, isLast || name === '' ? title : `version ${version} of ${title}`, remark)
-    const rest = name === '' ? { ...place, owner: '' } : { ...place, cid: '', version: 0 }
+
+    const rest = name === '' ? { ...place, owner: undefined } : inNewest(place)
     location.replace(isLast ? '#' : placeToHash(rest))
   }
 
-  const label = isLast ? 'Remove from all machines' : name === '' ? 'Remove this pin' : `Remove version ${version}`
+  const label = name === '' ? 'Remove this pin' : `Remove version ${version}`
   const hasAll = !isLast && name !== '' && versions.length < MAX_VERSIONS
   return (
     <div class="actions row wraps">
-      <Button label={label} look="small danger" onClick={removeOne} />
+      <Button label={isLast ? 'Remove from all machines' : label} look="small danger" onClick={removeOne} />
       {hasAll && <Button label="Remove all" look="small danger" onClick={askForAll} />}
     </div>
   )
@@ -119,7 +121,8 @@ export function OldVersion({ place, shown, versions }: VersionProps): JSX.Elemen
   const [newest] = versions
   const { name, owner, version } = shown
   if (newest === undefined || newest === shown || name === '') return null
-  const newestHash = placeToHash({ ...place, cid: '', version: 0 })
+
+  const newestHash = placeToHash(inNewest(place))
   const rollBack = async (): Promise<void> => {
     try {
       // `newest` is from the moment when the dialog was opened. The rollback fails if the name has other content by
@@ -135,6 +138,7 @@ export function OldVersion({ place, shown, versions }: VersionProps): JSX.Elemen
       })
     }
   }
+
   const question = (
     <Form title={`Roll back to version ${version}?`} action="Roll back" run={rollBack}>
       <p>
@@ -146,6 +150,7 @@ export function OldVersion({ place, shown, versions }: VersionProps): JSX.Elemen
     </Form>
   )
   const isSame = newest.cid.equals(shown.cid)
+
   return (
     <div class="note row wraps spread">
       <p>
