@@ -50,7 +50,7 @@ try {
   mkdirSync(TARGET, { recursive: true })
   const page = await browser.newPage({
     viewport: { width: 1040, height: 640 },
-    deviceScaleFactor: 1.25,
+    deviceScaleFactor: 1.1,
     locale: 'en-GB',
   })
   const take = async (heading: string, file: string, scale: 'css' | 'device'): Promise<void> => {
