@@ -165,7 +165,7 @@ it('a peer that cannot fetch is replaced, and a rebalance survives its leader', 
     timeoutMs: 40_000,
   })
   expect(await allocations(cidOf('nobody has it'))).toContain(three.runFile.peerId)
-  expect(await one.must('rebalance', '--dry-run')).toContain('Every pin is where it should be')
+  expect(JSON.parse(await one.must('rebalance', '--dry-run', '--json'))).toMatchObject({ pins: 0 })
 
   // A higher maximum adds no copies by itself.
   const cid = cidOf('wants more copies')

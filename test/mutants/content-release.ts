@@ -34,7 +34,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-to-one-copy',
     file: `${cluster}/release/verify-copies.ts`,
-    find: 'Math.max(1, Math.min(wanted, maxCopies))',
+    find: 'Math.max(1, wanted)',
     replace: '1',
     harm: 'A move leaves fewer copies than the minimum of the pin.',
     test: handOver,

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
-import { INFO, SAMPLE } from '../src/rpc/methods.ts'
+import { INFO, SAMPLE, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { startConsensus } from './solo-consensus.ts'
@@ -290,6 +290,25 @@ describe('Allocator: moves', () => {
     await leader.put(3, 10, 'removed', { name: 'site', newBlocks: 1 })
     await leader.pass(3)
     expect(await leader.placements()).toEqual({ a: 1, b: 1, c: 1 })
+  })
+
+  it('moves only as many failed shards as the other peers have room for', async () => {
+    const leader = await leaderOf({ full: { free: 0, used: 50 }, b: { free: 15, used: 50 } })
+    const { consensus, rpc } = leader
+    const shards = ['top', 'one', 'two'].map((text) => ({ cid: cidOf(text), bytes: 10 * GB, holders: [] }))
+    const cids = shards.slice(1).map(({ cid }) => cid)
+    await consensus.put(pinOf('root', { replicationFactorMin: 1, replicationFactorMax: 1 }), { shards })
+    await consensus.logUpdates(cids.map((cid) => ({ cid, allocations: [idOf('full')] })))
+
+    const failure = { status: 'pin_error', error: 'no room', errorCode: 'ERR_NO_SPACE', attemptCount: 1 } as const
+    rpc.respond(idOf('full'), INFO, () => toResponse({ pins: { byStatus: { pin_error: 2 }, arrivingBytes: 0 } }))
+    rpc.respond(idOf('full'), UNFINISHED, () => cids)
+    rpc.respond(idOf('full'), STATUS, (asked) =>
+      asked.map(() => ({ ...failure, timestampMs: 0, ipfsPeerId: '', ipfsAddresses: [] })),
+    )
+    await leader.pass(30)
+
+    expect(await leader.placements()).toMatchObject({ full: 1, b: 1 })
   })
 
   it('repairs while the samples do not come', async () => {

@@ -187,7 +187,10 @@ export const PIN_LIST_PROGRESS: Json<PinListProgress> = message('PinListProgress
 })
 
 /** What other peers must still fetch before a peer is removed. */
-export const REMOVAL_PROGRESS = format<RemovalProgress>(z.object({ pins: integer, copies: integer }), 'RemovalProgress')
+export const REMOVAL_PROGRESS = format<RemovalProgress>(
+  z.object({ pins: integer, copies: integer, problem: optional(z.string()) }),
+  'RemovalProgress',
+)
 
 /** What `POST /rebalance` moves. */
 export const REBALANCE_PLAN: Json<RebalancePlan> = message('RebalancePlan', {

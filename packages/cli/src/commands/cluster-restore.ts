@@ -15,6 +15,7 @@ const NEXT_STEPS = `The cluster is on hold: it signs nothing, and serves nothing
    A Kubo gives its blocks to everybody, also during the hold.
 2. Start the peer: \`pinset up\`
 3. Copy the content from an old disk: \`pinset state import-blocks DIR\`
+   If it does not fit on this machine, do step 6 first.
 4. Repeat what you have revoked, removed, denied or made private since the backup, and each higher --keep.
    Old tokens work again at once, and old content is served again after the hold.
 5. End the hold, unless the old cluster still runs: \`pinset cluster resume\`

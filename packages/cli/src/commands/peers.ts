@@ -151,8 +151,14 @@ export async function removeWithReport(
   { peer, what, force }: { readonly peer: PeerId; readonly what: string; readonly force: boolean },
 ): Promise<void> {
   const report = lineReporter(context)
+  const noted = new Set<string>()
   try {
-    for await (const { pins, copies } of client.rmPeer(peer, { force })) {
+    for await (const { pins, copies, problem } of client.rmPeer(peer, { force })) {
+      if (problem !== undefined && !noted.has(problem)) {
+        noted.add(problem)
+        context.note(problem)
+      }
+
       const copiesLeft = copies > 0 ? `${countText(copies, 'copy', 'copies')} to make` : 'checking the copies'
       const left = pins > 0 ? `${countText(pins, 'pin')} to move` : copiesLeft
       report(`${what} stays until other peers have its pins: ${left}`)

@@ -18,14 +18,20 @@ export const REBALANCE: Command = {
 
 async function rebalance(context: Context, { dryRun = false }): Promise<void> {
   const plan = await context.client.rebalance({ dryRun })
-  await context.print(plan, planText(plan, await peerNames(context.client), dryRun))
+  const text =
+    plan.pins === 0 ? await explainEmptyPlan(context) : planText(plan, await peerNames(context.client), dryRun)
+  await context.print(plan, text)
   if (!dryRun && plan.pins > 0) context.note('The peers copy the content in the background; see `pinset status`.')
+}
+
+async function explainEmptyPlan({ client }: Context): Promise<string> {
+  const { failed } = await client.copies()
+  if (failed === 0) return 'Every pin is where it should be.'
+  return `Nothing can move, but copies of ${countText(failed, 'pin')} have failed; see \`pinset status --filter error\`.`
 }
 
 function planText(plan: RebalancePlan, names: ReadonlyMap<PeerId, string>, dryRun: boolean): string {
   const { pins, copies, changes } = plan
-  if (pins === 0) return 'Every pin is where it should be.'
-
   const size = copies === 0 ? '' : `, size ${sumText(plan)}`
   const first = `${countText(pins, 'pin')} ${dryRun ? 'would move' : 'will move'}: ${countText(copies, 'new copy', 'new copies')}${size}`
   const lines = changes.map((change) => {

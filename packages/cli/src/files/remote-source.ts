@@ -22,6 +22,7 @@ import { endUpload } from './end-upload.ts'
 
 /** Without these options, the default of the cluster could send the blocks to other members. */
 const STAYS_HERE = { replicationFactorMin: -1, replicationFactorMax: -1 }
+const MAKE_ROOM = 'the peers have too little room. Add machines with `pinset invite`, and run the command again'
 
 export interface RemoteSource extends Source {
   /**
@@ -68,16 +69,18 @@ export async function copyPins(
     storage: async () => (await client.id().catch(() => undefined))?.storage ?? undefined,
   }
 
-  const { bytes, failures } = await copyContent(source, pins, destination, (done) =>
+  const { bytes, failures, lacksSpace } = await copyContent(source, pins, destination, (done) =>
     progress.show(`copied ${bytesText(done.bytes)}, and ${numberText(done.pins)} of ${countText(pins.length, 'pin')}`),
   ).catch((error: unknown) => {
     context.note('the content is not complete; to continue, run the same command again')
     throw error
   })
-  if (bytes > 0) await endUpload(client, uploadId)
+  if (bytes > 0 || lacksSpace) await endUpload(client, uploadId)
 
   progress.remove()
   if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)
   for (const line of someOf([...failures].map(([cid, reason]) => `${cid}: ${reason}`))) context.note(line)
-  return failures.size === 0 ? undefined : refusal(`cannot copy ${countText(failures.size, 'pin')}; ${advice}`)
+  return failures.size === 0
+    ? undefined
+    : refusal(`cannot copy ${countText(failures.size, 'pin')}; ${lacksSpace ? MAKE_ROOM : advice}`)
 }

@@ -68,6 +68,13 @@ export function hasRoom({ freeBytes }: Pick<Candidate, 'freeBytes'>, pin: Pick<A
   return (pin.bytes ?? 0) <= (freeBytes ?? Infinity)
 }
 
+/** The candidate after it has got these bytes. Negative: after it has given them up. */
+export function addLoad(candidate: Candidate, bytes: number): Candidate {
+  const { capacityBytes, loadBytes } = candidate
+  if (capacityBytes === undefined || loadBytes === undefined) return candidate
+  return { ...candidate, loadBytes: loadBytes + bytes, freeBytes: Math.max(0, capacityBytes - loadBytes - bytes) }
+}
+
 /** The average of the known values. */
 export function averageOf(values: readonly (number | null | undefined)[]): number | undefined {
   const known = values.filter((value) => typeof value === 'number')

@@ -21,14 +21,15 @@ import {
   RefusedError,
   type Rpc,
 } from '@pinset/interface'
-import { cidKey, countText } from '@pinset/model'
+import { cidKey, countText, nameOf, rootsOfShard } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
 import type { PinsLeft } from '../rpc/methods.ts'
-import { allocate, type Candidate, hasRoom } from './allocate.ts'
+import { addLoad, allocate, type Candidate, hasRoom } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
 import { Rebalancer } from './rebalance.ts'
+import { findRemovalRefusal } from './removal-trial.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
 import { type FindGroup, lackingBytes, type VersionGroup, VersionGroups } from './version-groups.ts'
 
@@ -89,6 +90,8 @@ interface LostPeer {
 interface Move {
   readonly group: VersionGroup | undefined
   readonly avoided?: readonly PeerId[]
+  /** Peers that have a complete copy, so they need no room. */
+  readonly holders?: readonly PeerId[]
   /** The allocations that a rebalance has chosen. */
   readonly planned?: readonly PeerId[]
 }
@@ -127,6 +130,8 @@ export class Allocator {
   readonly #attempts = new Map<PeerId, Attempt>()
   /** The space that the shards have got so far, by `AllocationRequest.root`. */
   readonly #reservedByRoot = new WeakMap<object, (readonly [PeerId, number])[]>()
+  /** The same for the space that they have given up. Other pins get it only after the hand-over. */
+  readonly #releasedByRoot = new WeakMap<object, Map<PeerId, number>>()
   #recent = NO_CANDIDATES
   #stuck: StuckPins
   #surveyMs = 0
@@ -145,10 +150,19 @@ export class Allocator {
   allocate(asked: AllocationRequest): readonly PeerId[] {
     const { root, present, bytes } = asked
     const reserved = (root && this.#reservedByRoot.get(root)) ?? []
-    if (root !== undefined) this.#reservedByRoot.set(root, reserved)
+    const released = root && (this.#releasedByRoot.get(root) ?? new Map<PeerId, number>())
+    if (root !== undefined && released !== undefined) {
+      this.#reservedByRoot.set(root, reserved)
+      this.#releasedByRoot.set(root, released)
+    }
 
     try {
-      const peers = allocate(this.#requestOf(asked), this.#recentCandidates())
+      const recent = this.#recentCandidates()
+      const candidates = released ? recent.map((each) => addLoad(each, -(released.get(each.peerId) ?? 0))) : recent
+      const peers = allocate(this.#requestOf(asked), candidates)
+      for (const peerId of present) {
+        if (!peers.includes(peerId)) released?.set(peerId, (released.get(peerId) ?? 0) + (bytes ?? 0))
+      }
       for (const peerId of peers) {
         if (bytes === undefined || present.includes(peerId)) continue
         this.#reserve(peerId, bytes)
@@ -156,7 +170,7 @@ export class Allocator {
       }
       return peers
     } catch (error) {
-      for (const [peerId, reservedBytes] of reserved) this.#reserve(peerId, -reservedBytes)
+      for (const [peerId, reservedBytes] of reserved.splice(0)) this.#reserve(peerId, -reservedBytes)
       throw error
     }
   }
@@ -212,13 +226,20 @@ export class Allocator {
   /**
    * Unless this is a `dryRun`, resolves when all moves are in the log. So no later leader has to continue them.
    *
-   * @throws {RefusedError} when some pins could not be moved.
+   * @throws {RefusedError} when a peer is being removed, or some pins could not be moved.
    */
   async rebalance(dryRun: boolean, signal: AbortSignal): Promise<RebalancePlan> {
     const { clock } = this.#components
     while (!this.#members.isReady) {
       if (this.#leadership === null) throw new NoLeaderError('the leader has changed; try again in a moment')
       await delay(clock, RECENT_MS, signal)
+    }
+
+    const leaving = this.#candidates().find(({ peerId }) => this.#isLeaving(peerId))
+    if (leaving !== undefined) {
+      throw new RefusedError(
+        `${nameOf(leaving)} is being removed; try again afterwards, or ${LEAVING_MS / 1000} s after you have stopped the removal`,
+      )
     }
 
     const groupOf = await this.#groups.findAll({ members: this.#reachablePeers(), signal })
@@ -257,7 +278,7 @@ export class Allocator {
   }
 
   /** The first version that moves finds and reserves the room for its group. The other versions follow it. */
-  #reallocate(pin: Pin, { group, avoided = [], planned }: Move): readonly PeerId[] {
+  #reallocate(pin: Pin, { group, avoided = [], holders = [], planned }: Move): readonly PeerId[] {
     const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
     const candidates = this.#recentCandidates().filter(({ peerId }) => !avoided.includes(peerId))
     const spare = candidates.filter(({ peerId, problem }) => problem === null && !present.includes(peerId))
@@ -269,7 +290,7 @@ export class Allocator {
     const kept = candidates.filter(({ peerId, isLost }) => !isLost && present.includes(peerId))
     const fitting = spare.flatMap((each) => (group !== undefined && fitsGroup(each, group) ? each.peerId : []))
     const { bytes } = group !== undefined && kept.length + fitting.length >= min ? group : pin
-    const related = fitting.filter((peerId) => group?.lacking.has(peerId))
+    const related = [...holders, ...fitting.filter((peerId) => group?.lacking.has(peerId))]
     const request = this.#requestOf({ cid, min, max, userAllocations, present, related, bytes })
     const peers = planned ?? allocate(request, candidates)
 
@@ -368,12 +389,21 @@ export class Allocator {
 
   /** Makes an attempt, if one is due. */
   async #replaceLostPeer({ peerId, leaves, pins }: LostPeer, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#components
+    const { clock, consensus } = this.#components
     const last = this.#attempts.get(peerId)
     const healthy = this.#candidates().flatMap((each) => (each.problem === null ? each.peerId : []))
     const situation = JSON.stringify([healthy, pins, leaves])
     if (last && clock.nowMs() < last.againMs && (last.failures === 0 || healthy.length <= last.healthy)) return
     if (last?.stalemate?.situation === situation && clock.nowMs() < last.stalemate.untilMs) return
+
+    const candidates = this.#candidates()
+    const canStay = !this.#isGone(peerId) && candidates.some((each) => each.peerId === peerId)
+    const problem = canStay ? await findRemovalRefusal(consensus, peerId, candidates, signal) : undefined
+    if (problem !== undefined) {
+      // The next attempt is due at once, because a forced removal may follow.
+      this.#attempts.set(peerId, { failures: 0, problem, againMs: 0, healthy: healthy.length, stalemate: undefined })
+      return
+    }
 
     const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
     const mustMove = ({ pin }: PinRecord): boolean => leaves || this.#lacksCopies(pin)
@@ -411,28 +441,37 @@ export class Allocator {
   /** Replaces one stuck peer of each pin that has too few copies, if another peer can try. */
   async #replaceStuckPeers(signal: AbortSignal): Promise<void> {
     const stuckPins = [...(await this.#survey(signal)).values()]
-    const candidates = this.#candidates()
-    const avoidedByRecord = new Map<PinRecord, readonly PeerId[]>()
+    this.#recent = NO_CANDIDATES
+    const replaceable: StuckPin[] = []
     for (const stuck of stuckPins) {
       const due = stuck.find(({ stuckMs }) => stuckMs >= this.#repinAfterMs)
       if (due === undefined) continue
-      const { pin } = due.record
-      const avoided = this.#avoided(pin, [due])
-      const isFresh = ({ peerId, problem }: Candidate): boolean =>
-        problem === null && !avoided.includes(peerId) && !pin.allocations.includes(peerId)
       const stuckPeers = stuck.map(({ peerId }) => peerId)
-      if (!this.#lacksCopies(pin, stuckPeers) || !candidates.some(isFresh)) continue
-      avoidedByRecord.set(due.record, avoided)
+      if (this.#lacksCopies(due.record.pin, stuckPeers) && this.#hasReplacement(due)) replaceable.push(due)
     }
 
     const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
-    const groupOf = await findGroups([...avoidedByRecord.keys()])
+    const groupOf = await findGroups(replaceable.map(({ record }) => record))
     let moved = 0
-    for (const [record, avoided] of avoidedByRecord) {
-      if ((await this.#move(record, { avoided, group: groupOf(record) }, signal)) === '') moved += 1
+    for (const stuck of replaceable) {
+      // Earlier moves may have taken the room.
+      if (!this.#hasReplacement(stuck)) continue
+      const { record, holders } = stuck
+      const move = { avoided: this.#avoided(record.pin, [stuck]), holders, group: groupOf(record) }
+      if ((await this.#move(record, move, signal)) === '') moved += 1
     }
     const { logger } = this.#components
     if (moved > 0) logger.info('Pins were reallocated, because their peers could not complete them', { pins: moved })
+  }
+
+  /** A shard needs room. Any other pin may fit without it, because it may share its blocks with stored pins. */
+  #hasReplacement(stuck: StuckPin): boolean {
+    const { record, holders } = stuck
+    const excluded = new Set([...record.pin.allocations, ...this.#avoided(record.pin, [stuck])])
+    const isShard = rootsOfShard(record).length > 0
+    return this.#recentCandidates()
+      .filter(({ peerId, problem }) => problem === null && !excluded.has(peerId))
+      .some((each) => !isShard || holders.includes(each.peerId) || hasRoom(each, record.pin))
   }
 
   /** By CID. */

@@ -18,6 +18,7 @@ import {
   hasCopy,
   inBatches,
   nameOf,
+  take,
   UNPINNING_STATUSES,
   visibleCidsOf,
 } from '@pinset/model'
@@ -35,6 +36,8 @@ const PAUSE_MS = 500
 const MAX_FAILURES = 3
 /** A message names at most this many pins. */
 const MAX_NAMES = 20
+/** The pause between two searches for a failed copy, and the time limit of each. */
+const SEARCH_MS = 3_000
 
 type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Consensus, 'leader'> }
 
@@ -52,6 +55,8 @@ export async function* movePinsAway(
   if (member === undefined) throw new NotFoundError(`${peerId} is not a member of this cluster`)
   const name = nameOf(member)
   let failures = 0
+  let problem: string | undefined
+  let nextSearchMs = performance.now() + SEARCH_MS
   const running = new RemovalCheck(components, peerId, { isDead: false })
   for (; ; await sleep(PAUSE_MS, undefined, { signal })) {
     await consensus.find([], { consistency: 'linearizable', signal })
@@ -76,7 +81,11 @@ export async function* movePinsAway(
       copies = waitingCopies(response) || (await running.advance(signal))
       if (copies === 0 && response.revision >= left.revision) return
     }
-    yield { pins: left.pins, copies }
+    if (copies > 0 && performance.now() >= nextSearchMs) {
+      problem = await findFailedCopy(components, peerId)
+      nextSearchMs = performance.now() + SEARCH_MS
+    }
+    yield { pins: left.pins, copies, ...(problem !== undefined && { problem }) }
   }
   const dead = new RemovalCheck(components, peerId, { isDead: true })
   for (;;) {
@@ -86,6 +95,19 @@ export async function* movePinsAway(
     await sleep(PAUSE_MS, undefined, { signal })
   }
   await checkCopies(components, member, signal)
+}
+
+/** Why another peer cannot copy a pin of the leaving peer. Looks only at the first failed pins. */
+async function findFailedCopy(components: StatusComponents, leaving: PeerId): Promise<string | undefined> {
+  const infos = listStoredStatuses(components, { statuses: ['pin_error'], signal: AbortSignal.timeout(SEARCH_MS) })
+  // The removal goes on without an explanation.
+  const first = await Array.fromAsync(take(infos, MAX_CIDS_PER_REQUEST)).catch(() => [])
+
+  const failed = first
+    .filter(({ peers }) => peers.some((peer) => peer.peerId === leaving && hasCopy(peer)))
+    .flatMap(({ peers }) => peers)
+    .find(({ status }) => status === 'pin_error')
+  return failed && `A copy has failed on ${failed.peerName || failed.peerId}: ${failed.error}`
 }
 
 function nullIfUnreachable(error: unknown): null {

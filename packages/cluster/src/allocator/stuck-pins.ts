@@ -30,6 +30,8 @@ export interface StuckPinsComponents {
 export interface StuckPin {
   readonly record: PinRecord
   readonly peerId: PeerId
+  /** The members with a complete copy. */
+  readonly holders: readonly PeerId[]
   /** How long no data has come, as far as this leader knows. Infinity if the pin does not fit. */
   readonly stuckMs: number
 }
@@ -87,8 +89,10 @@ export class StuckPins {
       const known = failures.get(peerId)
       const bytes = info.progress?.bytes ?? 0
       const doesNotFit = info.errorCode === 'ERR_NO_SPACE'
-      const hasSource = responses.some(({ response }) => response?.[at] !== undefined && hasCopy(response[at]))
-      if (info.error === '' || !(doesNotFit || hasSource)) {
+      const holders = responses.flatMap((each) =>
+        each.response?.[at] && hasCopy(each.response[at]) ? each.peerId : [],
+      )
+      if (info.error === '' || !(doesNotFit || holders.length > 0)) {
         failures.delete(peerId)
         return []
       }
@@ -96,7 +100,7 @@ export class StuckPins {
       const failure = known === undefined || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
       failures.set(peerId, failure)
       if (this.#failures.size < MAX_PINS || this.#failures.has(key)) this.#failures.set(key, failures)
-      return { record, peerId, stuckMs: doesNotFit ? Infinity : nowMs - failure.sinceMs }
+      return { record, peerId, holders, stuckMs: doesNotFit ? Infinity : nowMs - failure.sinceMs }
     })
   }
 }

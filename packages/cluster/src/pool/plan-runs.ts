@@ -79,8 +79,9 @@ function divideFairly(rooms: readonly Room[], { bytes, copies }: Need): readonly
     .map((room) => ({ peerId: room.peerId, maxBytes: (bytes * weigh(room)) / totalWeight }))
 }
 
+/** Shards cannot fill a disk to its last byte. */
 function sumUsableBytes(rooms: readonly Room[], bytes: number): number {
-  return sum(rooms, ({ roomBytes }) => Math.min(roomBytes, bytes))
+  return sum(rooms, ({ roomBytes }) => (roomBytes >= bytes ? bytes : roomBytes * USABLE_SHARE))
 }
 
 export function sum<Item>(items: Iterable<Item>, valueOf: (item: Item) => number): number {

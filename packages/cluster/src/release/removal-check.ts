@@ -55,7 +55,7 @@ export class RemovalCheck {
         modifiedIndex > this.#coveredRevision && isAllocatedTo(pin, this.#peerId) ? pin : [],
       )
       const held = this.#isDead ? pins : await this.#held(pins, await lacking.upTo(last), signal)
-      const options = { sinceMs: () => this.#sinceMs, without: this.#peerId, maxCopies: this.#isDead ? 1 : Infinity }
+      const options = { sinceMs: () => this.#sinceMs, without: this.#peerId, needsOneCopy: () => this.#isDead }
       const verdicts = await verifyCopies(this.#components, held, { ...options, signal })
       const waiting = verdicts.filter(({ kind }) => kind === 'checking' || (kind === 'lacking' && !this.#isDead))
       if (waiting.length > 0) return waiting.length

@@ -19,12 +19,8 @@ export interface VerifyCopiesOptions extends AbortOptions {
   readonly sinceMs: (pin: Pin) => number
   /** The copies of this peer do not count. */
   readonly without?: PeerId
-  /**
-   * Needs at most this many copies.
-   *
-   * @default the minimum of each pin
-   */
-  readonly maxCopies?: number
+  /** By default, each pin needs its minimum number of copies. */
+  readonly needsOneCopy?: (pin: Pin) => boolean
 }
 
 export interface Verdict {
@@ -72,7 +68,7 @@ async function verifyShards(
 async function verifyWhole(
   { consensus, rpc }: VerifyCopiesComponents,
   pins: readonly Pin[],
-  { sinceMs, without, maxCopies = Infinity, signal }: VerifyCopiesOptions,
+  { sinceMs, without, needsOneCopy, signal }: VerifyCopiesOptions,
 ): Promise<readonly Verdict[]> {
   const members = consensus.peers().membership.members.filter(({ peerId }) => peerId !== without)
   // A pin for all peers does not need them all. Otherwise, one peer that is off or full would block every release.
@@ -81,7 +77,7 @@ async function verifyWhole(
     allocations.length === 0 ? members.map(({ peerId }) => peerId) : allocations.filter((id) => id !== without)
   const isEnough = (pin: Pin, copies: readonly Copy[] = []): boolean => {
     const wanted = pin.allocations.length === 0 ? forAll : pin.replicationFactorMin
-    return countNodes(copies) >= Math.max(1, Math.min(wanted, maxCopies))
+    return countNodes(copies) >= (needsOneCopy?.(pin) === true ? 1 : Math.max(1, wanted))
   }
   // A check reads all bytes, so it begins only when it can succeed.
   const asked = pins.flatMap((pin) => peersOf(pin).map((peerId) => ({ pin, peerId })))

@@ -1,6 +1,8 @@
 /**
  * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps what it has until the allocated peers
  * have verified copies. It also keeps a damaged or partial copy, which may have the only sound copy of some blocks.
+ *
+ * An unfinished download waits for only one verified copy. Otherwise, full peers could wait for each other's room.
  */
 import { IpfsError, messageOf } from '@pinset/interface'
 
@@ -8,6 +10,7 @@ import { verifyCopies } from '../release/verify-copies.ts'
 import { unpin } from './batches.ts'
 import type { RowChange, RowFields } from './copy-row.ts'
 import type { Job, JobContext } from './jobs.ts'
+import { wasNeverComplete } from './verifier.ts'
 
 /** The columns that describe a complete copy. Null: the copy is incomplete. */
 type Held = Partial<RowFields> | null
@@ -31,7 +34,14 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
   const { consensus, jobs, watch } = context
   const held = await keepStored(context, batch, signal)
   const begun = new Map([...held.keys()].map(({ pin, row }) => [pin, row.changedMs]))
-  const verdicts = await verifyCopies(context, [...begun.keys()], { sinceMs: (pin) => begun.get(pin) ?? 0, signal })
+  const downloads = new Set(
+    [...held].flatMap(([{ pin, row }, copy]) => (copy === null && wasNeverComplete(row) ? pin : [])),
+  )
+  const verdicts = await verifyCopies(context, [...begun.keys()], {
+    sinceMs: (pin) => begun.get(pin) ?? 0,
+    needsOneCopy: (pin) => downloads.has(pin),
+    signal,
+  })
   const { identity, error } = await watch.health()
   if (identity === null) throw new IpfsError(error)
   const { records } = await consensus.find(

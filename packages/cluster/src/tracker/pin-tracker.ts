@@ -3,6 +3,7 @@ import {
   type CollectGarbageOptions,
   type FoundPins,
   isErrno,
+  OnHoldError,
   type Pin,
   type PinCounts,
   type PinRecord,
@@ -93,7 +94,12 @@ export class PinTracker implements Startable {
     this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
       if (ownCollections === undefined) return Infinity
       await ownCollections.next({ signal: round })
-      await this.guardCollection((options) => ownCollections.run(options), round)
+      try {
+        await this.guardCollection((options) => ownCollections.run(options), round)
+      } catch (error) {
+        if (!(error instanceof OnHoldError)) throw error
+        await ownCollections.refuse({ signal: round })
+      }
       return 0
     })
   }

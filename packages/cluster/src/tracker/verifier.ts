@@ -146,12 +146,16 @@ export class Verifier {
    */
   async lost(losses: readonly Loss[]): Promise<number> {
     if (losses.length === 0) return 0
-    const { changed, consensus, cursor, stopping, table } = this.#context
+    const { changed, consensus, cursor, jobs, stopping, table } = this.#context
     const cids = losses.map(({ cid }) => cid)
-    const rows = await cursor.findRows(cids, (await consensus.find(cids, { signal: stopping })).records)
+    const { records } = await consensus.find(cids, { signal: stopping })
+    const rows = await cursor.findRows(cids, records)
     const works = losses.flatMap(({ cid, state }, at) => {
       const row = rows[at]
-      const damage: Damage = state === 'damaged' || (row !== undefined && row.mode !== null) ? state : 'none'
+      // A hand-over pins an unfinished download, and the node calls each incomplete pin damaged.
+      const isDownload = jobs.firstQueue(records[at]) === 'hand-over' && wasNeverComplete(row)
+      const damage: Damage =
+        (state === 'damaged' && !isDownload) || (row !== undefined && row.mode !== null) ? state : 'none'
       const isKnown = row !== undefined && (row.queue === 'unpin' || damage === 'none' || row.damage !== 'none')
       return isKnown
         ? []
@@ -213,6 +217,11 @@ export class Verifier {
 /** Whether the peer has a complete copy, or had one until it was damaged. */
 export function hadCopy(row: Row | undefined): boolean {
   return row !== undefined && (row.mode !== null || row.damage !== 'none')
+}
+
+/** For a hand-over. An attempt without an error has found a complete copy, even if the row has no details. */
+export function wasNeverComplete(row: Row | undefined): boolean {
+  return !hadCopy(row) && (row === undefined || row.attempts === 0 || row.errorCode !== null)
 }
 
 function keyOf({ cid, mode }: Pin): string {

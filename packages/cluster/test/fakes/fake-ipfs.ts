@@ -62,6 +62,7 @@ export class FakeIpfs implements IpfsConnector {
   mostFetching = 0
   /** Never collects by itself. Undefined: as a Kubo. */
   ownCollections: OwnCollections | undefined = {
+    refuse: async () => {},
     next: ({ signal }) => raceSignal(new Promise(() => {}), signal),
     async run() {},
   }

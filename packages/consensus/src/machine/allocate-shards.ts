@@ -1,9 +1,9 @@
 /** Chooses the peers for all shards of a pin, on the leader and before the log. */
-import type { PeerId, PinRecord } from '@pinset/interface'
+import { type PeerId, type PinRecord, RefusedError } from '@pinset/interface'
 import type { PrepareContext } from '@pinset/replica'
 
 import { type LoggedRequest, shardToRequest } from '../codec/pin-codec.ts'
-import type { Allocate } from './complete-pin.ts'
+import type { Allocate, AllocationRequest } from './complete-pin.ts'
 import { PINS } from './pin-table.ts'
 import { chooseShards } from './shard-rows.ts'
 
@@ -52,12 +52,28 @@ export async function allocateShards(
     return allocate({ cid, bytes, root, min: 1, max: 1, userAllocations: holders, related: holders, present: [] })
   })
 
-  return shards.map((shard, at) => {
-    if (at === 0) return { ...shard, allocations: [] }
-    if (isPlaced(at)) return shard
-
-    const { cid, bytes } = shard
+  const choosePeers = ({ cid, bytes }: LoggedRequest, at: number): readonly PeerId[] => {
     const asked = { cid, bytes, root, needsRoom, min, max, userAllocations: [], present: first[at] ?? [] }
-    return { ...shard, allocations: allocate(asked) }
-  })
+    return isPlaced(at)
+      ? chooseStaying({ ...asked, min: 1, max: request.replicationFactorMax }, allocate)
+      : allocate(asked)
+  }
+
+  // Neighbours have the same first holder. In their order, the last holder would stay emptier than the others.
+  const mixed = [...shards.entries()].slice(1).sort(([, a], [, b]) => Buffer.compare(a.cid.bytes, b.cid.bytes))
+  const chosen = new Map(mixed.map(([at, shard]) => [at, choosePeers(shard, at)]))
+  return shards.map((shard, at) => ({ ...shard, allocations: chosen.get(at) ?? [] }))
+}
+
+/** The peers that keep a shard if it gets fewer copies. Another root may still need the others. */
+function chooseStaying(asked: AllocationRequest, allocate: Allocate): readonly PeerId[] {
+  const { max, present } = asked
+  if (max === -1 || present.length <= max) return present
+
+  try {
+    return allocate(asked)
+  } catch (error) {
+    if (error instanceof RefusedError) return present
+    throw error
+  }
 }

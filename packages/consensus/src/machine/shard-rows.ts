@@ -66,8 +66,13 @@ export function planShardChanges(
 
     // The allocations in the command may be older than those of the row.
     const hasPeers = (row?.allocations.length ?? 0) >= Math.max(1, request.replicationFactorMin)
-    const place = !hasPeers && placed?.[at]?.cid.equals(cid) === true ? placed[at] : row
-    return { cid, row, next: withRequest(row, request, present, place ?? { allocations: [] }) }
+    const given = placed?.[at]?.cid.equals(cid) === true ? placed[at] : undefined
+    const next = withRequest(row, request, present, (hasPeers ? row : (given ?? row)) ?? { allocations: [] })
+    if (row === undefined || next.allocations.length >= row.allocations.length) return { cid, row, next }
+
+    const chosen = row.allocations.filter((peerId) => given?.allocations.includes(peerId))
+    const staying = [...new Set([...chosen, ...row.allocations])].slice(0, next.allocations.length)
+    return { cid, row, next: { ...next, allocations: staying.sort() } }
   })
 }
 

@@ -100,6 +100,8 @@ export interface RemovalProgress {
   readonly pins: number
   /** Pins whose content the new peers do not have yet. */
   readonly copies: number
+  /** Why one of these copies has failed, for people. The peers keep trying. */
+  readonly problem?: string | undefined
 }
 
 /** The difference between the current allocations of all pins and new ones. */

@@ -247,4 +247,6 @@ export interface OwnCollections {
   next(options: { readonly signal: AbortSignal }): Promise<void>
   /** Lets the waiting collection run, and resolves at its end. The signal ends the collection too. */
   run(options: CollectGarbageOptions): Promise<void>
+  /** Ends the waiting collection without any deletion. So the writes that need its space fail at once. */
+  refuse(options: { readonly signal: AbortSignal }): Promise<void>
 }

@@ -179,6 +179,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly ownCollections: OwnCollections = {
     next: ({ signal }) => this.#client.call('nextCollection', {}, { idleTimeoutMs: MAX_TIMER_MS, signal }),
     run: (options) => this.#call('runCollection', {}, options),
+    refuse: (options) => this.#call('refuseCollection', {}, options),
   }
 
   // ---- content ----

@@ -85,6 +85,7 @@ export interface NodeCalls {
   reconciled(request: { readonly instance: string }): void
   nextCollection(request: object): void
   runCollection(request: object): void
+  refuseCollection(request: object): void
   collectGarbage(request: object): IpfsGarbage
 
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]

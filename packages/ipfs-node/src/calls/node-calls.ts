@@ -32,7 +32,9 @@ const UNDECIDED_WAIT_MS = 10_000
 
 export function createStoreHandlers(
   node: IpfsNode,
-): Handlers<'id' | 'state' | 'reconciled' | 'nextCollection' | 'runCollection' | 'collectGarbage'> {
+): Handlers<
+  'id' | 'state' | 'reconciled' | 'nextCollection' | 'runCollection' | 'refuseCollection' | 'collectGarbage'
+> {
   const { libp2p, store, access, pins, garbage, routing } = node
   /** Differs after each start of the node. */
   const instance = randomUUID()
@@ -63,6 +65,7 @@ export function createStoreHandlers(
       call.report()
       await garbage.permit(call)
     },
+    refuseCollection: () => garbage.permit({ signal: AbortSignal.abort() }),
     async collectGarbage(_, call) {
       call.report()
       await store.check()

@@ -20,6 +20,7 @@ import {
   type HasOptions,
   type IpfsStorage,
   MAX_CIDS_ASKED,
+  messageOf,
   NoSpaceError,
   type Pin,
   type PinOptions,
@@ -58,6 +59,9 @@ export interface ContentSource extends Pick<Source, 'title' | 'getBlock'> {
   /** The source is an old disk of this cluster. No other source is asked for the lists of shards. */
   readonly hasShardLists?: boolean
 }
+
+/** Why the members lack blocks. */
+type Failure = NoSpaceError | string
 
 interface Copy {
   readonly source: BlockSource
@@ -171,6 +175,7 @@ async function copyFitting(copy: Copy, pins: readonly PinToCopy[]): Promise<read
       tooLarge.push(pin)
     } else {
       progress.failures.set(pin.cid.toString(), refusal.message)
+      progress.lacksSpace = true
     }
   }
   return tooLarge
@@ -206,11 +211,14 @@ async function passOn(copy: Copy, root: CID, shards: readonly CID[]): Promise<vo
   const source = { ...copy.source, getBlock: (cid: CID) => copy.source.getBlock(cid, root) }
 
   const listed = copy.hasShardLists ? shards : []
-  let shardFailure: string | undefined
-  for (const shard of listed) shardFailure = (await sendDag({ ...copy, source }, shard)) ?? shardFailure
+  let shardFailure: Failure | undefined
+  for (const shard of listed) {
+    const result = await sendDag({ ...copy, source }, shard)
+    if (!(shardFailure instanceof NoSpaceError)) shardFailure = result ?? shardFailure
+  }
 
   // Apart from the lists, the blocks of the shards are also below the root.
-  let failure = listed.length === 0 || shardFailure !== undefined ? await sendDag(copy, root) : undefined
+  let failure = listed.length === 0 || typeof shardFailure === 'string' ? await sendDag(copy, root) : shardFailure
   if (shards.length > 0 && (await destination.has(shards, STORED_ANYWHERE)).includes(false)) {
     failure ??=
       shardFailure ??
@@ -218,7 +226,8 @@ async function passOn(copy: Copy, root: CID, shards: readonly CID[]): Promise<vo
   }
 
   await destination.retry([root], { dryRun: false })
-  if (failure !== undefined) progress.failures.set(root.toString(), failure)
+  if (failure !== undefined) progress.failures.set(root.toString(), messageOf(failure))
+  if (failure instanceof NoSpaceError) progress.lacksSpace = true
 }
 
 /**
@@ -226,7 +235,7 @@ async function passOn(copy: Copy, root: CID, shards: readonly CID[]): Promise<vo
  *
  * @returns why the members still lack blocks.
  */
-async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
+async function sendDag(copy: Copy, cid: CID): Promise<Failure | undefined> {
   const { source, destination, progress, onProgress } = copy
   const read: Uint8Array[] = []
   const sink: Sink = {
@@ -246,8 +255,7 @@ async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
     yield carHeader([])
     for (step = walk.step(); yield* keepAlive(step.catch(() => false)); step = walk.step()) {
       yield* read.splice(0)
-      progress.bytes = own.bytes
-      onProgress(progress)
+      onProgress({ ...progress, bytes: own.bytes })
     }
     // The holders begin when they find the first block. The other blocks must be in place by then.
     yield* await step.then(
@@ -259,7 +267,7 @@ async function sendDag(copy: Copy, cid: CID): Promise<string | undefined> {
   try {
     await destination.store(writeCar(), await chooseRoute(copy, cid, walk.declaredBytes))
   } catch (error) {
-    if (error instanceof NoSpaceError) return error.message
+    if (error instanceof NoSpaceError) return error
     throw error
   }
 
