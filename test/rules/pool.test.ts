@@ -54,6 +54,15 @@ describe('an upload with a replication factor @long', { timeout: 180_000 }, () =
     expect(bytesOnDisk(...pool.peers)).toBe(0)
   })
 
+  it('is suggested if the content does not fit on all peers', async () => {
+    await using pool = await startPool([2, 10])
+    const [peer] = pool.peers
+    const folder = await peer.writeFiles(randomFiles(3, MB))
+
+    await expect(peer.must(['add', folder])).rejects.toThrow('`pinset add --replication 1`')
+    await peer.must(['add', '--replication', '1', folder])
+  })
+
   it('takes a sparse file that is larger than all disks together', async () => {
     await using pool = await startPool([6, 6])
     const [peer] = pool.peers
@@ -147,6 +156,11 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     expect((await peer.visit(`/ipfs/${hidden.toString()}`)).status).toBe(404)
     expect((await peer.visit(`/ipfs/${second}/file-1`)).status).toBe(200)
 
+    await peer.cluster.unpin(CID.parse(first))
+    await peer.must(['undelete', first, '--public'])
+    const shardsOfBoth = [...(await findShards(peer, first)), ...(await findShards(peer, second))]
+    expect(new Set(shardsOfBoth.map(({ cid }) => String(cid))).size).toBeLessThanOrEqual(before.length + 1)
+
     await add(peer, folder, ...flags, '--keep', '1')
     await until(async () => !(await readPinset(peer.cluster)).has(first))
     await peer.cluster.collectGarbage()
@@ -191,6 +205,8 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
     expect(before?.length).toBeGreaterThan(4)
     expect(await listShards()).toEqual(before)
+    await peer.untilPinned(root)
+    expect(await peer.must(['status', root])).not.toContain('1970-')
   })
 
   it('is complete again after an upload, also if the lists of its shards are lost', async () => {

@@ -212,11 +212,10 @@ async function logWholeOrSharded(
     if (!(refusal instanceof RefusedError) || options.shards !== undefined) throw refusal
     if (!(await pool.needsShards(request, options).catch(() => false))) throw refusal
 
-    const wish = { copies: request.replicationFactorMin, userAllocations: [] }
     const write = ({ shards, ...placed }: Placement): ReturnType<Consensus['logPin']> =>
       gate.logPin({ ...request, ...placed }, { ...options, holder: undefined, shards })
 
-    return await pool.withPlacement(request.cid, wish, write, options).catch((err: unknown) => {
+    return await pool.withPlacement(request, write, options).catch((err: unknown) => {
       throw err instanceof IncompleteDagError ? refusal : err
     })
   }

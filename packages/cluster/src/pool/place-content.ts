@@ -1,6 +1,17 @@
 /** Prepares the pin of content whose blocks are on any members: as a whole if it fits, and otherwise as shards. */
 import { dagKey, type GetBlock, multihashKey } from '@pinset/dag'
-import { IncompleteDagError, NotStoredError, type PeerId, type Pin, type Placement } from '@pinset/interface'
+import {
+  type AbortOptions,
+  IncompleteDagError,
+  NotStoredError,
+  type PeerId,
+  type Pin,
+  type PinRecord,
+  type PinRequest,
+  type Placement,
+  type StoredRequest,
+} from '@pinset/interface'
+import { findRequests, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Plan, Room } from './calls.ts'
@@ -30,6 +41,20 @@ const SHARD_BYTES = { min: 256 << 10, max: 4 * 2 ** 30 }
 /** Whether the content gets shards, also if it fits on single machines. */
 export function wantsShards({ previous, shardBytes }: Wish): boolean {
   return shardBytes !== undefined || previous?.shards !== undefined
+}
+
+/** Returns undefined if the name is empty or has no versions. */
+export async function findNewestVersion(
+  consensus: PoolContext['consensus'],
+  { owner = '', name = '' }: Partial<Pick<PinRequest, 'name' | 'owner'>>,
+  options: AbortOptions,
+): Promise<{ readonly record: PinRecord; readonly request: StoredRequest } | undefined> {
+  if (name === '') return undefined
+
+  await using view = await consensus.state(options)
+  const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), 1))
+  const [newest] = await findRequests(view, entries)
+  return newest
 }
 
 /**

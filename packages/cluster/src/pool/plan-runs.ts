@@ -33,7 +33,7 @@ export function checkTotalRoom(rooms: readonly Room[], { bytes, copies }: Need):
 
   const usableBytes = sumUsableBytes(rooms, bytes)
   throw new NoSpaceError(
-    `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: all peers together can take ${bytesText(usableBytes)} of it. Add a peer, remove pins, or choose fewer copies with --replication.`,
+    `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: that is ${bytesText(copies * bytes)} in all, and the peers can take ${bytesText(usableBytes)}. Add a peer, remove pins, or choose fewer copies with --replication.`,
   )
 }
 

@@ -8,9 +8,11 @@ import {
   type Logger,
   NoLeaderError,
   type PeerId,
+  PeerUnreachableError,
   type Rpc,
   type Startable,
 } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -142,13 +144,7 @@ export class PoolMembers implements Startable {
     sections: AsyncIterable<Uint8Array>,
     { signal, isFeature = false, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes'>,
   ): Promise<ImportStats> {
-    return await this.#components.bulk.upload(
-      peerId,
-      STORE,
-      { ...request, hasRoots: false, isFeature },
-      toCar([], sections),
-      { signal },
-    )
+    return await this.#storeThere(peerId, { ...request, hasRoots: false, isFeature }, toCar([], sections), { signal })
   }
 
   /**
@@ -170,7 +166,7 @@ export class PoolMembers implements Startable {
     )
 
     if (peerId === this.self) await this.#storeHere(request, car, { signal })
-    else await this.#components.bulk.upload(peerId, STORE, request, car, { signal })
+    else await this.#storeThere(peerId, request, car, { signal })
   }
 
   /** Call this after the pins of an upload, or instead of them. Never rejects. */
@@ -190,6 +186,24 @@ export class PoolMembers implements Startable {
       return { peerId, usedBytes, roomBytes: Math.floor(freeBytes), capacityBytes: Math.floor(capacityBytes) }
     })
     return { holders, rooms }
+  }
+
+  async #storeThere(
+    peerId: PeerId,
+    request: StoreRequest,
+    content: AsyncIterable<Uint8Array>,
+    options: AbortOptions,
+  ): Promise<ImportStats> {
+    const { bulk, consensus } = this.#components
+    try {
+      return await bulk.upload(peerId, STORE, request, content, options)
+    } catch (cause) {
+      const member = consensus.peers().membership.members.find((each) => each.peerId === peerId)
+      if (!(cause instanceof PeerUnreachableError) || member === undefined) throw cause
+
+      const message = `the content cannot be passed on to ${nameOf(member)}, because the connection has failed; add it again to continue`
+      throw new PeerUnreachableError(message, { cause })
+    }
   }
 
   async #storeHere(

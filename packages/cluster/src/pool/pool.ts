@@ -9,12 +9,11 @@ import type {
   Placement,
   Startable,
 } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { importEntries } from '../pins/import-entries.ts'
 import { canBeSharded, OversizedPins } from './oversized-pins.ts'
-import { placeContent, type PoolContext, type Wish } from './place-content.ts'
+import { findNewestVersion, placeContent, type PoolContext } from './place-content.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
 
@@ -69,11 +68,13 @@ export class Pool implements Startable {
    * @throws {IncompleteDagError} when no running member has one of its blocks.
    */
   async withPlacement<Result>(
-    root: CID,
-    wish: Wish,
+    request: PinRequest,
     pin: (placement: Placement) => Promise<Result>,
     { signal }: AbortOptions,
   ): Promise<Result> {
+    const { cid: root, replicationFactorMin, userAllocations } = request
+    const newest = await findNewestVersion(this.#context.consensus, request, { signal })
+    const wish = { copies: Math.max(1, replicationFactorMin), userAllocations, previous: newest?.record.pin }
     const uploadId = randomUUID()
 
     try {

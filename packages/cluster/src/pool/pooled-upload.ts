@@ -13,13 +13,13 @@ import {
   NoSpaceError,
   type Placement,
 } from '@pinset/interface'
-import { bytesText, cidKey, findRequests, take } from '@pinset/model'
+import { bytesText, cidKey, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import type { UploadRoute } from '../pins/import-entries.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
-import { placeContent, type PoolContext, wantsShards, type Wish } from './place-content.ts'
+import { findNewestVersion, placeContent, type PoolContext, wantsShards, type Wish } from './place-content.ts'
 import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
 import { SectionReader } from './section-reader.ts'
 
@@ -109,12 +109,26 @@ export class PooledUpload implements UploadRoute {
     try {
       return await importHere({ ...upload, roots: () => (this.isSpread ? [] : upload.roots()) })
     } catch (err) {
+      if (err instanceof NoSpaceError) throw await this.#explainNoSpace(err)
       if (!(err instanceof IncompleteDagError) || (await this.#findWish()) === undefined) throw err
 
       // Other members may have the rest, from earlier requests or versions.
       this.isSpread = true
       return { blocks: 0, blockBytes: 0, lease: undefined }
     }
+  }
+
+  /** An upload for all peers may still fit with fewer copies. */
+  async #explainNoSpace(cause: NoSpaceError): Promise<NoSpaceError> {
+    const { members } = this.#context.consensus.peers().membership
+    const self = members.find(({ peerId }) => peerId === this.#context.members.self)
+    if (self === undefined || members.length === 1 || (await this.#findWish()) !== undefined) return cause
+
+    const copies = Math.min(2, members.length - 1)
+    return new NoSpaceError(
+      `${nameOf(self)}: ${cause.message} Or let the machines share the content, with \`pinset add --replication ${copies}\` or \`pinset cluster set replication ${copies}\`.`,
+      { cause },
+    )
   }
 
   /** @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs. */
@@ -175,11 +189,7 @@ async function findWish(
   { consensus }: PoolContext,
   { pin = {}, shardBytes, signal }: ImportOptions,
 ): Promise<Wish | undefined> {
-  const { owner = '', name = '' } = pin
-  await using view = await consensus.state({ signal })
-  const entries =
-    name === '' ? [] : await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, { signal }), 1))
-  const [newest] = await findRequests(view, entries)
+  const newest = await findNewestVersion(consensus, pin, { signal })
 
   const { members, replication } = consensus.status()
   const factor =

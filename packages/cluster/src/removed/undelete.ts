@@ -49,10 +49,10 @@ export async function undelete(
     if (removed.mode === 'direct') throw notWhole
 
     // The pin may have had shards.
-    const wish = { copies: Math.max(1, removed.replicationFactorMin), userAllocations: removed.userAllocations }
+    const request = renew(removed, target)
     const write = ({ shards, ...placed }: Placement): Promise<RequestResult> =>
-      writeRequest(components, removed, { ...renew(removed, target), ...placed }, { ...options, shards })
-    return await components.pool.withPlacement(removed.cid, wish, write, options).catch((err: unknown) => {
+      writeRequest(components, removed, { ...request, ...placed }, { ...options, shards })
+    return await components.pool.withPlacement(request, write, options).catch((err: unknown) => {
       throw err instanceof IncompleteDagError ? notWhole : err
     })
   }

@@ -27,7 +27,10 @@ export function withWeakestShard(
     missingBytes: missing.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
     holders: listHolders(shards),
   }
-  return { ...root, allocations, peers, away, shards: counts }
+
+  // A complete copy has the date of its pin, and shards have none.
+  const dated = peers.map((peer) => ({ ...peer, timestampMs: Math.max(peer.timestampMs, root.createdMs) }))
+  return { ...root, allocations, peers: dated, away, shards: counts }
 }
 
 function listHolders(shards: readonly GlobalPinInfo[]): readonly ShardHolder[] {
