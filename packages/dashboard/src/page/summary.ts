@@ -54,7 +54,9 @@ export interface Known {
 export function summaryOf({ status: { members, ...rest }, peers, copies }: Known): Summary {
   const status = { ...rest, members: byName(members.filter((member) => member.reachable || !isSpare(member))) }
   const off = status.members.filter(({ reachable }) => !reachable)
-  const held = countHeldPins(status, peers)
+  const reported = countHeldPins(status, peers)
+  // Machines count each shard as a pin.
+  const held = { ...reported, count: copies?.total ?? reported.count }
 
   return (
     describeBlock(status) ??
