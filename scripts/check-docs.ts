@@ -11,15 +11,20 @@ import { Context } from '../packages/cli/src/context.ts'
 import type { Io } from '../packages/cli/src/io.ts'
 import { createProgram } from '../packages/cli/src/program.ts'
 
+/** A newcomer must be able to read the guide. Words are counted as by `wc -w`. */
+const MAX_GUIDE_WORDS = 18_000
+
 const problems: string[] = []
 const program = createProgram(new Context(process as unknown as Io), () => {})
 const files = execFileSync('git', ['ls-files', '*.md', 'packages/*/src/*.ts', 'packages/*/src/*.tsx'], {
   encoding: 'utf8',
 })
 
+let guideWords = 0
 for (const file of files.trim().split('\n').filter(existsSync)) {
   const text = readFileSync(file, 'utf8')
   if (file.endsWith('.md')) checkLinks(file, text)
+  if (file.startsWith('docs/guide/')) guideWords += text.match(/\S+/gu)?.length ?? 0
   for (const [, test = ''] of text.matchAll(/^ *```sh (test\/.*)$/gmu)) {
     if (!existsSync(test)) problems.push(`${file}: there is no test ${test}`)
   }
@@ -30,6 +35,9 @@ for (const file of files.trim().split('\n').filter(existsSync)) {
   )) {
     checkCommand(file, command)
   }
+}
+if (guideWords > MAX_GUIDE_WORDS) {
+  problems.push(`docs/guide has ${guideWords} words; shorten it to ${MAX_GUIDE_WORDS} or fewer`)
 }
 if (problems.length > 0) {
   process.stderr.write(`${problems.join('\n')}\n`)
