@@ -32,7 +32,7 @@ text { fill: var(--ink); stroke: var(--paper); stroke-width: 4; stroke-linejoin:
 
 const report = readReport()
 const parts = PART_NAMES.flatMap((name) => (report[name] === undefined ? [] : [{ name, ...report[name] }]))
-const comparisons = parts.flatMap((part) => part.comparisons)
+const comparisons = parts.flatMap((part) => part.comparisons.map((row) => ({ ...row, command: `report ${part.name}` })))
 const groups = Map.groupBy(comparisons, ({ other }) => other)
 const isQuick = parts.some((part) => part.isQuick)
 /** The axis is symmetric, so that a loss looks as large as the same win. */
@@ -44,10 +44,18 @@ updateWrittenPart('docs/PERFORMANCE.md', 'scripts/performance-page.ts', page())
 function page(): string {
   const sections = [...groups].map(
     ([other, rows]) =>
-      `## Beside ${other}\n\n| | conditions | unit | Pinset | ${other} | Pinset is |\n|---|---|---|--:|--:|---|\n` +
+      `## Beside ${other}\n\n| | conditions | unit | Pinset | ${other} | Pinset is | \`npm run bench --\` |\n|---|---|---|--:|--:|---|---|\n` +
       rows
         .map((row) =>
-          tableRow(row.title, row.conditions, row.unit, spreadText(row.ours), spreadText(row.theirs), verdict(row)),
+          tableRow(
+            row.title,
+            row.conditions,
+            row.unit,
+            spreadText(row.ours),
+            spreadText(row.theirs),
+            verdict(row),
+            `\`${row.command}\``,
+          ),
         )
         .join(''),
   )
