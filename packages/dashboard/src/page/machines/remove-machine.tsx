@@ -31,7 +31,9 @@ export function RemoveMachine({ member }: Props): JSX.Element {
       notices.show(`${name} was removed`)
     } catch (error) {
       if (signal.aborted) {
-        notices.show('Stopped. Some pins may have moved. If you keep the machine, run `pinset rebalance` in a minute')
+        notices.show(
+          'Stopped. Some pins may have moved. If the machine is still listed, run `pinset rebalance` in a minute',
+        )
         return
       }
       if (!(error instanceof RefusedError)) throw error
@@ -43,7 +45,11 @@ export function RemoveMachine({ member }: Props): JSX.Element {
 
   return (
     <Form title={`Remove ${name}?`} action="Remove the machine" isDangerous mayStop run={run}>
-      <p>First, the other machines get copies of its pins. This can take hours. Keep this dialog open until then.</p>
+      <p>
+        {member.reachable
+          ? 'First, the other machines get copies of its pins. This can take hours. Keep this dialog open until then.'
+          : 'It does not answer, so the other machines replace its copies afterwards. Keep its disk until they have finished.'}
+      </p>
       <p>The files stay on the disk of {name}. To join again, it needs a new invitation.</p>
     </Form>
   )
@@ -88,7 +94,8 @@ async function isSilent({ peerId }: MemberStatus): Promise<boolean> {
   return members.some((member) => member.peerId === peerId && !member.reachable)
 }
 
-function progressText({ pins, copies }: RemovalProgress): string {
+function progressText({ pins, copies, problem }: RemovalProgress): string {
+  if (problem !== undefined) return problem
   if (pins > 0) return `${countText(pins, 'pin')} to move`
   return copies > 0 ? `${countText(copies, 'copy', 'copies')} to make` : 'Checking the copies'
 }

@@ -30,6 +30,7 @@ export async function runBatch<Item extends Titled>(batch: Batch<Item>, task: Ta
 
   if (task.signal.aborted) {
     notices.show('Stopped. The changes that were made until now stay')
+    if (failures.size > 0) openDialog(<Failures total={batch.items.length} failures={failures} isStopped />)
   } else if (failures.size === 0) {
     notices.show(batch.success)
     batch.onSuccess?.()
@@ -50,7 +51,9 @@ async function runSteps<Item>({ items, steps }: Batch<Item>, { signal, report }:
     if (failures.has(item)) continue
 
     report(`${Math.floor((100 * at) / work.length)} % done`)
-    await step(item, signal).catch((error: unknown) => failures.set(item, error))
+    await step(item, signal).catch((error: unknown) => {
+      if (!signal.aborted) failures.set(item, error)
+    })
   }
   return failures
 }
@@ -58,9 +61,10 @@ async function runSteps<Item>({ items, steps }: Batch<Item>, { signal, report }:
 interface FailuresProps {
   readonly total: number
   readonly failures: ReadonlyMap<Titled, unknown>
+  readonly isStopped?: boolean
 }
 
-function Failures({ total, failures }: FailuresProps): JSX.Element {
+function Failures({ total, failures, isStopped = false }: FailuresProps): JSX.Element {
   return (
     <Form title={`${failures.size} of ${total} had a problem`}>
       <ul class="stack" aria-label="Problems">
@@ -71,7 +75,7 @@ function Failures({ total, failures }: FailuresProps): JSX.Element {
           </li>
         ))}
       </ul>
-      {failures.size < total && <p>The rest is done.</p>}
+      {failures.size < total && !isStopped && <p>The rest is done.</p>}
     </Form>
   )
 }

@@ -33,12 +33,15 @@ async function remove(target: Target, signal: AbortSignal): Promise<void> {
   // An import adds versions with old dates.
   if (seen.length > target.versions) throw new Error('it has more versions now, so none was removed. Look at it first.')
 
-  await writeEach(seen, (id) => client.rmRequest(id, { signal }).catch(ignoreMissing))
+  let missing = 0
+  const countMissing = (error: unknown): void => {
+    if (!(error instanceof NotFoundError)) throw error
+    missing += 1
+  }
+  await writeEach(seen, (id) => client.rmRequest(id, { signal }).catch(countMissing))
+
+  if (missing > 0) throw new Error(`somebody has renamed or removed ${countText(missing, 'version')} in the meantime.`)
   if (seen.length < versions.length) {
     throw new Error('somebody has added a version in the meantime. Only the older versions were removed.')
   }
-}
-
-function ignoreMissing(error: unknown): void {
-  if (!(error instanceof NotFoundError)) throw error
 }

@@ -24,7 +24,10 @@ export function rowToTarget(row: ListedName, isByCid: boolean): Target {
   const { name, owner, cid } = row
   const title = titleOf(row)
 
-  if (name === '') return { ...row, title, filters: { name, cid } }
+  if (name === '') {
+    const scope = row.versions > 1 ? ` (${row.versions} pins, of all owners)` : ''
+    return { ...row, title: `${title}${scope}`, filters: { name, cid } }
+  }
   if (isByCid) return { ...row, title: `${title} (only ${shortId(cid.toString())})`, filters: { name, owner, cid } }
   return { ...row, title, filters: { name, owner } }
 }
