@@ -70,8 +70,9 @@ function said(
     }
     return [name as PeerId, info as PeerInfo] as const
   })
+  const ownPins = entries[0]?.[1].pins ?? { pinned: 12 }
   const copies = {
-    total: 0,
+    total: Object.values(ownPins).reduce((sum, count) => sum + count, 0),
     incomplete: 0,
     silentPeers: [],
     unfinished: 0,
@@ -92,6 +93,10 @@ describe('the sentence at the top', () => {
       'Everything is on 3 of 3 machines',
       '12 pins, counting all versions. You can lose any machine and go on working.',
     ])
+  })
+
+  it('counts a sharded pin once', () => {
+    expect(said({ nas: { pins: { pinned: 56 } } }, { total: 1 })[2]).toMatch(/^1 pin\./u)
   })
 
   it('names a relay on which the other machines depend', () => {

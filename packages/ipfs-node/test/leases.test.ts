@@ -408,7 +408,7 @@ describe('a damaged pin in a rebuilt index', () => {
     await restore(createDag(10 * KB))
     for (const _ of [1, 2]) await pass(8 * DAY_MS)
     expect(countStored(inner.blocks.slice(0, -1))).toBe(3)
-    expect(warnings).toEqual([expect.stringContaining('damaged')])
+    expect(warnings).toEqual([expect.stringContaining('a pin lacks blocks')])
 
     await upload([lost])
     await pass(MINUTE_MS)

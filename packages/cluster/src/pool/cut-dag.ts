@@ -30,7 +30,7 @@ export interface Cut {
   readonly pieces: readonly Piece[]
 }
 
-/** The cut of the previous version. Its pieces stay whole, and its top stays in the top, so that its shards can stay. */
+/** The cut of the previous version. Its pieces and its top are kept, so that its shards can stay. */
 export interface EarlierCut {
   /** By `dagKey`. */
   readonly pieces: ReadonlyMap<string, unknown>
