@@ -8,6 +8,7 @@ import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { listBackupPins } from '../files/backup-pins.ts'
 import { ListFile } from '../files/list-file.ts'
+import type { RemoteSource } from '../files/remote-source.ts'
 import { CHANGEABLE_OPTIONS, MODE_OPTION, NAME_OPTION, origins, pinOptionsOf } from '../options/arguments.ts'
 import { TOKEN_FILE_OPTION } from '../options/secrets.ts'
 import { visible } from '../output/format.ts'
@@ -62,14 +63,8 @@ export const IMPORT: Command = {
  */
 async function importPins(context: Context, given: string | undefined, flags: ImportFlags): Promise<void> {
   const { from, path } = /^\w+:\/\//u.test(given ?? '') ? { from: given } : { path: given }
-  const { tokenFile, replace = false, dryRun = false, wait = false, adopt = false, owner } = flags
-  const { io, signal } = context
-  if (from === undefined && tokenFile !== undefined) {
-    throw new CommandError('--token-file is for a running service; give its URL, such as https://pinning.example/psa')
-  }
-  if (from === undefined && (path ?? '-') === '-' && io.stdin.isTTY === true) {
-    throw new CommandError('name the file with the list, or send the list to standard input')
-  }
+  const { tokenFile, replace = false, dryRun = false, wait = false } = flags
+  if (from === undefined) checkLocalSource(context, path, flags)
 
   const source =
     from === undefined
@@ -93,39 +88,79 @@ async function importPins(context: Context, given: string | undefined, flags: Im
   const brokenOff = source && (await list.download(source.list()))
   if (brokenOff !== undefined && replace) throw brokenOff
 
-  const { client } = context
   const options = {
     ...(source?.origins?.length && { origins: source.origins }),
-    ...(await pinOptionsOf(client, flags)),
+    ...(await pinOptionsOf(context.client, flags)),
   }
-  const cids = wait || (source?.getBlock !== undefined && !dryRun) || undefined
-
-  let pins: NonNullable<PinListProgress['pins']>[number][] = []
-  let minRevision = 0
-  const send: Send = async function* (how) {
-    pins = []
-    for await (const { pins: accepted = [], ...report } of client.pinMany(list.chunks(), options, {
-      ...how,
-      merge: flags.merge,
-      adopt,
-      owner,
-      cids,
-      signal,
-    })) {
-      pins.push(...accepted)
-      minRevision = report.revision
-      yield {
-        ...report,
-        refused: report.refused.map((each) => ({ ...each, reason: context.hideSecrets(each.reason) })),
-      }
-    }
-  }
+  const needsCids = wait || (source?.getBlock !== undefined && !dryRun)
+  const { send, accepted } = createSender(context, { list, options, needsCids }, flags)
 
   const refused = await recordList(context, { path: title, list, send }, flags).catch((error: unknown) => {
     if (error instanceof CommandError && error.exitCode === EXIT.refused) return error
     throw brokenOff ?? error
   })
-  const incomplete = brokenOff ?? refused
+  await finishImport(context, { source, accepted, incomplete: brokenOff ?? refused }, flags)
+}
+
+/** @throws {CommandError} when a file comes with a token, or the list would have to be typed into the terminal. */
+function checkLocalSource({ io }: Context, path: string | undefined, { tokenFile }: ImportFlags): void {
+  if (tokenFile !== undefined) {
+    throw new CommandError('--token-file is for a running service; give its URL, such as https://pinning.example/psa')
+  }
+  if ((path ?? '-') === '-' && io.stdin.isTTY === true) {
+    throw new CommandError('name the file with the list, or send the list to standard input')
+  }
+}
+
+interface ListToSend {
+  readonly list: ListFile
+  /** The options for all pins of the list. */
+  readonly options: Parameters<Context['client']['pinMany']>[1]
+  /** Ask the peer for the accepted pins, to copy their content or to wait for it. */
+  readonly needsCids: boolean
+}
+
+interface AcceptedPins {
+  pins: NonNullable<PinListProgress['pins']>[number][]
+  /** The pinset has these pins from this revision on. */
+  minRevision: number
+}
+
+/** Returns the function that sends the whole list. `accepted` always has the pins of its latest call. */
+function createSender(
+  context: Context,
+  { list, options, needsCids }: ListToSend,
+  { merge, adopt = false, owner }: ImportFlags,
+): { readonly send: Send; readonly accepted: AcceptedPins } {
+  const { client, signal } = context
+  const common = { merge, adopt, owner, cids: needsCids || undefined, signal }
+  const accepted: AcceptedPins = { pins: [], minRevision: 0 }
+
+  const send: Send = async function* (how) {
+    accepted.pins = []
+    for await (const { pins = [], ...report } of client.pinMany(list.chunks(), options, { ...how, ...common })) {
+      accepted.pins.push(...pins)
+      accepted.minRevision = report.revision
+
+      const refused = report.refused.map((each) => ({ ...each, reason: context.hideSecrets(each.reason) }))
+      yield { ...report, refused }
+    }
+  }
+  return { send, accepted }
+}
+
+interface RecordedList {
+  readonly source: RemoteSource | undefined
+  readonly accepted: AcceptedPins
+  /** Why a part of the list was not recorded. */
+  readonly incomplete: Error | void
+}
+
+/** Copies the accepted content, and waits for it with `--wait`. An incomplete list fails only afterwards. */
+async function finishImport(context: Context, recorded: RecordedList, flags: ImportFlags): Promise<void> {
+  const { source, accepted, incomplete } = recorded
+  const { pins, minRevision } = accepted
+  const { wait = false } = flags
 
   try {
     const notCopied = await source?.copy(pins)
