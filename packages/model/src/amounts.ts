@@ -3,17 +3,17 @@ import type { OwnerUsage, PinCounts, SizeSum } from '@pinset/interface'
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
 
-/** `1,000` */
+/** Writes a number with separators, such as `1,000`. */
 export function numberText(value: number): string {
   return value.toLocaleString('en')
 }
 
-/** `1 pin`, `1,000 pins` */
+/** Writes a number with its noun, such as `1 pin` or `1,000 pins`. */
 export function countText(count: number, what: string, many = `${what}s`): string {
   return `${numberText(count)} ${count === 1 ? what : many}`
 }
 
-/** `4.1 MB` or `120 GB`, with powers of 1000 */
+/** Writes a size with powers of 1000, such as `4.1 MB` or `120 GB`. */
 export function bytesText(bytes: number): string {
   let value = bytes
   let unit = 0

@@ -15,6 +15,7 @@ export function connectionSentences({ connections: all = [], members, peerId: se
   // Nobody is warned about a member that may be away.
   const absent = new Set(members.filter((member) => !member.reachable && isSpare(member)).map(({ peerId }) => peerId))
   const connections = all.filter(({ peerIds }) => !peerIds.some((peerId) => absent.has(peerId)))
+
   const byId = new Map(members.map((member) => [member.peerId, member]))
   const name = (peerId: PeerId): string => nameOf(byId.get(peerId) ?? { peerId, name: '' })
   const portOn = (peerId: PeerId): string => {
@@ -22,6 +23,7 @@ export function connectionSentences({ connections: all = [], members, peerId: se
     return `${port} on ${name(peerId)}`
   }
   const isHeard = (peerId: PeerId): boolean => byId.get(peerId)?.reachable === true
+
   const sentenceOf = ({ peerIds, state, relay, problem }: MemberConnection): string => {
     const ends = peerIds.toSorted((a, b) => name(a).localeCompare(name(b)))
     const connection = `the connection between ${ends.map(name).join(' and ')}`
@@ -29,28 +31,29 @@ export function connectionSentences({ connections: all = [], members, peerId: se
     if (state === 'relayed' && relay !== undefined) {
       return `${connection} is relayed by ${name(relay)}; for a direct connection, ${open} (behind a router: forward the port, and set \`cluster.announce\`)`
     }
+
     const away = ends.find((peerId) => !isHeard(peerId))
     return `${connection} is down: ${problem ?? (away === undefined ? open : `start ${name(away)}, or ${open}`)}`
   }
+
   const isOwn = ({ peerIds }: MemberConnection): boolean => peerIds.includes(self)
   // For a member that this peer does not hear either, one sentence is enough.
   const indirect = connections.filter(
     (connection) => connection.state !== 'direct' && (isOwn(connection) || connection.peerIds.every(isHeard)),
   )
   const sentences = [...indirect.filter(isOwn), ...indirect.filter((connection) => !isOwn(connection))].map(sentenceOf)
-  const direct = connections.filter(({ state }) => state === 'direct').length
+
   const more = sentences.length - MAX_SENTENCES
   return [
-    ...(connections.length === 0
-      ? []
-      : [
-          direct === connections.length
-            ? 'all connections are direct'
-            : `direct connections: ${direct} of ${connections.length}`,
-        ]),
+    ...(connections.length === 0 ? [] : [directConnectionsText(connections)]),
     ...sentences.slice(0, MAX_SENTENCES),
     ...(more > 0 ? [`${more} more connections are relayed or down; see \`pinset cluster status --json\``] : []),
   ]
+}
+
+function directConnectionsText(all: readonly MemberConnection[]): string {
+  const direct = all.filter(({ state }) => state === 'direct').length
+  return direct === all.length ? 'all connections are direct' : `direct connections: ${direct} of ${all.length}`
 }
 
 /** Whether this address works only on its machine or in its own network (RFC 1918, 3927, 4193 and 6598). */
@@ -65,7 +68,7 @@ export function isLoopback(host: string): boolean {
   return /^(?:(?:.*\.)?localhost|127(?:\.\d{1,3}){3}|::1|\[::1\])$/u.test(host)
 }
 
-/** The same for a multiaddr. */
+/** Whether a multiaddr means this machine. */
 export function isLoopbackAddress(address: string): boolean {
   return /^\/(?:ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/u.test(address)
 }

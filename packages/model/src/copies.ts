@@ -14,9 +14,10 @@ export const FETCHING_STATUSES: readonly PinStatus[] = ['pin_queued', 'pinning',
 export const UNPINNING_STATUSES: readonly PinStatus[] = ['unpin_queued', 'unpinning', 'unpin_error']
 /** The last attempt of the peer has failed. It tries again by itself. */
 export const FAILED_STATUSES: readonly PinStatus[] = ['pin_error', 'unpin_error']
+/** The peer still has to fetch or remove its copy. */
 export const UNFINISHED_STATUSES: readonly PinStatus[] = [...UNPINNING_STATUSES, ...FETCHING_STATUSES]
 
-/** So many copies survive the loss of a disk. */
+/** Content needs this many copies to survive the loss of a disk. */
 export const SAFE_COPIES = 2
 
 /** A peer, and the id of its IPFS node. Missing or empty: not known, so the peer counts as a node of its own. */
@@ -54,9 +55,11 @@ export function countCopies(info: Pick<GlobalPinInfo, 'allocations' | 'peers' | 
   const allocated = info.peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
   const holders = info.peers.filter(hasCopy)
   const away = (info.away ?? []).filter((peer): peer is PinCopies['away'][number] => peer.seenWithCopyMs !== undefined)
+
   const complete = countNodes(allocated.filter(({ status }) => status === 'pinned'))
   const wanted = Math.max(1, countNodes(allocated))
   const known = countNodes([...holders, ...away])
+
   const isOnOneDisk = complete === wanted && known === 1
   const isForSeveralPeers = allocated.length + (info.away?.length ?? 0) > 1
   const onlyOn = isOnOneDisk && isForSeveralPeers ? holders : []

@@ -28,10 +28,12 @@ export function parseDuration(text: string): number {
       `not a duration: ${JSON.stringify(text.slice(0, 64))}; write it like 90s, 15m, 24h or 7d`,
     )
   }
+
   let milliseconds = 0
   for (const [, amount, unit] of text.matchAll(PART)) {
     milliseconds += Number(amount) * (UNIT_MS[unit ?? ''] ?? 0)
   }
+
   milliseconds = Math.round(milliseconds)
   if (!Number.isSafeInteger(milliseconds)) throw new InvalidRequestError(`duration too long: ${text}`)
   return text.startsWith('-') && milliseconds !== 0 ? -milliseconds : milliseconds

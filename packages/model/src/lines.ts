@@ -47,6 +47,7 @@ export async function* readLineBatches(
   const decoder = new TextDecoder('utf-8', { fatal: isStrict })
   let line = 1
   let pending = ''
+
   const decode = (chunk?: Uint8Array): string => {
     try {
       return decoder.decode(chunk, { stream: chunk !== undefined })
@@ -57,20 +58,24 @@ export async function* readLineBatches(
   const checkLength = (): void => {
     if (pending.length > maxCharacters) throw toError(`line ${line} is longer than ${maxCharacters} characters`)
   }
+
   for await (const chunk of chunks) {
     const lines: Line[] = []
     const parts = decode(chunk).split('\n')
     for (const [at, part] of parts.entries()) {
       pending += part
       if (at === parts.length - 1 || pending.length > maxCharacters) break
+
       const text = pending.trim()
       if (text !== '') lines.push({ text, line, isComplete: true })
       pending = ''
       line += 1
     }
+
     if (lines.length > 0) yield lines
     checkLength()
   }
+
   pending += decode()
   checkLength()
   if (pending.trim() !== '') yield [{ text: pending.trim(), line, isComplete: false }]

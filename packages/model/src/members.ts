@@ -47,7 +47,7 @@ export function ownerOfNewUser({ name, scope, owner }: NewUser): string {
   return nameToOwner(owner ?? (scope === 'admin' ? '' : name))
 }
 
-/** The first 8 hex digits of the hash. */
+/** Returns the id under which people see an invitation: the first 8 hex digits of the hash of its ticket. */
 export function invitationId(ticketHash: Uint8Array): string {
   return Array.from(ticketHash.subarray(0, 4), (byte) => byte.toString(16).padStart(2, '0')).join('')
 }

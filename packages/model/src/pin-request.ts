@@ -19,14 +19,14 @@ const REQUEST_ID = /^(\w{1,256})-[0-9a-f]{16}$/u
 /** Undefined in a browser. It is several times as fast as SHA-256 in JavaScript. */
 const nodeCrypto = globalThis.process?.getBuiltinModule?.('node:crypto')
 
-/** The id depends only on the CID, the owner, the name and the creation time. */
+/** Returns the id of a request, `CID-HASH`. It depends only on the CID, the owner, the name and the creation time. */
 export function requestIdOf({ cid, owner, name, createdMs }: IndexedRequest): PinRequestId {
   const text = `${owner}\0${name}\0${createdMs}`
   const digest = nodeCrypto?.hash('sha256', text) ?? bytesToHex(sha256(utf8ToBytes(text)))
   return `${cidText(cid)}-${digest.slice(0, 16)}`
 }
 
-/** Null if the text is not the id of a request. */
+/** Returns the CID in the id of a request, or null if the text is not such an id. */
 export function cidOfRequestId(id: string): CID | null {
   const text = REQUEST_ID.exec(id)?.[1]
   return text === undefined ? null : (attempt(() => parseCid(text)) ?? null)
@@ -100,6 +100,7 @@ export function ownedBy(record: PinRecord | undefined, owner: string): PinRecord
   const requests = record?.requests.filter((request) => request.owner === owner) ?? []
   if (record === undefined || requests.length === 0) return undefined
   if (requests.length === record.requests.length) return record
+
   const { allocations, bytes, mode, shards, visibility } = record.pin
   const { visibility: _own, ...own } = mergeRequests(requests, { allocations, shards })
   const pin = {

@@ -60,13 +60,17 @@ function areEqual(a: readonly string[], b: readonly string[]): boolean {
 
 type Factors = Pick<PinOptions, 'replicationFactorMin' | 'replicationFactorMax'>
 
-/** A factor of 0 counts as not given. If the other factor does not fit a given one, both are the same. */
+/**
+ * Returns the present replication factors, replaced by the given ones. A factor of 0 counts as not given. If only one
+ * factor is given, and it contradicts the other, both get the given value.
+ */
 export function withFactors(
   present: Factors,
   given: { readonly [Key in keyof Factors]?: number | undefined },
 ): Factors {
   let min = given.replicationFactorMin || present.replicationFactorMin
   let max = given.replicationFactorMax || present.replicationFactorMax
+
   const fits = min === 0 || max === 0 || ((min === -1) === (max === -1) && min <= max)
   if (!fits && !given.replicationFactorMin) min = max
   else if (!fits && !given.replicationFactorMax) max = min

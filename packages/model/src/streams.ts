@@ -7,7 +7,8 @@ export async function* inBatches<Item>(
 ): AsyncGenerator<Item[]> {
   const batch: Item[] = []
   for await (const item of items) {
-    if (batch.push(item) === size) yield batch.splice(0)
+    batch.push(item)
+    if (batch.length === size) yield batch.splice(0)
   }
   if (batch.length > 0) yield batch
 }

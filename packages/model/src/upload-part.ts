@@ -4,7 +4,11 @@
  */
 import { type AddEntry, type FileAttributes, InvalidRequestError, pathToBytes } from '@pinset/interface'
 
-/** The whole head of a part, with its boundary. */
+/**
+ * Returns the boundary and the headers with which the part for this entry begins.
+ *
+ * @throws {InvalidRequestError} when the entry has no path.
+ */
 export function partHead(
   { path, content, linkTarget, attributes }: Omit<AddEntry, 'content'> & { readonly content?: unknown },
   boundary: string,
@@ -15,16 +19,21 @@ export function partHead(
       "each entry needs a path; pass a list such as [{ path: 'hello.txt', content: 'hello' }]",
     )
   }
+
   const name = attributes === undefined ? 'file' : `file?${attributesQuery(attributes)}`
   const type = content !== undefined ? 'octet-stream' : linkTarget === undefined ? 'x-directory' : 'symlink'
   return (
     `--${boundary}\r\n` +
-    `Content-Disposition: form-data; name="${name}"; filename="${escaped(path)}"\r\n` +
+    `Content-Disposition: form-data; name="${name}"; filename="${escapePath(path)}"\r\n` +
     `Content-Type: application/${type}\r\n\r\n`
   )
 }
 
-/** A whole upload: one part for each file and directory. */
+/**
+ * Yields the multipart body of an upload, with one part for each entry.
+ *
+ * @throws {InvalidRequestError} when an entry has no path.
+ */
 export async function* encodeUpload(
   entries: AsyncIterable<AddEntry>,
   boundary: string,
@@ -46,7 +55,7 @@ export const SPECIAL_MODE_BITS = [
   { posix: 0o1000, go: 1 << 20 },
 ] as const
 
-function escaped(path: string): string {
+function escapePath(path: string): string {
   if (path.isWellFormed()) return encodeURIComponent(path)
   return Array.from(pathToBytes(path), (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('')
 }
@@ -54,6 +63,7 @@ function escaped(path: string): string {
 function attributesQuery({ mtimeMs, mtimeNanoseconds = 0, mode }: FileAttributes): string {
   const mtime = `mtime=${Math.floor(mtimeMs / 1000)}${mtimeNanoseconds > 0 ? `&mtime-nsecs=${mtimeNanoseconds}` : ''}`
   if (mode === undefined) return mtime
+
   const goMode = SPECIAL_MODE_BITS.reduce((bits, { posix, go }) => (mode & posix ? bits | go : bits), mode & 0o777)
   return `${mtime}&mode=0${goMode.toString(8)}`
 }

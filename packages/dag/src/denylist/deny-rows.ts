@@ -28,7 +28,7 @@ const EMPTY = new Set(
  */
 export class DenyRows {
   readonly rows: ReadonlyMap<string, string>
-  /** Most requests pass the same few blocks. */
+  /** Caches `#matches`, because most requests pass the same few blocks. */
   readonly #verdicts = new Map<string, boolean | undefined>()
   #hashKinds: readonly string[] | undefined
 
@@ -36,14 +36,17 @@ export class DenyRows {
     this.rows = rows
   }
 
+  /** Whether a rule denies this CID, or the path below it that consists of `names`. */
   denies(cid: CID, names: readonly string[] = []): boolean {
     return this.rows.size > 0 && this.#deniesPath('ipfs', cid, names)
   }
 
+  /** Like `denies`, for an IPNS key or a domain. */
   deniesName(name: string, names: readonly string[] = []): boolean {
     return this.rows.size > 0 && this.#deniesPath('ipns', parseName(name), names)
   }
 
+  /** Yields each rule as the user has written it. */
   *rules(): Generator<string> {
     for (const row of this.rows.values()) {
       for (const line of row.split('\n').slice(1)) yield splitDenyLine(line).text
@@ -59,14 +62,18 @@ export class DenyRows {
     return verdict === true
   }
 
+  /** Whether the rules deny exactly this path. Undefined: no rule matches it. */
   #matches(namespace: string, root: CID | string, path: string): boolean | undefined {
     const subject = toSubject(namespace, root)
     if (EMPTY.has(subject)) return false
+
     const key = `${subject}${typeof root === 'string' ? '' : root.code}/${path}`
     if (this.#verdicts.has(key)) return this.#verdicts.get(key)
+
     const encoded = encodeURIComponent(path)
     const fits = (rest: string): boolean => rest === `=${encoded}` || `*${encoded}`.startsWith(rest)
     const verdict = this.#lookUp('plain', subject, fits) ?? this.#matchesHash(root, path)
+
     if (this.#verdicts.size >= CACHE_LIMITS.maxEntries) this.#verdicts.clear()
     if (key.length <= CACHE_LIMITS.maxKeyCharacters) this.#verdicts.set(key, verdict)
     return verdict
@@ -95,6 +102,7 @@ export class DenyRows {
   #lookUp(kind: string, subject: string, fits: (rest: string) => boolean): boolean | undefined {
     const row = this.rows.get(rowKey(kind, subject)) ?? ''
     if (!row.includes(subject)) return undefined
+
     const rules = row.split('\n').map(splitDenyLine)
     const rule = rules.findLast(({ id }) => id.startsWith(subject) && fits(id.slice(subject.length)))
     return rule && !rule.isException
@@ -109,6 +117,7 @@ export function listHashKinds(rowKeys: Iterable<string>): readonly string[] {
 
 function hashText(kind: string, text: string): string {
   if (kind === 'hex') return hash('sha256', text)
+
   const [code = 0, length = 0] = kind.split('-').map(Number)
   const multihash = multihashOf(code, Buffer.from(text), length)
   return multihash === undefined ? '' : multihashText(multihash)

@@ -24,13 +24,16 @@ const MAX_BATCH_BYTES = 24_000
 const DOMAIN = /^[\w-]*\.[\w.-]*$/u
 
 /**
- * @param text - without hints.
- * @throws {Error} when it is no rule.
+ * Returns the line that peers store for a rule, and the key of its row.
+ *
+ * @param text - one rule, without the hints that may follow it in a list.
+ * @throws {Error} when the text is too long, or is not a valid rule. The message says why.
  */
 export function parseDenyRule(text: string): DenyRule {
   try {
     if (Buffer.byteLength(text) > MAX_RULE_BYTES) throw new Error(`it has more than ${MAX_RULE_BYTES} bytes`)
     if (/[\s\p{Cc}]/u.test(text)) throw new Error('write its path as in a URL, such as %20 for a space')
+
     const [, hash] = /^[!+]?\/\/(\w+)$/u.exec(text) ?? []
     const { row, id } = hash === undefined ? parsePath(text) : parseHash(hash)
     return { row, line: id === text ? id : `${id} ${text}` }
@@ -39,6 +42,7 @@ export function parseDenyRule(text: string): DenyRule {
   }
 }
 
+/** Returns the parts of a `DenyRule.line`. An exception allows content instead of denying it. */
 export function splitDenyLine(line: string): { id: string; text: string; isException: boolean } {
   const [id = '', text = id] = line.split(' ')
   return { id, text, isException: /^[!+]/u.test(text) }
@@ -52,8 +56,13 @@ export function* batchDenyRules(rules: readonly DenyRule[]): Generator<readonly 
   let bytes = 0
   for (const rule of [...Map.groupBy(rules, ({ row }) => row).values()].flat()) {
     const size = Buffer.byteLength(rule.row + rule.line)
-    if (bytes + size > MAX_BATCH_BYTES) yield batch.splice(0)
-    bytes = batch.push(rule) === 1 ? size : bytes + size
+    if (bytes + size > MAX_BATCH_BYTES) {
+      yield batch.splice(0)
+      bytes = 0
+    }
+
+    batch.push(rule)
+    bytes += size
   }
   if (batch.length > 0) yield batch
 }
@@ -75,11 +84,12 @@ export function findNewDenyRules(rows: ReadonlyMap<string, string>, rules: reado
   return found.flat()
 }
 
+/** Returns the `DenyRule.row` of all rules about this subject. */
 export function rowKey(kind: string, subject: string): string {
   return `${kind}/${crc32(subject) % ROWS_PER_KIND}`
 }
 
-/** All CIDs with one multihash have the same subject. */
+/** Returns the text with which the ids of all rules about this root begin. Only the multihash of a CID counts. */
 export function toSubject(namespace: string, root: CID | string): string {
   return `${namespace}:${typeof root === 'string' ? root : Buffer.from(root.multihash.bytes).toString('base64url')}:`
 }
@@ -98,8 +108,10 @@ function lineToSubject(line: string): string {
 function parsePath(text: string): { row: string; id: string } {
   const [, namespace, root = '', rest = '', star] = /^[!+]?\/(ip[fn]s)\/([^/*]+)(?:\/(.*?)(\*)?)?$/u.exec(text) ?? []
   if (namespace === undefined) throw new Error('write /ipfs/CID, /ipfs/CID/PATH, /ipns/NAME or //HASH')
+
   const name = namespace === 'ipfs' ? parseRoot(root) : parseName(root)
   if (typeof name === 'string' && !DOMAIN.test(name)) throw new Error('the name is neither a key nor a domain')
+
   const subject = toSubject(namespace, name)
   const path = decodeURIComponent(rest).split('/').filter(Boolean).join('/')
   return { row: rowKey('plain', subject), id: `${subject}${star ?? '='}${encodeURIComponent(path)}` }
@@ -116,6 +128,7 @@ function parseRoot(root: string): CID {
 function parseHash(hash: string): { row: string; id: string } {
   const hex = `//${hash.toLowerCase()}`
   if (/^[\da-f]{64}$/iu.test(hash)) return { row: rowKey('hex', hex), id: hex }
+
   const multihash = parseMultihash(hash)
   if (multihash.code === IDENTITY) throw new Error('it has no hash function; use sha2-256')
   checkHash(CID.createV1(RAW, multihash))

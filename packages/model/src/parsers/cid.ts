@@ -21,9 +21,9 @@ let sharedEnd = 0
 const textCodes = [base32.prefix.charCodeAt(0)]
 
 /**
- * A CID from a copy of its bytes.
+ * Decodes a CID. The result has its own copy of the bytes, so the caller may reuse them.
  *
- * @throws {Error} when they are no CID.
+ * @throws {Error} when the bytes are not a CID.
  */
 export function cidFromBytes(bytes: Uint8Array): CID {
   return usualCid(bytes) ?? checkDecodedCid(CID.decode(new Uint8Array(bytes)))
@@ -74,18 +74,21 @@ function parseVersion1(text: string): CID {
 }
 
 /**
- * The bytes after the prefix, in a third of the time of `base32.decode`. Empty for anything but plain digits, which
- * that function has to judge.
+ * Decodes the text after its prefix, three times as fast as `base32.decode`. Returns no bytes for an unusual or invalid
+ * text; the caller then uses the general decoder.
  */
 function decodeBase32(text: string): Uint8Array {
   const bytes = new Uint8Array(((text.length - 1) * 5) >> 3)
-  let [rest, bits] = [0, 0]
+  let rest = 0
+  let bits = 0
   for (let at = 1, length = 0; at < text.length; at += 1) {
     const value = BASE32_VALUES[text.charCodeAt(at)] ?? -1
     if (value === -1) return new Uint8Array(0)
+
     rest = (rest << 5) | value
     bits += 5
     if (bits < 8) continue
+
     bits -= 8
     bytes[length++] = rest >> bits
     rest &= (1 << bits) - 1
@@ -93,12 +96,11 @@ function decodeBase32(text: string): Uint8Array {
   return rest === 0 && bits < 5 ? bytes : new Uint8Array(0)
 }
 
-/**
- * The same text as `cid.toString()`, which keeps each text in a cache. The cache takes ten times as long as the text.
- */
+/** Returns the same text as `cid.toString()`, but avoids its cache, which costs ten times as much as the encoding. */
 export function cidText(cid: CID): string {
   const { version, bytes } = cid
   if (version === 0 || bytes.length > MAX_ARGUMENTS) return cid.toString()
+
   // `base32.encode` makes a string for each digit, which is 2 KB of garbage for a CID.
   const digits = Math.ceil((bytes.length * 8) / 5)
   if (textCodes.length !== digits + 1) textCodes.length = digits + 1
@@ -137,6 +139,7 @@ export function cidKey({ bytes }: CID): string {
 /** A key for maps and sets: one character per byte. */
 export function bytesKey(bytes: Uint8Array): string {
   if (bytes.length <= MAX_ARGUMENTS) return Reflect.apply(String.fromCharCode, null, bytes)
+
   let key = ''
   for (let at = 0; at < bytes.length; at += MAX_ARGUMENTS) key += bytesKey(bytes.subarray(at, at + MAX_ARGUMENTS))
   return key
@@ -168,9 +171,11 @@ export function isUsualCid(bytes: Uint8Array): boolean {
  */
 function usualCid(bytes: Uint8Array): CID | null {
   if (!isUsualCid(bytes)) return null
+
   const codec = bytes[1] ?? 0
   const hash = bytes[2] ?? 0
   const size = bytes.length - 4
+
   if (sharedEnd + bytes.length > SHARED_BYTES) {
     shared = new Uint8Array(SHARED_BYTES)
     sharedEnd = 0
@@ -178,6 +183,7 @@ function usualCid(bytes: Uint8Array): CID | null {
   const start = sharedEnd
   sharedEnd += bytes.length
   shared.set(bytes, start)
+
   const multihash = new Digest(hash, size, shared.subarray(start + 4, sharedEnd), shared.subarray(start + 2, sharedEnd))
   return new CID(1, codec, multihash, shared.subarray(start, sharedEnd))
 }

@@ -28,10 +28,12 @@ export function parseContentAddress(text: string): ContentAddress | undefined {
 
   const url = /^https?:\/\//iu.test(text) ? attempt(() => new URL(text)) : undefined
   if (url === undefined) return toAddress(PATH.exec(text)?.slice(1) ?? URI.exec(text)?.slice(1).map(decode))
+
   const [, label = '', namespace = '', host] = SUBDOMAIN.exec(url.host) ?? []
   // `gateway.ipfs.example` is an ordinary host. CIDs and keys are long, and a domain has a hyphen for each dot.
   const isSubdomain = label.length > 32 || label.startsWith('baf') || (namespace === 'ipns' && label.includes('-'))
   if (!isSubdomain) return toAddress(PATH.exec(url.pathname)?.slice(1).map(decode), url.origin)
+
   const root = label.replaceAll(/--?/gu, (hyphens) => (hyphens === '-' ? '.' : '-'))
   return toAddress([namespace, root, decode(url.pathname)], `${url.protocol}//${host}`)
 }
@@ -41,6 +43,7 @@ function toAddress(
   gateway?: string,
 ): ContentAddress | undefined {
   if (namespace !== 'ipfs' && namespace !== 'ipns') return undefined
+
   const names = [root, ...rest.split('/').filter((name) => name !== '')]
   return { namespace, root, path: `/${namespace}/${names.join('/')}`, ...(gateway !== undefined && { gateway }) }
 }

@@ -48,7 +48,11 @@ export function encodeMultibase(bytes: Uint8Array, baseName: string): string {
   return base.encode(bytes)
 }
 
-/** @throws {Error} when the text is too long for a CID, or is in no multibase. */
+/**
+ * Returns the bytes of a text that begins with the prefix of its base.
+ *
+ * @throws {Error} when the text is too long for a CID, or is not valid in any multibase.
+ */
 export function decodeMultibase(text: string): Uint8Array {
   checkCidLength(text)
 

@@ -13,7 +13,7 @@ export function nameKey({ owner = '', name }: { readonly owner?: string | undefi
   return `${owner}\0${name}`
 }
 
-/** Undefined means no settings. */
+/** Whether all settings are equal. Undefined counts as `NO_SETTINGS`. */
 export function haveSameSettings(a: NameSettings = NO_SETTINGS, b: NameSettings = NO_SETTINGS): boolean {
   return FIELDS.every((field) => a[field] === b[field])
 }

@@ -26,7 +26,8 @@ export interface NameFilter extends AbortOptions {
  */
 export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGenerator<ListedName> {
   const { search = '', after, signal } = filter
-  const namedRequests = after === undefined || 'name' in after ? yield* named(view, filter, after) : 0
+  const namedRequests = after === undefined || 'name' in after ? yield* listNamed(view, filter, after) : 0
+
   // A single letter is more likely a part of a name than the beginning of a CID.
   if (!/^(?:|ba[a-z2-7]+|Qm\w*)$/u.test(search)) return
   // No index has the requests without a name, so the search for them reads all pins.
@@ -61,13 +62,14 @@ async function countRequests(view: PinsetView, { signal }: AbortOptions): Promis
 }
 
 /** @returns how many requests it has read from the index. */
-async function* named(
+async function* listNamed(
   view: PinsetView,
   { search = '', signal }: NameFilter,
   after: { readonly name: string; readonly owner: string } | undefined,
 ): AsyncGenerator<ListedName, number> {
   const wanted = search.toLowerCase()
   const page: { readonly newest: IndexedRequest; versions: number }[] = []
+
   const flush = async (): Promise<ListedName[]> => {
     const names = page.splice(0)
     const records = names.length === 0 ? [] : await view.find(names.map(({ newest }) => newest.cid))
@@ -77,11 +79,13 @@ async function* named(
       return record === undefined || request === undefined ? [] : toListedName({ request, record }, versions)
     })
   }
+
   let count = 0
   for await (const request of view.requests({ by: 'name', fromName: after?.name }, { signal })) {
     count += 1
     const { name, owner } = request
     if ((name === after?.name && owner <= after.owner) || !name.toLowerCase().includes(wanted)) continue
+
     const last = page.at(-1)
     if (last?.newest.name === name && last.newest.owner === owner) {
       last.versions += 1
@@ -90,6 +94,7 @@ async function* named(
       page.push({ newest: request, versions: 1 })
     }
   }
+
   yield* await flush()
   return count
 }

@@ -50,6 +50,7 @@ export async function* listRequests(view: PinsetView, filter: RequestFilter): As
   const { owner, name, cid, signal } = filter
   const isSelected = (request: StoredRequest): boolean =>
     (owner ?? request.owner) === request.owner && (name ?? request.name) === request.name
+
   let records: AsyncIterable<PinRecord> | readonly PinRecord[] = []
   if (cid === undefined) {
     if (name !== '') yield* namedRequests(view, filter)
@@ -64,6 +65,7 @@ export async function* listRequests(view: PinsetView, filter: RequestFilter): As
       }
     }
   }
+
   for await (const record of records) {
     for (const request of record.requests) {
       if (request.name === '' && isSelected(request)) yield toListedRequest({ request, record }, 0)
@@ -81,17 +83,20 @@ async function* namedRequests(view: PinsetView, { owner, name, signal }: Request
     const shown = versionNumbers(versions.map(({ request }) => request.version))
     return versions.map((found, at) => toListedRequest(found, shown[at] ?? 0))
   }
+
   for await (const found of versionsWithSettings(view, { owner, name, signal })) {
     const first = buffered[0]?.request
     if (first !== undefined && (first.name !== found.request.name || first.owner !== found.request.owner)) {
       yield* flush()
     }
+
     buffered.push(found)
     if (buffered.length > MAX_BUFFERED_VERSIONS) {
       const stored: number[] = []
       for await (const { request } of versionsIn(view, found.request, { signal })) stored.push(request.version)
       numbers = versionNumbers(stored).toReversed()
     }
+
     if (numbers.length > 0) {
       for (const each of buffered.splice(0)) yield toListedRequest(each, numbers.pop() ?? 0)
     }
@@ -192,7 +197,7 @@ export function versionNumbers(stored: readonly number[]): number[] {
   return numbers.toReversed()
 }
 
-/** An import may bring any number. Clients cannot read a list that has an unsafe integer. */
+/** Adds 1, but stays a safe integer: an import may bring any number, and clients cannot read larger ones. */
 export function nextVersionNumber(number: number): number {
   return Math.min(number + 1, Number.MAX_SAFE_INTEGER)
 }

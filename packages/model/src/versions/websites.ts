@@ -15,7 +15,9 @@ export async function checkWebsite(root: Pin['cid'], entries: AsyncIterable<Ipfs
   try {
     for await (const { cid, name } of entries) {
       if (cid.equals(root)) return 'is a single file, so the site has no other pages, pictures or styles'
-      if (names.push(name) > MAX_CHECKED_ENTRIES) return undefined
+
+      names.push(name)
+      if (names.length > MAX_CHECKED_ENTRIES) return undefined
     }
   } catch {
     return undefined
