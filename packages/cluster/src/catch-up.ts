@@ -11,10 +11,11 @@ export async function catchUp(
 ): Promise<boolean> {
   const { relation, quorum } = consensus.status()
   if (relation !== 'member' || quorum.reachable < quorum.size) return false
+
   return await waitBriefly(consensus.find([], { consistency: 'linearizable', signal }), CATCH_UP_MS).catch(() => false)
 }
 
-/** Throws the error of a read that comes before a write. */
+/** Rethrows the error of a read that comes before a write. A `NoLeaderError` then says that nothing has changed. */
 export function explainNoLeader(cause: unknown): never {
   if (!(cause instanceof NoLeaderError)) throw cause
   const why = cause.message.replace('no leader confirmed the read', 'the write found no leader')

@@ -27,6 +27,7 @@ const NEWCOMER_PAUSE_MS = 100
 export function clusterPeers(components: ClusterComponents, init: ClusterInit): ClusterPeers {
   const { consensus, reports, rpc } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
+
   return {
     id: async (options) => infoOf(consensus, init.peerId, await describePeer(components, init, options)),
     async *peers(options = {}) {
@@ -64,9 +65,16 @@ export function clusterPeers(components: ClusterComponents, init: ClusterInit): 
   }
 }
 
+/**
+ * Returns the leader that this peer knows.
+ *
+ * @throws {RefusedError} when this peer takes no part in its cluster.
+ * @throws {NoLeaderError} when there is no leader now.
+ */
 function leaderOf({ consensus, advise }: ClusterComponents): PeerId {
   const absence = absenceText(consensus.status(), advise)
   if (absence !== null) throw new RefusedError(absence)
+
   const leader = consensus.leader()
   if (leader === null) throw new NoLeaderError('there is no leader now; try again in a moment')
   return leader
@@ -78,9 +86,11 @@ type Description = Omit<PeerInfo, 'id' | 'error' | 'rpcProtocol' | 'clusterPeers
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
   const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins, revision = 0 } = described
   const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins, ...(gateway && { gateway }) }
+
   const { members } = consensus.peers().membership
   const clusterPeers = members.map(({ peerId }) => peerId)
   const clusterPeersAddresses = members.flatMap((member) => member.addresses)
+
   const known = revision > 0 ? { revision } : {}
   return { ...description, ...known, id, error, rpcProtocol: PROTOCOLS.rpc, clusterPeers, clusterPeersAddresses }
 }
@@ -96,6 +106,7 @@ async function ask(
   const { response, error } = await reports
     .ask(member, options)
     .catch((reason: unknown) => ({ response: null, error: messageOf(reason) }))
+
   const unknown = { ...member, version: '', ipfs: null, ipfsError: '', storage: null, tags: {}, pins: null }
   return infoOf(consensus, member.peerId, response ?? unknown, error)
 }
@@ -114,6 +125,7 @@ async function askNewcomer(
   for (;;) {
     const info = await ask(components, member, { signal })
     if (info.error === '') return info
+
     try {
       await sleep(NEWCOMER_PAUSE_MS, undefined, { signal })
     } catch {

@@ -51,6 +51,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
   const { consensus } = components
   const selectMembers = ({ local = false }: Selection): readonly Member[] =>
     consensus.peers().membership.members.filter(({ peerId }) => !local || peerId === init.peerId)
+
   const statusAll: ClusterPins['statusAll'] = (filter = {}) => listStatuses(components, filter, selectMembers(filter))
   const status: ClusterPins['status'] = async (cid, options) => {
     for await (const info of statusAll({ ...options, cids: [cid] })) {
@@ -58,6 +59,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
     }
     throw new Error('the status of this CID is missing')
   }
+
   /** Asks all members, or only this peer. If one fails, its response is `none` with the error. */
   const askAll = async <Request, Reply>(
     method: RpcMethod<Request, Reply>,
@@ -68,6 +70,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
     const responses = await askMembers(components.rpc, selectMembers(options), method, request, options)
     return responses.map(({ response, ...member }) => ({ ...(response ?? none), ...member }))
   }
+
   return {
     ...createWrites(components, init),
     find: (cids, options) => consensus.find(cids, options),
@@ -99,6 +102,7 @@ function guardContent({ content, ipfs, privateContent }: ClusterComponents): Clu
     has: (cids, options) => content.has(cids, options),
     async resolve(given, options) {
       if (!options?.origins?.length) return await ipfs.resolve(given, options)
+
       const path = /^\/?ipns\b/u.test(given) ? (await ipfs.resolveName(given, options)).path : given
       const [root = ''] = path.replace(/^\/?(?:ipfs|ipld):?\/+/u, '').split('/')
       const [verdict = 'undecided'] = await privateContent.check([parseCid(root)], options).catch(explainNoLeader)
@@ -119,6 +123,7 @@ function createWrites(
   const throttle = new WriteThrottle(components)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
+
   const addSize = (request: PinRequest, options: PinWriteOptions): PinRequest | Promise<PinRequest> => {
     if (options.isUpload === true) return withSize(components, request, options)
 
@@ -126,6 +131,7 @@ function createWrites(
     const keyHasSize = options.idempotencyKey !== undefined && options.original === undefined
     return keyHasSize ? request : sizes.complete(request)
   }
+
   const versions: VersionComponents = {
     ...components,
     async record(given, options) {
@@ -146,6 +152,7 @@ function createWrites(
       return written
     },
   }
+
   return {
     ...clusterVersions(versions),
     undelete: (target, options) => undelete({ ...components, versions }, target, options),
@@ -178,8 +185,10 @@ function createWrites(
         state: async (...query) => withoutShards(await consensus.state(...query)),
         status: () => consensus.status(),
       }
+
       const list = pinMany(writer, requests, options, options.adopt === true ? new Adoption(components) : undefined)
       if (options.replace !== true && options.dryRun !== true) return yield* list
+
       if (isComparing) {
         throw new RefusedError('another list is compared with the pinset now; try again when it has ended')
       }
@@ -193,6 +202,7 @@ function createWrites(
     async unpin(cid, options) {
       checkCid(cid)
       if (options?.successor === undefined) return await counters.write(consensus.logUnpin(cid, options))
+
       checkCid(options.successor)
       return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
@@ -231,6 +241,7 @@ async function withSize(
   { signal }: AbortOptions = {},
 ): Promise<PinRequest> {
   if (request.bytes !== undefined) return request
+
   const [present] = (await consensus.find([request.cid], { signal })).records
   const known = present?.pin.mode === request.mode ? present.pin.bytes : undefined
   // Without a size, the pin is like one from outside: its holders measure it.
@@ -251,6 +262,7 @@ async function throwIfOverQuota(
   { signal }: AbortOptions = {},
 ): Promise<void> {
   if (reason !== QUOTA_REFUSALS.pins && reason !== QUOTA_REFUSALS.bytes) return
+
   let message: string
   try {
     await using view = await consensus.state({ signal })

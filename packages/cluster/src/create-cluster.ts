@@ -32,6 +32,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     components
   const feed = new EventFeed(components)
   const alerts = new Alerts()
+
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
     const own = { ...init, ipfsError: watch.error ?? '', pins: tracker.damage }
@@ -43,11 +44,13 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     const stuck = findStuckMembers(consensus.status())
     alerts.observeProblems([...stuck, ...findProblems(), ...ofFeatures], Date.now())
   }
+
   const ends: (() => void)[] = []
   return {
     async start() {
       ends.push(...handleMemberRequests(components, init))
       await feed.start()
+
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))

@@ -37,7 +37,7 @@ import { countPins } from './status/count-pins.ts'
 import { keptByKubo } from './tracker/batches.ts'
 
 const KUBO_WAIT_MS = 2_000
-/** The caller still waits for its own response. */
+/** The time limit for `askBack`. It is short, because the caller waits for its own response meanwhile. */
 const ASK_BACK_MS = 2_000
 
 /** @returns the functions that stop answering. */
@@ -51,7 +51,8 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     }),
     rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
     rpc.handle(CHECK, (items, { signal }) => {
-      const [cids, sinceMs] = [items.map(({ cid }) => cid), items.map(({ maxAgeMs }) => Date.now() - maxAgeMs)]
+      const cids = items.map(({ cid }) => cid)
+      const sinceMs = items.map(({ maxAgeMs }) => Date.now() - maxAgeMs)
       return statusesOf(components, cids, sinceMs, signal)
     }),
     rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null),
@@ -96,15 +97,18 @@ export async function describePeer(
   const { identity: ipfs, error: ipfsError } = await watch.health()
   const logFreeBytes = await components.freeLogBytes().catch(() => null)
   const ipfsNeighbours = withConnections && ipfs !== null ? await components.ipfs.neighbours({ signal }) : []
+
   const { appliedIndex, members } = consensus.status()
   const connected = withConnections ? members.filter((member) => member.reachable && member.peerId !== peerId) : []
   const revision = tracker.isBehind ? 0 : appliedIndex
   const { here: pins } = await countPins({ consensus, tracker }, peerId, { signal })
+
   const mayBeAway = members.some((member) => member.peerId === peerId && member.mayBeAway)
   const lacking = mayBeAway ? await tracker.unfinished(new Set(FETCHING_STATUSES), null, MAX_CIDS_PER_REQUEST) : null
   // The tracker knows its copies only while it follows the pinset and has compared it with a working node.
   const knowsCopies = revision > 0 && !tracker.isBehind && watch.error === null
   const hasOtherPins = knowsCopies && lacking !== null && lacking.length < MAX_CIDS_PER_REQUEST
+
   return {
     name,
     addresses: dialer.listenAddresses(),
@@ -140,11 +144,13 @@ async function statusesOf(
   const { records } = await consensus.find(cids, { signal })
   const subjects = cids.map((cid, at) => ({ cid, record: records[at], checkedSinceMs: checkedSinceMs?.[at] }))
   const responses = await (checkedSinceMs !== null ? tracker.check(subjects, signal) : tracker.statuses(subjects))
-  // Kubo needs a request for each CID, so lists do not show this.
+
+  // Tell whether Kubo keeps the CID for another pin. Lists leave this out, because each CID costs a request.
   const single = cids.length === 1 && identity !== null && responses[0]?.status === 'unpinned' ? cids[0] : undefined
   const [pin] = single
     ? await ipfs.findPins([single], { signal: AbortSignal.timeout(KUBO_WAIT_MS) }).catch(() => [])
     : []
+
   return responses.map((response) => ({
     ...response,
     ...(single && pin?.isOwn === false && { error: keptByKubo(single) }),

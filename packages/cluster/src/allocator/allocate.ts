@@ -56,14 +56,17 @@ export function allocate(request: AllocationRequest, candidates: readonly Candid
   const isNamed = ({ peerId }: Candidate): boolean => present.includes(peerId) || userAllocations.includes(peerId)
   const fit = candidates.filter((each) => problemOf(each, request) === null || (isNamed(each) && mayStay(each)))
   if (fit.length < min) throw tooFewPeers(request, candidates)
+
   const held = fit.filter(({ peerId }) => present.includes(peerId))
   const kept = fit.filter(isNamed)
   const suitable = countNodes(held) < min ? fit.filter((each) => isNamed(each) || mayFit(each, request)) : kept
+
   const count = Math.max(min, Math.min(suitable.length, max))
   const chosen = count === suitable.length ? suitable : choose(request, count < suitable.length ? suitable : fit, count)
   return chosen.map(({ peerId }) => peerId).sort()
 }
 
+/** Whether the pin fits into the free space. True if either size is unknown. */
 export function hasRoom({ freeBytes }: Pick<Candidate, 'freeBytes'>, pin: Pick<AllocationRequest, 'bytes'>): boolean {
   return (pin.bytes ?? 0) <= (freeBytes ?? Infinity)
 }
@@ -81,6 +84,7 @@ export function averageOf(values: readonly (number | null | undefined)[]): numbe
   return known.length === 0 ? undefined : known.reduce((sum, value) => sum + value, 0) / known.length
 }
 
+/** Why this peer cannot get a new copy of the pin. Null: it can. */
 function problemOf(candidate: Candidate, request: AllocationRequest): string | null {
   const { problem, freeBytes, roomBytes = 0, loadBytes = 0, capacityBytes = Infinity } = candidate
   const { bytes = 0, present, needsRoom = present.length === 0 } = request
@@ -107,6 +111,7 @@ function mayFit(candidate: Candidate, request: AllocationRequest): boolean {
 function choose(request: AllocationRequest, fit: readonly Candidate[], count: number): readonly Candidate[] {
   const sorted = fit.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1))
   const rest = score(request, sorted)
+
   const chosen: Candidate[] = []
   while (chosen.length < count) {
     const ranked = [...rest].map(([candidate, points]) => ({
@@ -120,13 +125,14 @@ function choose(request: AllocationRequest, fit: readonly Candidate[], count: nu
   return chosen
 }
 
-/** The most important one first. Lower numbers are better. */
+/** The sort keys of a candidate, the most important first. Lower numbers are better. */
 function preferences(candidate: Candidate, chosen: readonly Candidate[], request: AllocationRequest): number[] {
   const { peerId, ipfsPeerId, tags } = candidate
   const isIn = (peers: readonly PeerId[] = []): number => (peers.includes(peerId) ? 0 : 1)
   // A peer without a tag has nothing in common with any other.
   const countSame = (tag: string): number =>
     chosen.filter((other) => tag in tags && other.tags[tag] === tags[tag]).length
+
   return [
     isIn(request.userAllocations),
     Number(ipfsPeerId !== undefined && chosen.some((other) => other.ipfsPeerId === ipfsPeerId)),

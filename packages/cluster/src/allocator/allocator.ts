@@ -58,7 +58,7 @@ const CHECK_MS = 1_000
 const MAX_IDLE_MS = 10_000
 /** The pause before this peer tries again to reallocate pins for which it found no peers. */
 const RETRY_MS = 60_000
-/** The same if the pins had all healthy members already, and nothing has changed. Each attempt reads the pinset. */
+/** The pause if no member could take these pins, and nothing has changed since. Each attempt reads the pinset. */
 const STALEMATE_MS = 3_600_000
 /** The longest pause between two searches for stuck pins. */
 const SURVEY_MS = 30_000
@@ -69,6 +69,7 @@ const LEAVING_MS = 30_000
  * condition.
  */
 const TEMPORARY_ERRORS = [OverloadedError, NoLeaderError, CommitOutcomeUnknownError]
+/** How long a list of candidates is reused. */
 const RECENT_MS = 100
 const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex: 0, untilMs: 0 }
 /** Pins that are reallocated at the same time. */
@@ -104,7 +105,7 @@ type PrepareMoves = (records: readonly PinRecord[]) => FindMove | Promise<FindMo
 interface MoveResult {
   /** How many pins could not be reallocated. */
   readonly failures: number
-  /** Why they did not. Empty: all did. */
+  /** The reason for the last failure, or empty. `LEAVE` sends it in this form. */
   readonly problem: string
 }
 
@@ -130,11 +131,11 @@ export class Allocator {
   readonly #attempts = new Map<PeerId, Attempt>()
   /** The space that the shards have got so far, by `AllocationRequest.root`. */
   readonly #reservedByRoot = new WeakMap<object, (readonly [PeerId, number])[]>()
-  /** The same for the space that they have given up. Other pins get it only after the hand-over. */
+  /** The space that the shards have given up, by the same key. Other pins get it only after the hand-over. */
   readonly #releasedByRoot = new WeakMap<object, Map<PeerId, number>>()
   #recent = NO_CANDIDATES
   #stuck: StuckPins
-  #surveyMs = 0
+  #nextSurveyMs = 0
   /** The signal of the running leader task. */
   #leadership: AbortSignal | null = null
 
@@ -146,7 +147,12 @@ export class Allocator {
     this.#members = new Candidates(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
   }
 
-  /** Chooses the allocations of a pin, for consensus. */
+  /**
+   * Returns the peers for a pin, and reserves its space on them. Consensus calls this before it proposes the pin.
+   *
+   * @throws {RefusedError} when too few peers can hold the pin. The earlier shards of its root lose their space too.
+   * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
+   */
   allocate(asked: AllocationRequest): readonly PeerId[] {
     const { root, present, bytes } = asked
     const reserved = (root && this.#reservedByRoot.get(root)) ?? []
@@ -160,6 +166,7 @@ export class Allocator {
       const recent = this.#recentCandidates()
       const candidates = released ? recent.map((each) => addLoad(each, -(released.get(each.peerId) ?? 0))) : recent
       const peers = allocate(this.#requestOf(asked), candidates)
+
       for (const peerId of present) {
         if (!peers.includes(peerId)) released?.set(peerId, (released.get(peerId) ?? 0) + (bytes ?? 0))
       }
@@ -175,7 +182,11 @@ export class Allocator {
     }
   }
 
-  /** Says what `allocate` would choose now, and from which members. Reserves nothing. */
+  /**
+   * Returns what `allocate` would choose now, and from which members. Reserves nothing.
+   *
+   * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
+   */
   plan(asked: AllocationRequest): AllocationPlan {
     const candidates = this.#recentCandidates()
     try {
@@ -198,24 +209,29 @@ export class Allocator {
     this.#stuck = new StuckPins(this.#components)
     this.#recent = NO_CANDIDATES
     this.#leadership = signal
+
     const { clock, logger } = this.#components
     const init = { task: 'reallocate pins', clock, logger, logLevel: 'warn', firstAfterMs: CHECK_MS } as const
     const worker = new Worker(init, async () => {
       if (this.#members.isReady) await this.#replacePeers(signal)
       return CHECK_MS
     })
+
     await Promise.all([this.#members.watch(signal), worker.runUntil(signal)])
     if (this.#leadership === signal) this.#leadership = null
   }
 
   /**
-   * Move the pins of this peer to others, because it will be removed. Call this again and again until no pins are left.
+   * Begins or continues to move the pins of a peer that will be removed. Repeat the call until no pins are left.
+   *
+   * @returns how many pins the peer still holds, and why they cannot move, if an attempt has failed.
    */
   async leave(peerId: PeerId): Promise<PinsLeft> {
     const { clock, consensus } = this.#components
     if (!this.#isLeaving(peerId)) this.#attempts.delete(peerId)
     this.#leaving.set(peerId, clock.nowMs() + LEAVING_MS)
     this.#recent = NO_CANDIDATES
+
     await using view = await consensus.state()
     const { problem = '' } = this.#attempts.get(peerId) ?? {}
     // The caller gives up now. If it tries again, the situation may be better.
@@ -224,9 +240,11 @@ export class Allocator {
   }
 
   /**
-   * Unless this is a `dryRun`, resolves when all moves are in the log. So no later leader has to continue them.
+   * Moves pins so that all disks are equally full, and returns the plan. Unless this is a `dryRun`, all moves are in
+   * the log afterwards, so no later leader has to continue them.
    *
    * @throws {RefusedError} when a peer is being removed, or some pins could not be moved.
+   * @throws {NoLeaderError} when this peer loses the leadership.
    */
   async rebalance(dryRun: boolean, signal: AbortSignal): Promise<RebalancePlan> {
     const { clock } = this.#components
@@ -265,6 +283,7 @@ export class Allocator {
   ): Promise<{ rebalancer: Rebalancer; revision: number }> {
     const stuck = await this.#survey(signal)
     const rebalancer = new Rebalancer(this.#candidates())
+
     await using view = await this.#components.consensus.state({ signal })
     for await (const records of view.pages({ signal })) {
       for (const record of records) {
@@ -381,10 +400,12 @@ export class Allocator {
     for (const known of this.#attempts.keys()) {
       if (!lost.some(({ peerId }) => peerId === known)) this.#attempts.delete(known)
     }
+
     for (const peer of lost) await this.#replaceLostPeer(peer, signal)
-    if (clock.nowMs() < this.#surveyMs) return
+
+    if (clock.nowMs() < this.#nextSurveyMs) return
     await this.#replaceStuckPeers(signal)
-    this.#surveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
+    this.#nextSurveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
   }
 
   /** Makes an attempt, if one is due. */
@@ -393,8 +414,7 @@ export class Allocator {
     const last = this.#attempts.get(peerId)
     const healthy = this.#candidates().flatMap((each) => (each.problem === null ? each.peerId : []))
     const situation = JSON.stringify([healthy, pins, leaves])
-    if (last && clock.nowMs() < last.againMs && (last.failures === 0 || healthy.length <= last.healthy)) return
-    if (last?.stalemate?.situation === situation && clock.nowMs() < last.stalemate.untilMs) return
+    if (last !== undefined && !this.#isRetryDue(last, healthy.length, situation)) return
 
     const candidates = this.#candidates()
     const canStay = !this.#isGone(peerId) && candidates.some((each) => each.peerId === peerId)
@@ -408,6 +428,7 @@ export class Allocator {
     const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
     const mustMove = ({ pin }: PinRecord): boolean => leaves || this.#lacksCopies(pin)
     const canMove = ({ pin }: PinRecord): boolean => healthy.some((member) => !pin.allocations.includes(member))
+
     let hasSpare = false
     const prepare: PrepareMoves = async (records) => {
       const due = new Set(records.filter(mustMove))
@@ -422,6 +443,14 @@ export class Allocator {
     const stalemate =
       result.failures === 0 || hasSpare ? undefined : { situation, untilMs: clock.nowMs() + STALEMATE_MS }
     this.#attempts.set(peerId, { ...result, againMs, healthy: healthy.length, stalemate })
+  }
+
+  #isRetryDue(last: Attempt, healthy: number, situation: string): boolean {
+    const { clock } = this.#components
+    const hasNewChance = last.failures > 0 && healthy > last.healthy
+    if (clock.nowMs() < last.againMs && !hasNewChance) return false
+
+    return last.stalemate?.situation !== situation || clock.nowMs() >= last.stalemate.untilMs
   }
 
   /** The writes use the signal of the leadership. With any other signal, they would be forwarded to the next leader. */
@@ -442,6 +471,7 @@ export class Allocator {
   async #replaceStuckPeers(signal: AbortSignal): Promise<void> {
     const stuckPins = [...(await this.#survey(signal)).values()]
     this.#recent = NO_CANDIDATES
+
     const replaceable: StuckPin[] = []
     for (const stuck of stuckPins) {
       const due = stuck.find(({ stuckMs }) => stuckMs >= this.#repinAfterMs)
@@ -458,8 +488,10 @@ export class Allocator {
       if (!this.#hasReplacement(stuck)) continue
       const { record, holders } = stuck
       const move = { avoided: this.#avoided(record.pin, [stuck]), holders, group: groupOf(record) }
-      if ((await this.#move(record, move, signal)) === '') moved += 1
+      const failure = await this.#move(record, move, signal)
+      if (failure === '') moved += 1
     }
+
     const { logger } = this.#components
     if (moved > 0) logger.info('Pins were reallocated, because their peers could not complete them', { pins: moved })
   }
@@ -474,7 +506,7 @@ export class Allocator {
       .some((each) => !isShard || holders.includes(each.peerId) || hasRoom(each, record.pin))
   }
 
-  /** By CID. */
+  /** Returns the stuck copies of each pin, by `cidKey`. */
   async #survey(signal: AbortSignal): Promise<ReadonlyMap<string, readonly StuckPin[]>> {
     const stuck = await this.#stuck.survey(this.#members.peersWith(STUCK_STATUSES), signal)
     return Map.groupBy(stuck, ({ record }) => cidKey(record.pin.cid))
@@ -507,6 +539,7 @@ export class Allocator {
   async #movePins(peerId: PeerId | null, prepare: PrepareMoves, signal: AbortSignal): Promise<MoveResult> {
     const { clock, consensus, logger } = this.#components
     this.#recent = NO_CANDIDATES // An older list may still contain the lost peer.
+
     let problem = ''
     let failures = 0
     let moved = 0
@@ -518,13 +551,16 @@ export class Allocator {
         const move = moveOf(record)
         return move === null ? [] : this.#move(record, move, signal)
       })
+
       const failed = (await Promise.all(moves)).filter((failure) => failure !== '')
       moved += moves.length - failed.length
       failures += failed.length
       problem = failed.at(-1) ?? problem
+
       // Leave half of the time to the requests of users.
       await delay(clock, clock.nowMs() - sinceMs, signal)
     }
+
     if (moved > 0) logger.info('Pins were reallocated', { pins: moved, ...(peerId && { formerPeer: peerId }) })
     if (problem !== '') {
       logger.warn('Some pins need other peers, but could not be reallocated', { pins: failures, problem })
@@ -541,12 +577,13 @@ export class Allocator {
    * After a restore or a recovery, there may be fewer members than a pin needs. Then each of them takes the place of a
    * former member. The other former members stay in the allocations, so that the pin is found again when a peer joins.
    */
-  #choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem: string } {
+  #choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem?: string } {
     const { replicationFactorMax: max, allocations: present } = pin
     try {
-      return { allocations: max === -1 ? [] : this.#reallocate(pin, move), problem: '' }
+      return { allocations: max === -1 ? [] : this.#reallocate(pin, move) }
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error
+
       const members = this.#recentCandidates()
       const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !present.includes(each.peerId))
       const stays = (peer: PeerId): boolean => members.some(({ peerId }) => peerId === peer)
@@ -555,16 +592,17 @@ export class Allocator {
     }
   }
 
-  /** Allocates the pin again. Returns why this failed, or an empty text. */
+  /** Allocates the pin again. Returns why this failed, or an empty text, as in `MoveResult.problem`. */
   async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string> {
     const { consensus, clock } = this.#components
     for (;;) {
       try {
         const { allocations, problem } = this.#choose(pin, move)
-        if (problem !== '' && allocations.join() === pin.allocations.join()) return problem
+        if (problem !== undefined && allocations.join() === pin.allocations.join()) return problem
+
         // Somebody may have changed the pin in the meantime. Then that change is right.
         await consensus.logUpdates([{ cid: pin.cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })
-        return problem
+        return problem ?? ''
       } catch (error) {
         signal.throwIfAborted()
         if (!TEMPORARY_ERRORS.some((kind) => error instanceof kind)) return messageOf(error)

@@ -61,15 +61,16 @@ export class Candidates {
     const { consensus, clock, reports, logger } = this.#components
     const followed = new Map<PeerId, Followed>()
     this.#followed = followed
+
     const worker = new Worker({ task: 'ask the members for their space', clock, logger }, async () => {
       for (const member of consensus.peers().membership.members) {
         const { peerId } = member
         if (!followed.has(peerId)) followed.set(peerId, { sinceMs: clock.nowMs(), reservations: [] })
-        const { response, failures = 0 } = this.#report(peerId) ?? {}
-        void reports.refresh(member, failures > 0 ? RETRY_MS : response ? this.#maxIdleMs / 3 : 0, { signal })
+        void reports.refresh(member, this.#maxReportAgeMs(peerId), { signal })
       }
       return RETRY_MS
     })
+
     await worker.runUntil(signal)
     followed.clear()
   }
@@ -86,15 +87,13 @@ export class Candidates {
     })
   }
 
-  /**
-   * These bytes are not free any more. The member needs some time to learn of the pin, so its next report may not know
-   * them.
-   */
+  /** Counts these bytes as used. The member needs some time to learn of the pin, so its next report may lack them. */
   reserve(peerId: PeerId, bytes: number): void {
     const { clock, reports } = this.#components
     const report = reports.get(peerId)
     const reservations = this.#reservations(peerId, report)
     const untilMs = clock.nowMs() + RESERVE_MS
+
     const last = reservations.at(-1)
     if (last?.askedMs === report.askedMs) {
       last.bytes += bytes
@@ -145,6 +144,7 @@ export class Candidates {
   goneMs(peerId: PeerId, nowMs: number): number {
     const report = this.#report(peerId)
     if (report === undefined) return 0
+
     const isGone = this.#isSilent(report, nowMs) || report.response?.ipfs === null
     return isGone ? nowMs - report.workingMs : 0
   }
@@ -153,6 +153,7 @@ export class Candidates {
   #report(peerId: PeerId): Report | undefined {
     const sinceMs = this.#followed.get(peerId)?.sinceMs
     if (sinceMs === undefined) return undefined
+
     const report = this.#components.reports.get(peerId)
     return {
       ...report,
@@ -161,6 +162,12 @@ export class Candidates {
       workingMs: Math.max(sinceMs, report.workingMs),
       failures: report.failedMs < sinceMs ? 0 : report.failures,
     }
+  }
+
+  #maxReportAgeMs(peerId: PeerId): number {
+    const { response, failures = 0 } = this.#report(peerId) ?? {}
+    if (failures > 0) return RETRY_MS
+    return response ? this.#maxIdleMs / 3 : 0
   }
 
   #isSilent({ response, respondedMs, failures }: Report, nowMs: number): boolean {

@@ -42,7 +42,10 @@ const SEARCH_MS = 3_000
 type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Consensus, 'leader'> }
 
 /**
- * @throws {RefusedError} some pins cannot be reallocated, or a dead peer may have the only copy of some content.
+ * Yields the progress, and ends when the peer can be removed without a loss of content.
+ *
+ * @throws {NotFoundError} when the peer is not a member.
+ * @throws {RefusedError} when some pins cannot be reallocated, or a dead peer may have the only copy of some content.
  * @throws {NoLeaderError} when there was no leader in time.
  */
 export async function* movePinsAway(
@@ -53,6 +56,7 @@ export async function* movePinsAway(
   const { consensus, reports, rpc } = components
   const member = consensus.peers().membership.members.find((each) => each.peerId === peerId)
   if (member === undefined) throw new NotFoundError(`${peerId} is not a member of this cluster`)
+
   const name = nameOf(member)
   let failures = 0
   let problem: string | undefined
@@ -68,6 +72,7 @@ export async function* movePinsAway(
       yield { pins: 0, copies: 0 }
       continue
     }
+
     const leader = consensus.leader()
     const left = leader === null ? null : await rpc.call(leader, LEAVE, { peerId }, { signal }).catch(nullIfUnreachable)
     if (left === null) continue // The next leader moves the rest.
@@ -76,17 +81,20 @@ export async function* movePinsAway(
         `${name} was not removed, because other peers cannot hold all of its pins: ${left.problem}. To remove it anyway, use \`--force\` (HTTP: \`?force=true\`)`,
       )
     }
+
     let copies = 0
     if (left.pins === 0) {
       copies = waitingCopies(response) || (await running.advance(signal))
       if (copies === 0 && response.revision >= left.revision) return
     }
+
     if (copies > 0 && performance.now() >= nextSearchMs) {
       problem = await findFailedCopy(components, peerId)
       nextSearchMs = performance.now() + SEARCH_MS
     }
     yield { pins: left.pins, copies, ...(problem !== undefined && { problem }) }
   }
+
   const dead = new RemovalCheck(components, peerId, { isDead: true })
   for (;;) {
     const copies = await dead.advance(signal)
@@ -94,6 +102,7 @@ export async function* movePinsAway(
     yield { pins: 0, copies }
     await sleep(PAUSE_MS, undefined, { signal })
   }
+
   await checkCopies(components, member, signal)
 }
 
@@ -115,10 +124,7 @@ function nullIfUnreachable(error: unknown): null {
   throw error
 }
 
-/**
- * The peer keeps its copy of a pin until the new peers have the content. Others may not have found yet what was just
- * added there.
- */
+/** Counts the copies that the leaving peer still has to hand over: those of its former pins, and its new uploads. */
 function waitingCopies({ addedPins, pins }: PeerResponse): number {
   return addedPins + countStatuses(pins, UNPINNING_STATUSES)
 }
@@ -126,9 +132,11 @@ function waitingCopies({ addedPins, pins }: PeerResponse): number {
 /** @throws {RefusedError} if a dead peer may have the only copy of some pins. */
 async function checkCopies(components: StatusComponents, dead: Member, signal?: AbortSignal): Promise<void> {
   const { consensus, rpc } = components
-  const [peerId, name] = [dead.peerId, nameOf(dead)]
+  const { peerId } = dead
+  const name = nameOf(dead)
   let others = consensus.peers().membership.members.filter((member) => member.peerId !== peerId)
   const lastSeen = await askLastSeen(components, peerId, { signal })
+
   const names: string[] = []
   const roots = new Set<string>()
   let count = 0
@@ -136,14 +144,17 @@ async function checkCopies(components: StatusComponents, dead: Member, signal?: 
     const responses = await askMembers(rpc, others, NEVER_FOUND, cids, { signal })
     others = others.filter((_, at) => responses[at]?.response !== null)
     const neverFound = new Set(responses.flatMap(({ response }) => response ?? []).map(cidKey))
+
     const { records } = await consensus.find(cids, { signal })
     const visible = records.flatMap((record) => (record === undefined ? [] : visibleCidsOf(record)))
     for (const record of (await consensus.find(visible, { signal })).records) {
       if (record === undefined || roots.has(cidKey(record.pin.cid))) continue
+
       const { cid, bytes, shards } = record.pin
       if (shards !== undefined) roots.add(cidKey(cid))
       // A pin has a size if it was uploaded, or if a peer has had all of it.
       if (bytes === undefined && (neverFound.has(cidKey(cid)) || isMadeAfter(record, lastSeen))) continue
+
       const labels = new Set(
         record.requests.map(({ name: pinName, owner }) => `${pinName || cid.toString()}${owner && ` of ${owner}`}`),
       )
@@ -152,6 +163,7 @@ async function checkCopies(components: StatusComponents, dead: Member, signal?: 
     }
   }
   if (count === 0) return
+
   const list = `${names.join(', ')}${count > names.length ? ` and ${count - names.length} more` : ''}`
   throw new RefusedError(
     `${name} was not removed: it does not answer, and it may have the only copy of ${count === 1 ? 'this pin' : `these ${count} pins`}: ${list}. ` +
@@ -179,6 +191,7 @@ async function* pinsWithoutOtherCopy(
   if (await holdsPins(components.consensus, peerId)) {
     listings.push({ infos: listStoredStatuses(components, { signal }), isAllocated: true })
   }
+
   for (const { infos, isAllocated } of listings) {
     for await (const info of infos) {
       if (info.allocations.includes(peerId) === isAllocated && !isOnOther(info, peerId)) yield info.cid

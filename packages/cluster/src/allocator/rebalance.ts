@@ -100,6 +100,7 @@ export class Rebalancer {
     }
   }
 
+  /** Chooses the moves, and returns their totals. Afterwards, `allocationsOf` has the new peers of each pin. */
   async plan(signal?: AbortSignal): Promise<RebalancePlan> {
     this.#usualBytes = averageOf(this.#units.map(({ bytes }) => bytes)) ?? 1
     await visit(this.#units, signal, (unit) => {
@@ -112,6 +113,7 @@ export class Rebalancer {
     await visit(this.#units, signal, (unit) => {
       if (this.#applyRules(unit)) bySize[Math.floor(Math.log2(this.#bytesOf(unit)))]?.push(unit)
     })
+
     const movable = bySize.toReversed().flat()
     await this.#balance(movable, signal)
     return await this.#recordMoves(movable, signal)
@@ -163,7 +165,10 @@ export class Rebalancer {
     }
   }
 
-  /** Ends, because each move either separates copies, or lowers the higher share of its two disks. */
+  /**
+   * Moves units until no move helps. This ends, because each move separates copies, or lowers the higher share of its
+   * two disks.
+   */
   async #balance(units: readonly Unit[], signal: AbortSignal | undefined): Promise<void> {
     let isUneven = false
     await visit(units, signal, (unit) => {
@@ -185,7 +190,9 @@ export class Rebalancer {
     // Moves toward the average come first. Otherwise a disk would give more than its surplus, and be filled again.
     const total = (key: 'loadBytes' | 'capacityBytes'): number => this.#disks.reduce((sum, disk) => sum + disk[key], 0)
     await improve({ gain: MIN_GAIN, level: total('loadBytes') / total('capacityBytes') })
-    while (await improve({ gain: MIN_GAIN }));
+
+    let hasMoved = true
+    while (hasMoved) hasMoved = await improve({ gain: MIN_GAIN })
   }
 
   /** Replaces one holder, the fullest if possible. */
@@ -205,6 +212,7 @@ export class Rebalancer {
 
     const closenessToOthers = ({ closeness }: Disk): number =>
       unit.holders.reduce((sum, other) => (other === source ? sum : sum + (closeness[other.position] ?? 0)), 0)
+
     let target: Disk | undefined
     let bestCloseness = closenessToOthers(source)
     let bestShare = Math.min(shareOf(source, 0) * (1 - gain), level ?? Infinity)
@@ -214,6 +222,7 @@ export class Rebalancer {
       const isBetter = closeness === bestCloseness ? share < bestShare : closeness < bestCloseness
       if (!isBetter || unit.holders.includes(disk)) continue
       if (unit.origin.avoided.has(disk.candidate.peerId) || !this.#hasRoom(unit, disk, SPARE_SHARE)) continue
+
       target = disk
       bestCloseness = closeness
       bestShare = share
@@ -257,6 +266,7 @@ export class Rebalancer {
       plan.copies += copies
       if (bytes === undefined) plan.unknownSizes += copies
       else plan.bytes += Math.round((bytes * copies) / origin.pins)
+
       for (const peerId of allocations) addTo(changes, peerId, origin.pins)
       for (const [peerId, held] of origin.pinsOn) addTo(changes, peerId, -held)
     })
@@ -291,7 +301,7 @@ function peerIdsOf(disks: readonly Disk[]): readonly PeerId[] {
   return disks.map(({ candidate }) => candidate.peerId).sort()
 }
 
-/** Shares the thread with consensus. */
+/** Calls `step` for each unit, with pauses, because consensus runs in the same thread. */
 async function visit(
   units: readonly Unit[],
   signal: AbortSignal | undefined,

@@ -36,7 +36,7 @@ export interface StuckPin {
   readonly stuckMs: number
 }
 
-/** Since when each peer has not got beyond these bytes of a pin. */
+/** For each peer: the most bytes of a pin that it has fetched, and since when it has got no further. */
 type Failures = Map<PeerId, { readonly sinceMs: number; readonly bytes: number }>
 
 export class StuckPins {
@@ -60,6 +60,7 @@ export class StuckPins {
   async survey(peerIds: readonly PeerId[], signal: AbortSignal): Promise<readonly StuckPin[]> {
     const { consensus, rpc } = this.#components
     this.#failures.purgeStale()
+
     const stuck: StuckPin[] = []
     for (const peerId of peerIds) {
       const request = { statuses: STUCK_STATUSES, after: this.#cursors.get(peerId) ?? null }
@@ -67,6 +68,7 @@ export class StuckPins {
       const last = cids[MAX_UNFINISHED - 1]
       if (last === undefined) this.#cursors.delete(peerId)
       else this.#cursors.set(peerId, last)
+
       const { records } = await consensus.find(cids, { signal })
       const allocated = records.flatMap((record) => (record?.pin.allocations.includes(peerId) === true ? record : []))
       for (const part of splitList(allocated)) stuck.push(...(await this.#stuckAmong(part, peerId, signal)))
@@ -80,10 +82,12 @@ export class StuckPins {
     const cids = records.map(({ pin }) => pin.cid)
     const responses = await askMembers(rpc, members, STATUS, cids, { signal })
     const own = responses.find((each) => each.peerId === peerId)?.response
+
     const nowMs = clock.nowMs()
     return records.flatMap((record, at) => {
       const info = own?.[at]
       if (info === undefined) return []
+
       const key = cidKey(record.pin.cid)
       const failures: Failures = this.#failures.get(key) ?? new Map()
       const known = failures.get(peerId)
@@ -96,6 +100,7 @@ export class StuckPins {
         failures.delete(peerId)
         return []
       }
+
       // Each attempt counts its bytes from 0, so only a new maximum is progress.
       const failure = known === undefined || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
       failures.set(peerId, failure)

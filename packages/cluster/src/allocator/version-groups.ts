@@ -80,6 +80,7 @@ type Summaries = (readonly [key: string, NameSummary])[]
 type Groups = ReadonlyMap<string, VersionGroup | undefined>
 type Page = { readonly records: readonly PinRecord[] }
 
+/** The bytes that this peer must fetch to have all versions of the group. */
 export function lackingBytes({ bytes, lacking }: VersionGroup, peerId: PeerId): number {
   return lacking.get(peerId) ?? bytes
 }

@@ -133,6 +133,7 @@ function checkRoomForRules({ rows }: Denylist, rules: readonly DenyRule[]): void
   }
 }
 
+/** Changes all rows or none. A rule that is added again moves to the end of its row, because the last rule wins. */
 function applyRules(rows: Rows, rules: readonly DenyRule[], remove: boolean): ChangeOutcome {
   const changed = new Map<string, string>()
   for (const [key, group] of Map.groupBy(rules, ({ row }) => row)) {

@@ -47,18 +47,26 @@ export class EventBuffer {
     this.#maxBytes = maxBytes
   }
 
+  /**
+   * Appends events, and wakes the readers.
+   *
+   * @param options.isRead - false: nobody reads now, so the events are packed to save memory.
+   */
   add(events: readonly ClusterEvent[], { isRead = true } = {}): void {
     if (events.length === 0) return
+
     let bytes = 0
     for (const event of events) {
       if ('revision' in event) this.#revision = event.revision
       bytes += bytesOf(event)
     }
+
     const kept = isRead ? events : events.map((event) => this.#packer.pack(event))
     const addedMs = performance.now()
     this.#kept.set(this.#end, { events: kept, revision: this.#revision, bytes, addedMs })
     this.#end += 1
     this.#bytes += bytes
+
     const isFirstOld = (): boolean => (this.#kept.get(this.#first) as Batch).addedMs < addedMs - MAX_AGE_MS
     while (this.#bytes > this.#maxBytes || (this.#bytes > ALWAYS_KEPT_BYTES && isFirstOld())) this.#removeFirst()
     this.#wakeAll()
@@ -124,9 +132,11 @@ export class EventBuffer {
     const now = this.#end
     let next = this.#findFirstAfter(revision)
     yield* present
+
     for (;;) {
       signal?.throwIfAborted()
       if (this.#closed !== null) throw this.#closed
+
       const batch = this.#kept.get(next)
       if (batch !== undefined) {
         const isNew = next >= now
@@ -137,7 +147,7 @@ export class EventBuffer {
           if (isNew || ('revision' in event && event.revision > revision)) yield event
         }
       } else if (next === this.#end) {
-        await this.#more(signal)
+        await this.#waitForChange(signal)
       } else {
         throw new RevisionGoneError(
           'events are missing, because this reader is too slow or this peer has received the whole pinset anew: list the pins again, and follow from the revision of the list',
@@ -155,7 +165,7 @@ export class EventBuffer {
   }
 
   /** Resolves when something has changed or the signal is aborted. */
-  async #more(signal: AbortSignal | undefined): Promise<void> {
+  async #waitForChange(signal: AbortSignal | undefined): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
     using _ = signal && addAbortListener(signal, () => resolve())
     this.#waiting.add(resolve)
@@ -174,6 +184,7 @@ function bytesOf(event: ClusterEvent): number {
   const after = 'requests' in event ? event.requests : []
   // A new pin shares its options with its only request.
   const options = event.kind === 'pin' ? [event.pin, ...after.slice(1), ...before] : [...after, ...before]
+
   let bytes = event.kind === 'pin' ? 1800 : 1000
   for (const { name, metadata, origins } of options) {
     let characters = name.length

@@ -20,8 +20,8 @@ import { EventBuffer } from './event-buffer.ts'
 import { toVisibleChanges } from './visible-changes.ts'
 import { type WatchComponents, watchStatuses } from './watch-statuses.ts'
 
-/** Characters. So the longest answer fits into one message. */
-const MAX_REASON = 500
+/** Errors are cut to this many characters, so that the longest response fits into one message. */
+const MAX_ERROR_CHARACTERS = 500
 
 export interface EventFeedComponents extends WatchComponents {
   readonly tracker: Pick<PinTracker, 'changesSince' | 'statuses'>
@@ -66,6 +66,7 @@ export class EventFeed implements Startable {
     const status = consensus.status()
     this.#buffer.skipTo(status.appliedIndex)
     this.#compare(status)
+
     this.#unsubscribe.push(
       events.on('pin:apply', ({ changes }) =>
         this.#buffer.add(toVisibleChanges(changes), { isRead: this.#readers > 0 }),
@@ -89,12 +90,14 @@ export class EventFeed implements Startable {
     if (after !== undefined) await consensus.find([], { minRevision: after, signal })
     const revision = after ?? consensus.status().appliedIndex
     const events = this.#buffer.read(revision, [{ kind: 'begin', revision }, ...this.#present], { signal })
+
     this.#readers += 1
     if (this.#readers === 1) {
       this.#following = new AbortController()
       const report = (statuses: readonly ClusterEvent[]): void => this.#buffer.add(statuses)
       watchStatuses(this.#components, { pauseMs: this.#pauseMs, signal: this.#following.signal, report })
     }
+
     try {
       yield* events
     } finally {
@@ -110,12 +113,12 @@ export class EventFeed implements Startable {
 
   /** Reports the members or the leader if a reader can see a difference. */
   #compare({ members, leader, term }: ClusterStatus): void {
-    const before = this.#present.map(visible)
+    const before = this.#present.map(toComparableText)
     this.#present = [
       { kind: 'members', members },
       { kind: 'leader', leader, term },
     ]
-    this.#buffer.add(this.#present.filter((event, at) => visible(event) !== before[at]))
+    this.#buffer.add(this.#present.filter((event, at) => toComparableText(event) !== before[at]))
   }
 
   async #respondWithChanges(after: number, signal: AbortSignal): Promise<ChangesResponse> {
@@ -123,13 +126,17 @@ export class EventFeed implements Startable {
     const changes = tracker.changesSince(after)
     const { revision, records } = await consensus.find(changes.cids, { signal })
     const infos = await tracker.statuses(changes.cids.map((cid, at) => ({ cid, record: records[at] })))
-    return { ...changes, revision, infos: infos.map((info) => ({ ...info, error: info.error.slice(0, MAX_REASON) })) }
+    return {
+      ...changes,
+      revision,
+      infos: infos.map((info) => ({ ...info, error: info.error.slice(0, MAX_ERROR_CHARACTERS) })),
+    }
   }
 }
 
-/** These numbers change all the time. */
+/** A change of these fields causes no event, because they change all the time. */
 const HIDDEN = new Set(['matchIndex', 'waitedMs', 'appliedIndex', 'respondedAtMs', 'allocatedPins', 'term'])
 
-function visible(event: ClusterEvent): string {
+function toComparableText(event: ClusterEvent): string {
   return JSON.stringify(event, (key, value: unknown) => (HIDDEN.has(key) ? undefined : value))
 }

@@ -1,6 +1,6 @@
 /**
  * Keeps the events of new pins small while nobody reads them. Such an event has about twenty objects, and each one that
- * outlives its request is dear for the garbage collector. New pins mostly have the same options, so they share an
+ * outlives its request is expensive for the garbage collector. New pins mostly have the same options, so they share an
  * earlier event as their model.
  */
 import type { ClusterEvent, Pin, PinsetChange, StoredRequest } from '@pinset/interface'
@@ -23,7 +23,7 @@ export interface PackedPin extends Pick<StoredRequest, 'createdMs' | 'name'>, Pi
 export class PinPacker {
   #model: Model | undefined
 
-  /** Returns other events, and each new model, as they are. */
+  /** Packs a new pin that is like the model. Any other event is returned unchanged, and may become the next model. */
   pack(event: ClusterEvent): ClusterEvent | PackedPin {
     if (event.kind !== 'pin' || !event.isNew || event.isUpload === true || event.requests?.length !== 1) return event
     if (event.pin.shards !== undefined) return event
@@ -35,6 +35,7 @@ export class PinPacker {
       this.#model = { event, request }
       return event
     }
+
     const { revision, more = false } = event
     const { cid, name, createdMs } = request
     const { allocations, bytes } = event.pin
@@ -42,8 +43,10 @@ export class PinPacker {
   }
 }
 
+/** Returns the original event of a result of `PinPacker.pack`. */
 export function unpack(packed: ClusterEvent | PackedPin): ClusterEvent {
   if (packed.kind !== 'packed') return packed
+
   const { model, key, revision, more, name, createdMs, allocations, bytes } = packed
   const { more: _, ...event } = model.event
   const cid = cidFromBytes(Buffer.from(key, 'latin1'))

@@ -2,7 +2,11 @@
 import type { PinsetChange } from '@pinset/interface'
 import { isShard } from '@pinset/model'
 
-/** @param changes - whole revisions. */
+/**
+ * Returns the changes without those of shards.
+ *
+ * @param changes - all changes of their revisions, because `more` is computed again.
+ */
 export function toVisibleChanges(changes: readonly PinsetChange[]): readonly PinsetChange[] {
   if (!changes.some((change) => wasShard(change) || isShardNow(change))) return changes
 

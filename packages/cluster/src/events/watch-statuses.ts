@@ -44,6 +44,7 @@ export function watchStatuses({ consensus, rpc, logger }: WatchComponents, optio
     const { last, isComplete, revision, cids, infos } = await rpc.call(peerId, CHANGES, { after }, { signal })
     if (!isComplete) report([{ kind: 'missed', peerId }])
     if (cids.length === 0) return last
+
     // With `minRevision`, this peer reports a pin before the status of this pin.
     const { records } = await consensus.find(cids, { minRevision: revision, signal })
 
@@ -65,6 +66,7 @@ export function watchStatuses({ consensus, rpc, logger }: WatchComponents, optio
     report(events)
     return last
   }
+
   const watch = (peerId: PeerId): void => {
     let after = 0
     // If the member does not answer, the next round sends the same request again.
@@ -75,15 +77,19 @@ export function watchStatuses({ consensus, rpc, logger }: WatchComponents, optio
     watched.set(peerId, worker)
     void worker.runUntil(signal)
   }
+
   const watchAll = (): void => {
     const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
     for (const [peerId, worker] of watched) {
-      if (!members.includes(peerId) && watched.delete(peerId)) void worker.stop()
+      if (members.includes(peerId)) continue
+      watched.delete(peerId)
+      void worker.stop()
     }
     for (const peerId of members) {
       if (!watched.has(peerId)) watch(peerId)
     }
   }
+
   signal.addEventListener('abort', consensus.events.on('membership:change', watchAll))
   watchAll()
 }

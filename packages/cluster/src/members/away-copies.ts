@@ -32,6 +32,7 @@ export interface AwayCopiesComponents extends StateFileComponents {
   readonly reports: Pick<MemberReports, 'onReport'>
 }
 
+/** Tells which copies an absent member had when it was last seen. A file keeps this across restarts. */
 export class AwayCopies implements Startable {
   readonly #components: AwayCopiesComponents
   readonly #file: StateFile
@@ -42,6 +43,7 @@ export class AwayCopies implements Startable {
   constructor(components: AwayCopiesComponents) {
     this.#components = components
     this.#file = new StateFile(components, 'away-copies.json')
+
     const { reports, logger } = components
     const subscribe = (): (() => void)[] => [reports.onReport((member, report) => this.#note(member, report))]
     this.#writer = new Worker({ task: 'write the copies of absent members', logger, subscribe }, async () => {
@@ -71,6 +73,7 @@ export class AwayCopies implements Startable {
     const withoutCopy = { peerId, peerName, ipfsPeerId: '' }
     const isValid = last?.storageId === storageId && last.epoch === this.#components.consensus.status().epoch
     if (!isValid || last.revision > revision) return () => withoutCopy
+
     const withCopy = { peerId, peerName, ipfsPeerId: last.node, seenWithCopyMs: last.seenMs }
     const lacking = new Set(last.lacking)
     return ({ pin, modifiedIndex }) => {
@@ -84,6 +87,7 @@ export class AwayCopies implements Startable {
     // The time alone is written only when the member goes, so that an idle disk can sleep.
     if (failures === 1 && last !== undefined) this.#isUnsaved = true
     if (failures > 0 || !response?.ipfs) return
+
     const { ipfs, revision, pins } = response
     if (response.hasOtherPins) {
       const { epoch } = this.#components.consensus.status()

@@ -46,6 +46,7 @@ const NO_REPORT: Report = {
   failedMs: -Infinity,
 }
 
+/** Asks members for their reports, and keeps the last report of each. */
 export class MemberReports {
   readonly #components: MemberReportsComponents
   readonly #reports = new Map<PeerId, Report>()
@@ -56,6 +57,7 @@ export class MemberReports {
     this.#components = components
   }
 
+  /** Returns the stored report without asking. Its `response` is null if the member has never responded. */
   get(peerId: PeerId): Report {
     return this.#reports.get(peerId) ?? NO_REPORT
   }
@@ -86,6 +88,7 @@ export class MemberReports {
     const askedMs = clock.nowMs()
     const method = { ...INFO, timeoutMs: Math.min(INFO.timeoutMs, timeoutMs) }
     const result = await askMember(rpc, member, method, { withConnections, askBack }, { signal })
+
     const { response } = result
     // Responses can overtake each other.
     if (response !== null && askedMs >= this.get(member.peerId).askedMs) {
@@ -106,6 +109,7 @@ export class MemberReports {
     const { peerId } = member
     const { respondedMs, failedMs } = this.get(peerId)
     if (this.#refreshing.has(peerId) || clock.nowMs() - Math.max(respondedMs, failedMs) < maxAgeMs) return null
+
     this.#refreshing.add(peerId)
     const run = async (): Promise<void> => {
       // An aborted signal says nothing about the member.
@@ -129,6 +133,7 @@ export class MemberReports {
   #update(peerId: PeerId, change: Partial<Report>): void {
     const member = this.#members().find((each) => each.peerId === peerId)
     if (member === undefined) return
+
     const before = this.get(peerId)
     const report = { ...before, ...change }
     this.#reports.set(peerId, report)

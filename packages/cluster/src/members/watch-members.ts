@@ -25,7 +25,8 @@ export interface WatchMembersComponents {
 }
 
 /**
- * Each member has its own request, so a slow or absent member neither delays nor repeats the requests to the others.
+ * Returns the service that refreshes the reports. Each member has its own request, so a slow or absent member neither
+ * delays nor repeats the requests to the others.
  */
 export function watchMembers(components: WatchMembersComponents, self: PeerId): Startable {
   const { consensus, reports, connections, tunnels, watch, logger } = components
@@ -41,11 +42,13 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
     // A new connection makes the report of an absent member outdated.
     if (peerId !== self && connections.route(peerId) === null) return MAX_AGE_MS.settled
     if (failures > 0 || !response?.ipfs) return MAX_AGE_MS.searching
+
     // Such a member may go at any time, and its last report tells which copies it has.
     const gainsCopies = (): boolean =>
       response.revision < consensus.status().appliedIndex || countStatuses(response.pins, ['pin_queued', 'pinning']) > 0
     return mayBeAway && gainsCopies() ? MAX_AGE_MS.searching : MAX_AGE_MS.settled
   }
+
   const outdate = (peerId: PeerId): void => {
     if (others().some((member) => member.peerId === peerId)) outdated.add(peerId)
     worker.wake()
@@ -64,21 +67,25 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
       }),
     ]
   }
+
   const worker = new Worker({ task: 'ask the members for their reports', logger, subscribe }, async (signal) => {
     const node = (await watch.health()).identity?.id
     for (const member of consensus.peers().membership.members) {
       const askBack = member.peerId !== self && node !== undefined && told.get(member.peerId) !== node
       if (reports.refresh(member, maxAgeMs(member, askBack), { askBack, signal }) === null) continue
+
       outdated.delete(member.peerId)
       told.set(member.peerId, node)
     }
     return ROUND_MS
   })
+
   return {
     start: () => worker.start(),
     async stop() {
       await worker.stop()
       if (!consensus.peers().membership.members.some(({ peerId, mayBeAway }) => peerId === self && mayBeAway)) return
+
       const connected = others().filter(({ peerId }) => connections.route(peerId) !== null)
       await Promise.all(connected.map((member) => reports.ask(member, { askBack: true, timeoutMs: LAST_REPORT_MS })))
     },

@@ -17,12 +17,17 @@ const PAUSE_MS = 100
 /** The checksums of a member by revision. */
 type Checksums = ReadonlyMap<number, string>
 
+/**
+ * Returns for each member whether it has the most frequent checksum. If the responding members have no revision in
+ * common after ten seconds, this compares a revision that most of them know.
+ */
 export async function compareMembers(
   { consensus, rpc }: { readonly consensus: Pick<Consensus, 'peers' | 'state'>; readonly rpc: Pick<Rpc, 'call'> },
   { signal }: AbortOptions = {},
 ): Promise<PinsetAgreement> {
   const { members } = consensus.peers().membership
   const deadlineMs = performance.now() + PATIENCE_MS
+
   for (;;) {
     const responses = await askMembers(rpc, members, CONSENSUS_METHODS.checkpoints, null, { signal })
     const checksums = new Map<PeerId, Checksums>()
@@ -31,19 +36,23 @@ export async function compareMembers(
         checksums.set(peerId, new Map(response.checkpoints.map((each) => [each.index, textOf(each)])))
       }
     }
+
     const known = [...checksums.values()]
     const revision = newestCommon(known, known.length)
     if (revision === 0 && performance.now() < deadlineMs) {
       await delay(PAUSE_MS, undefined, { signal })
       continue
     }
+
     const compared = revision || newestCommon(known, Math.floor(known.length / 2) + 1)
     const usual = mostFrequent(known.map((each) => each.get(compared)))
     const pinsetOf = (peerId: PeerId): PinsetAgreement['members'][number]['pinset'] => {
       if (!checksums.has(peerId)) return 'unreachable'
       const checksum = checksums.get(peerId)?.get(compared)
-      return checksum === undefined ? 'behind' : checksum === usual ? 'same' : 'different'
+      if (checksum === undefined) return 'behind'
+      return checksum === usual ? 'same' : 'different'
     }
+
     await using view = await consensus.state({ signal })
     return {
       revision: compared,

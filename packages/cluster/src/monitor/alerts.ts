@@ -23,7 +23,7 @@ export class Alerts {
   #responding: ReadonlySet<PeerId> = new Set()
   #problems: ReadonlySet<string> = new Set()
 
-  /** @param nowMs - the present Unix time. */
+  /** Adds an alert for each member that has stopped responding since the last call. `nowMs` is Unix time. */
   observe({ members, peerId: self }: ClusterStatus, nowMs: number): void {
     for (const member of members) {
       const { peerId, reachable } = member
@@ -34,10 +34,7 @@ export class Alerts {
     this.#responding = new Set(members.filter(({ reachable }) => reachable).map(({ peerId }) => peerId))
   }
 
-  /**
-   * Adds an alert when a member begins to have damaged or missing copies, and one for each reason why its node does not
-   * work.
-   */
+  /** Adds an alert for each problem that the last call did not have. */
   observeProblems(present: readonly Problem[], nowMs: number): void {
     // The text about damage changes with the number of copies.
     const problems = new Map(
@@ -65,14 +62,17 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
   const problems: Problem[] = []
   for (const state of states) {
     const { peerId, ipfsError } = state
-    const [name, damage] = [nameOf(state), damageText(state.pins)]
+    const name = nameOf(state)
     if (ipfsError !== '') {
       problems.push({ peerId, kind: 'ipfs', message: `the IPFS node of ${name} does not work: ${ipfsError}` })
     }
+
+    const damage = damageText(state.pins)
     if (damage === '') continue
     const message = `${name} has ${damage}; check its disk, and see \`pinset status --filter error\``
     problems.push({ peerId, kind: 'copies', message })
   }
+
   for (const sharing of findSharedNodes(states)) {
     const message = `${sharedNodeText(sharing)}, so they keep only one copy together; give each of them an IPFS node on its own disk`
     problems.push({ peerId: (sharing.at(-1) as NodeState).peerId, kind: 'ipfs', message })
@@ -100,6 +100,7 @@ export function findRoutingProblems(
   const failing = states.filter(({ routingError }) => routingError !== undefined)
   const [first] = failing
   if (first === undefined) return []
+
   const message = `${failing.map(nameOf).join(', ')} cannot find content outside of the cluster (${first.routingError}); check the settings ipfs.routing and ipfs.dht, or pin with --origin`
   return [{ peerId: first.peerId, kind: 'ipfs', message }]
 }

@@ -14,6 +14,7 @@ type Neighbours = ReadonlyMap<PeerId, ReadonlySet<PeerId>>
 /** Adds the connections to the status of consensus, and lowers `quorum.tolerates` if members depend on relays. */
 export function withConnections(status: ClusterStatus, source: ConnectionSource): ClusterStatus {
   if (status.relation !== 'member' || status.members.length < 2) return status
+
   const connections = connectionsOf(status, source)
   const live = status.members.filter(({ reachable }) => reachable)
   const neighbours = new Map(live.map(({ peerId }) => [peerId, new Set<PeerId>()]))
@@ -23,6 +24,7 @@ export function withConnections(status: ClusterStatus, source: ConnectionSource)
     neighbours.get(a)?.add(b)
     neighbours.get(b)?.add(a)
   }
+
   const voters = live.filter((member) => member.suffrage === 'voter' && isWorking(member)).map(({ peerId }) => peerId)
   const tolerates = toleratedFailures(neighbours, voters, status.quorum.size)
   return { ...status, connections, quorum: { ...status.quorum, tolerates } }
@@ -45,7 +47,9 @@ function connectionsOf(
         connections.push(problem === null ? connection : { ...connection, problem })
         continue
       }
-      const [ofA, ofB] = [reachable ? reports.get(a) : undefined, isOtherReachable ? reports.get(b) : undefined]
+
+      const ofA = reachable ? reports.get(a) : undefined
+      const ofB = isOtherReachable ? reports.get(b) : undefined
       if (ofA !== undefined || ofB !== undefined) {
         connections.push(connectionOf(peerIds, [...entriesAbout(b, ofA), ...entriesAbout(a, ofB)]))
       }
@@ -73,12 +77,17 @@ function connectionOf(peerIds: MemberConnection['peerIds'], entries: ConnectionR
 function toleratedFailures(neighbours: Neighbours, voters: readonly PeerId[], quorumSize: number): number {
   const spare = Math.max(0, voters.length - quorumSize)
   if (voters.every((a) => voters.every((b) => a === b || neighbours.get(a)?.has(b) === true))) return spare
+
   let steps = 0
   // To stop the cluster, the failures must include one of the members that any working majority needs.
   const survives = (failed: readonly PeerId[], more: number): boolean => {
-    const needed = ++steps > MAX_SEARCH_STEPS ? null : findMajority(neighbours, voters, quorumSize, failed)
+    steps += 1
+    if (steps > MAX_SEARCH_STEPS) return false
+
+    const needed = findMajority(neighbours, voters, quorumSize, failed)
     return needed !== null && (more === 0 || needed.every((peer) => survives([...failed, peer], more - 1)))
   }
+
   let tolerates = 0
   while (tolerates < spare && survives([], tolerates + 1)) tolerates++
   return tolerates

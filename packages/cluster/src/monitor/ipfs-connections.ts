@@ -80,10 +80,12 @@ export class IpfsConnections {
         }
       }
     }
+
     const known = new Set(this.#disconnections.map(({ peerIds }) => peerIds.toSorted().join()))
     this.#disconnections = pairs.map((pair) => ({ peerIds: pair.map(({ peerId }) => peerId), message: explain(pair) }))
     for (const [at, { peerIds, message }] of this.#disconnections.entries()) {
       if (known.has(peerIds.toSorted().join())) continue
+
       this.#components.logger.warn(`Content cannot be copied: ${message}`)
       const { peerId } = (pairs[at] as Pair)[1]
       for (const listener of this.#listeners) listener({ peerId, triggeredMs: Date.now(), message })
@@ -98,11 +100,13 @@ export class IpfsConnections {
       this.#missingSinceMs = new Map()
       return []
     }
+
     const [identity, neighbours] = own
     const nowMs = performance.now()
     // Two peers may share a Kubo.
     const missing = others.filter(({ ipfs: { id } }) => id !== identity.id && !neighbours.includes(id))
     this.#missingSinceMs = new Map(missing.map(({ peerId }) => [peerId, this.#missingSinceMs.get(peerId) ?? nowMs]))
+
     return missing
       .filter(({ peerId }) => nowMs - (this.#missingSinceMs.get(peerId) ?? nowMs) >= GRACE_MS)
       .map((other) => [{ ...this.#self, addresses: dialer.listenAddresses(), ipfs: identity }, other])
@@ -118,6 +122,7 @@ function explain(pair: Pair): string {
   if (nodes.every(({ ipfs }) => ipfs.directAddresses === undefined)) {
     return `${problem}; allow several connections at a time from the other machine to ${clusterPorts}`
   }
+
   const ipfsPorts = nodes.map((node) => portText(node, node.ipfs.addresses)).join(' or ')
   return (
     `${problem}; check that both have the same swarm key, or none. A Kubo on another host or with address filters ` +

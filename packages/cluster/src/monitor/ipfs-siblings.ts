@@ -35,6 +35,7 @@ export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId):
     hasChanged = true
     worker.wake()
   }
+
   const subscribe = (): (() => void)[] => {
     connections.onRouteChange(onChange)
     tunnels.onClose(onChange)
@@ -48,11 +49,13 @@ export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId):
       }),
     ]
   }
+
   const task = 'tell the IPFS node the nodes of the other members'
   const worker = new Worker({ task, logger, subscribe, retryMs: SEARCHING_INTERVAL_MS }, async (signal) => {
     // After a change, the node may not have noticed yet that an old connection has ended.
     const pauseMs = hasChanged ? SEARCHING_INTERVAL_MS : SETTLED_INTERVAL_MS
     hasChanged = false
+
     try {
       await sendSiblings(components, self, signal)
     } finally {
@@ -77,6 +80,7 @@ async function sendSiblings(
     if (peerId === self || node === null || node.id === own.id) continue
     siblings.push({ ...node, tunnel: await tunnels.entrance(peerId) })
   }
+
   signal.throwIfAborted()
   await ipfs.setSiblings(siblings, { signal })
 }

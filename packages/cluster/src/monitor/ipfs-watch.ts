@@ -107,13 +107,13 @@ export class IpfsWatch implements Startable {
     return this.#earlierDamage + (this.#store?.damagedBlocks ?? 0)
   }
 
-  /** Null if the node has not told it for a while. */
+  /** The used and free space of the node. Null if the node has not reported it within `storageMs`. */
   get storage(): IpfsStorage | null {
     const last = this.#storage
     return last === null || performance.now() - last.atMs > this.#init.storageMs ? null : last.value
   }
 
-  /** See `Space.roomBytes`. Undefined as `storage`. */
+  /** See `Space.roomBytes`. Undefined while `storage` is null. */
   get roomBytes(): number | undefined {
     const { storage } = this
     return storage === null ? undefined : spaceOf(storage).roomBytes
@@ -127,9 +127,9 @@ export class IpfsWatch implements Startable {
     }, SOON_MS).unref()
   }
 
-  /** Checks the node now. */
+  /** Checks the node now, and returns the result. Concurrent calls share one check. */
   async check(): Promise<IpfsHealth> {
-    this.#checking ??= this.#ask().finally(() => {
+    this.#checking ??= this.#checkAndNotify().finally(() => {
       this.#checking = null
     })
     return await this.#checking
@@ -147,21 +147,25 @@ export class IpfsWatch implements Startable {
     return () => this.#checkListeners.delete(listener)
   }
 
-  async #ask(): Promise<IpfsHealth> {
+  async #checkAndNotify(): Promise<IpfsHealth> {
     const before = this.error
-    this.#health = await this.#respond()
+    this.#health = await this.#readState()
     const { error } = this
     for (const listener of this.#checkListeners) listener()
-    if (this.#stopped.signal.aborted || (before === null) === (error === null)) return this.#health
+
+    const hasChanged = (before === null) !== (error === null)
+    if (this.#stopped.signal.aborted || !hasChanged) return this.#health
+
     if (error === null) this.#components.logger.info('The IPFS node answers again')
     else this.#components.logger.warn('The IPFS node does not answer; its pins wait', { error })
     for (const listener of this.#listeners) listener()
     return this.#health
   }
 
-  async #respond(): Promise<IpfsHealth> {
+  async #readState(): Promise<IpfsHealth> {
     const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
+
     try {
       const { identity, store, storage, routingError, isAlone = false } = await this.#components.ipfs.state(options)
       if (storage !== undefined) this.#storage = { value: storage, atMs: performance.now() }
@@ -173,6 +177,7 @@ export class IpfsWatch implements Startable {
     } catch (error) {
       const startError = this.#components.node?.startError
       if (startError !== undefined) return { identity: null, error: `the IPFS node cannot start: ${startError}` }
+
       const reason = limit.aborted ? `no answer within ${this.#init.responseTimeoutMs / 1000} s` : messageOf(error)
       return { identity: null, error: `the IPFS node does not answer: ${reason}` }
     }

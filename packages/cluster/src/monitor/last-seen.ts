@@ -24,6 +24,7 @@ export interface LastSeenComponents extends StateFileComponents {
   readonly rpc: Pick<Rpc, 'handle'>
 }
 
+/** Reads the saved positions, and returns the service that updates them and responds to `LAST_SEEN`. */
 export async function watchLastSeen(components: LastSeenComponents): Promise<Startable> {
   const { consensus, dialer, rpc } = components
   const file = new StateFile(components, 'last-seen.json')
@@ -40,8 +41,12 @@ export async function watchLastSeen(components: LastSeenComponents): Promise<Sta
     }
     return saving
   }
+
   const sample = (): void => {
-    const [nowMs, present, before] = [performance.now(), consensus.lastIndex(), positions]
+    const nowMs = performance.now()
+    const present = consensus.lastIndex()
+    const before = positions
+
     const silent: typeof saved = {}
     positions = {}
     for (const { peerId } of consensus.peers().membership.members) {
@@ -50,18 +55,22 @@ export async function watchLastSeen(components: LastSeenComponents): Promise<Sta
       positions[peerId] = position
       if (sinceMs > SILENT_MS) silent[peerId] = position
     }
+
     sampledMs = nowMs
     fullSampleDueMs = nowMs + IDLE_PAUSE_MS
     void save(silent)
   }
-  const look = (): void => {
-    const [nowMs, present] = [performance.now(), consensus.lastIndex()]
+
+  const sampleIfDue = (): void => {
+    const nowMs = performance.now()
+    const present = consensus.lastIndex()
     const mayAdvance = ({ peerId }: Member): boolean =>
       positions[peerId] !== present && (dialer.sinceHeardMs(peerId) ?? Infinity) <= nowMs - sampledMs
 
     if (nowMs >= fullSampleDueMs || consensus.peers().membership.members.some(mayAdvance)) sample()
     else sampledMs = nowMs
   }
+
   const respond = async ({ peerId }: { readonly peerId: PeerId }): Promise<number> => {
     sample()
     return positions[peerId] ?? consensus.lastIndex()
@@ -71,7 +80,7 @@ export async function watchLastSeen(components: LastSeenComponents): Promise<Sta
   return {
     async start() {
       sample()
-      ends.push(rpc.handle(LAST_SEEN, respond), consensus.onTick(look))
+      ends.push(rpc.handle(LAST_SEEN, respond), consensus.onTick(sampleIfDue))
     },
     async stop() {
       for (const end of ends.splice(0)) end()
@@ -94,6 +103,7 @@ export async function askLastSeen(
   const { members } = consensus.peers().membership
   const others = members.filter((member) => member.peerId !== peerId)
   const responses = await askMembers(rpc, others, LAST_SEEN, { peerId }, options)
+
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const responding = others.filter((member, at) => voters.includes(member) && responses[at]?.response !== null)
   if (responding.length <= voters.length / 2) return null

@@ -28,7 +28,7 @@ export class WritePace {
     this.#changes = Math.min(recent + changes, MAX_CHANGES)
     this.#lastChangeMs = this.#nowMs()
 
-    // The half keeps one late change from beginning a new stream.
+    // With the full threshold, one late change would begin a new stream.
     if (recent < STREAM_CHANGES / 2) this.#streamBeganMs = this.#lastChangeMs
   }
 

@@ -84,13 +84,14 @@ export class Adoption {
     this.#components = components
   }
 
-  /** Step 1. One result for each request, in order. */
+  /** Step 1: asks all members which of these pins their nodes have. Returns one result for each request, in order. */
   async survey(requests: readonly PinRequest[], options: AbortOptions): Promise<readonly Surveyed[]> {
     const members = this.#members
     const all = requests.map(({ cid }) => cid)
     const holdings = await Promise.all(
       members.map((member) => this.#ask(member, HOLDINGS, all, (part) => part, options)),
     )
+
     return requests.map((request, at) => {
       const where = (test: (pin: z.output<typeof holding>) => boolean): PeerId[] =>
         members.flatMap(({ peerId }, member) => {
@@ -119,6 +120,7 @@ export class Adoption {
     const index = { ...part, cid: whole.shardIndex ?? whole.cid, mode: 'direct' as const }
     const [holder, ofWhole] = (await this.survey([index, whole], options)).map(({ holders }) => holders[0])
     if (holder === undefined) return ofWhole === undefined ? undefined : []
+
     const links = await this.#components.rpc.call(holder, SHARDS, index.cid, options)
     // IPFS Cluster lists the index as a direct pin, but may have pinned it recursively.
     const recursive = [...links, index.cid].map((cid) => ({ ...part, cid }))
@@ -131,7 +133,7 @@ export class Adoption {
   }
 
   /**
-   * Step 3.
+   * Step 3: lets the members adopt their unnamed pins. Returns how many they have adopted, and which copies move.
    *
    * @param minRevision - the pinset has the requests at this revision.
    */
@@ -149,9 +151,10 @@ export class Adoption {
   async report(surveyed: readonly Surveyed[], minRevision: number, options: AbortOptions): Promise<AdoptionReport> {
     const all = surveyed.map(({ request }) => request.cid)
     const { records } = await this.#components.consensus.find(all, { ...options, minRevision })
-    const moves = surveyed.map((each, at) => ({ ...each, ...this.#moves(each, records[at]?.pin) }))
+    const moves = surveyed.map((each, at) => ({ ...each, ...this.#countMoves(each, records[at]?.pin) }))
     const fetched = moves.filter(({ copies }) => copies > 0)
-    const sizes = await this.#sizes(fetched, options)
+    const sizes = await this.#estimateSizes(fetched, options)
+
     const sum = (count: (move: (typeof moves)[number]) => number): number =>
       moves.reduce((total, move) => total + count(move), 0)
     return {
@@ -169,23 +172,26 @@ export class Adoption {
   }
 
   /** The forecast follows the rule of `allocate`: a pin with too few holders gets as many as its largest factor. */
-  #moves({ request, holders, unnamed }: Surveyed, pin: Pin | undefined): { copies: number; surplus: number } {
+  #countMoves({ request, holders, unnamed }: Surveyed, pin: Pin | undefined): { copies: number; surplus: number } {
     if (pin !== undefined && pin.allocations.length > 0) {
       return {
         copies: pin.allocations.filter((peerId) => !holders.includes(peerId)).length,
         surplus: unnamed.filter((peerId) => !pin.allocations.includes(peerId)).length,
       }
     }
+
     const { replication } = this.#components.consensus.status()
     const { replicationFactorMin, replicationFactorMax } = pin ?? request
-    const [min, max] = [replicationFactorMin || replication.min, replicationFactorMax || replication.max]
+    const min = replicationFactorMin || replication.min
+    const max = replicationFactorMax || replication.max
+
     const everybody = this.#members.length
     if (max === -1) return { copies: everybody - holders.length, surplus: 0 }
     if (holders.length < min) return { copies: Math.max(0, Math.min(max, everybody) - holders.length), surplus: 0 }
     return { copies: 0, surplus: Math.min(Math.max(0, holders.length - max), unnamed.length) }
   }
 
-  async #sizes(surveyed: readonly Surveyed[], options: AbortOptions): Promise<ReadonlyMap<PinRequest, number>> {
+  async #estimateSizes(surveyed: readonly Surveyed[], options: AbortOptions): Promise<ReadonlyMap<PinRequest, number>> {
     const sizes = new Map<PinRequest, number>()
     for (const member of this.#members) {
       const own = surveyed.filter(({ holders }) => holders[0] === member.peerId)

@@ -32,7 +32,11 @@ export interface ComparisonContext {
   readonly keepsOrigins: boolean
 }
 
-/** @param record - the pin of this CID before the list. */
+/**
+ * Returns the requests that a line matches, and the request to write for it, if any.
+ *
+ * @param record - the pin of this CID before the list.
+ */
 export function compareListed(
   listed: ListedPin,
   record: PinRecord | undefined,
@@ -50,6 +54,7 @@ export function compareListed(
 function compareLine(listed: ListedPin, record: PinRecord | undefined, context: ComparisonContext): Comparison {
   const requests = record?.requests ?? []
   if (listed.onlyIfAbsent === true) return compareBare(listed, requests, context)
+
   const named = requests.filter(({ owner, name }) => owner === (listed.owner ?? '') && name === listed.name)
   const createdMs = possibleDate(listed, named, context.startMs)
   const present = createdMs === undefined ? newest(named) : named.find((request) => request.createdMs === createdMs)
@@ -58,12 +63,14 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
     // The members that could have recognized the CID of such a line may not exist any more.
     return { matches: [], wanted: listed.visibility === 'undecided' ? { ...wanted, visibility: 'private' } : wanted }
   }
+
   if (listed.visibility === 'undecided') wanted = { ...wanted, visibility: present?.visibility }
   wanted = withCopiesOf(present ?? ownedBy(record, listed.owner ?? '')?.pin, wanted)
   if (listed.visibility === undefined || listed.staysPrivate === true) {
     wanted = { ...wanted, visibility: (present ?? record.pin).visibility }
   }
   if (present === undefined) return { matches: [], wanted }
+
   // A line without a date was not written by an export, so it knows nothing of versions.
   if (createdMs === undefined) {
     wanted = { ...present, ...wanted, createdMs: present.createdMs, successor: wanted.successor }
@@ -73,6 +80,7 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
     wanted = { ...wanted, version: present.version, isPartial: present.isPartial }
   }
   if (context.keepsOrigins && wanted.origins.length === 0) wanted = { ...wanted, origins: present.origins }
+
   const isSame = listed.pinUpdate === null && haveSameFields(wanted, present, context.defaults)
   return { matches: [present], wanted: isSame ? null : wanted }
 }
@@ -85,6 +93,7 @@ function compareBare(listed: ListedPin, requests: readonly StoredRequest[], cont
   if (staying.some(({ mode, expireAtMs }) => mode === 'recursive' && expireAtMs === null)) {
     return { matches, wanted: null }
   }
+
   const present = newest(staying)
   return { matches, wanted: present ? { ...present, mode: 'recursive', expireAtMs: null, pinUpdate: null } : listed }
 }

@@ -80,11 +80,12 @@ export class ListWriter<Request extends ListedPin> {
     this.#names = new ListedNames(options)
   }
 
-  /** Never rejects. */
+  /** Writes the changes of a group, or only lists them with `dryRun`. Never rejects: an error becomes `failure`. */
   async record(group: Group<Request>): Promise<GroupResult<Request>> {
     const { adoption } = this.#components
     const { dryRun, signal } = this.#options
     if (adoption === undefined) return await this.#record(group)
+
     let result: GroupResult<Request> = { recorded: 0, changed: 0, revision: 0, refused: group.refused }
     try {
       const surveyed = await adoption.survey(group.taken, { signal })
@@ -92,6 +93,7 @@ export class ListWriter<Request extends ListedPin> {
       const written = await this.#record(Group.of(held))
       result = { ...written, refused: [...group.refused, ...written.refused] }
       if ('failure' in result) return result
+
       const refused = new Set(written.refused.map(({ request }) => request))
       const accepted = surveyed.filter((_, at) => !refused.has(held[at] as (typeof held)[number]))
       const eachCid = [...new Map(accepted.map((each) => [cidKey(each.request.cid), each])).values()]
@@ -111,14 +113,17 @@ export class ListWriter<Request extends ListedPin> {
     const nothing = { recorded: 0, changed: 0, revision: 0, refused: [] }
     const shards = await adoption?.findShards(whole, { signal })
     if (shards === undefined) return yield { ...nothing, adoption: { ...NO_ADOPTION, absent: 1 } }
+
     const { records } = await consensus.find([whole.cid], { consistency: 'linearizable', signal })
     const request = records[0]?.requests.find(({ owner, name }) => owner === (whole.owner ?? '') && name === whole.name)
     const successor = request && requestIdOf(request)
+
     for await (const group of groupsOf(shards)) {
       const adopted = await this.record(group)
       if ('failure' in adopted) throw adopted.failure
       yield { ...nothing, refused: adopted.refused, adoption: adopted.adoption ?? NO_ADOPTION }
       if (dryRun === true) continue
+
       const marked = await this.#record(Group.of(adopted.accepted?.map((shard) => ({ ...shard, successor })) ?? []))
       if ('failure' in marked) throw marked.failure
       yield { ...nothing, refused: marked.refused, revision: marked.revision }
@@ -129,6 +134,7 @@ export class ListWriter<Request extends ListedPin> {
   async *removeOthers(replacement: Replacement): AsyncGenerator<GroupResult<never>, void> {
     const { onlyOwner: owner, signal } = this.#options
     await using view = await this.#components.consensus.state({ signal })
+
     let whole: (readonly StoredRequest[])[] = []
     let parts: (readonly StoredRequest[])[] = []
     for await (const record of view.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) })) {
@@ -137,10 +143,15 @@ export class ListWriter<Request extends ListedPin> {
       const unlisted = replacement
         .unlisted(record, this.#ownRevisions.has(record.modifiedIndex))
         .filter(({ expireAtMs }) => expireAtMs === null || expireAtMs > Date.now())
-      if (unlisted.length > 0) (unlisted.length === record.requests.length ? whole : parts).push(unlisted)
+      if (unlisted.length > 0) {
+        const batch = unlisted.length === record.requests.length ? whole : parts
+        batch.push(unlisted)
+      }
       if (whole.length < PIN_MANY_LIMITS.maxPins && parts.length < MAX_REMOVED_IDS) continue
+
       yield await this.#remove(whole, parts, view.revision)
-      ;[whole, parts] = [[], []]
+      whole = []
+      parts = []
     }
     if (whole.length + parts.length > 0) yield await this.#remove(whole, parts, view.revision)
   }
@@ -149,6 +160,7 @@ export class ListWriter<Request extends ListedPin> {
     const { taken, refused } = group
     const nothing = { recorded: 0, changed: 0, revision: 0, refused }
     if (taken.length === 0) return nothing
+
     try {
       const { changes, revision } = await this.#compare(group)
       const result = { ...nothing, recorded: taken.length, accepted: taken, revision }
@@ -157,7 +169,7 @@ export class ListWriter<Request extends ListedPin> {
       await using view = await this.#components.consensus.state({ signal: this.#options.signal })
       const { accepted: all, refused: clashes } = await this.#names.decide(view, changes.flat())
       const sorted = [...all.filter(({ isNew }) => isNew), ...all.filter(({ isNew }) => !isNew)]
-      const listed = sorted.map(({ isNew, wanted }) => shown(isNew ? '+' : '~', wanted))
+      const listed = sorted.map(({ isNew, wanted }) => toListedChange(isNew ? '+' : '~', wanted))
       return {
         ...result,
         recorded: taken.length - clashes.length,
@@ -183,6 +195,7 @@ export class ListWriter<Request extends ListedPin> {
       onlyOwner,
       keepsOrigins: replacement === undefined,
     }
+
     const changes = lists.map((requests, at) => {
       const record = records[at]
       const own: Change<Request>[] = []
@@ -192,6 +205,7 @@ export class ListWriter<Request extends ListedPin> {
         if (wanted === null) continue
         own.push({ request, wanted, record, isNew: !matches.some(({ createdMs }) => createdMs === wanted.createdMs) })
       }
+
       if (record !== undefined && own.length > 0) replacement?.willChange(record)
       // Otherwise a private line would make a new CID private, and the public lines could not publish it.
       return record === undefined ? own.sort(publicFirst) : own
@@ -207,6 +221,7 @@ export class ListWriter<Request extends ListedPin> {
     const { unchangedSince } = this.#options
     const refused = [...compared.refused]
     let { recorded, changed, revision } = compared
+
     /** The revisions at which earlier rounds have written their CIDs. */
     const written = new Map<string, number>()
     const conditionOf = ({ wanted, record }: Change<Request>): number | undefined => {
@@ -216,6 +231,7 @@ export class ListWriter<Request extends ListedPin> {
       if (record === undefined) return 0
       return this.#ownRevisions.has(record.modifiedIndex) ? compared.revision : unchangedSince
     }
+
     try {
       for (const round of roundsOf(changes)) {
         for (const [condition, part] of Map.groupBy(round, conditionOf)) {
@@ -223,10 +239,13 @@ export class ListWriter<Request extends ListedPin> {
             revision = Math.max(revision, result.revision)
             for (const { request, wanted } of result.changes) {
               const reason = result.reasonOf(wanted)
-              if (reason !== undefined) refused.push({ request, reason })
-              else if (condition !== undefined) written.set(cidKey(wanted.cid), result.revision)
-              if (reason === undefined) changed += 1
-              else recorded -= 1
+              if (reason === undefined) {
+                changed += 1
+                if (condition !== undefined) written.set(cidKey(wanted.cid), result.revision)
+              } else {
+                recorded -= 1
+                refused.push({ request, reason })
+              }
             }
           }
         }
@@ -234,12 +253,16 @@ export class ListWriter<Request extends ListedPin> {
     } catch (failure) {
       return { recorded: changed, changed, revision, refused, failure }
     }
+
     const wrong = new Set(refused.map(({ request }) => request))
     const accepted = compared.accepted?.filter((request) => !wrong.has(request)) ?? []
     return { recorded, changed, revision, refused, accepted }
   }
 
-  /** Writes without a look at the names. The log returns the few lines whose names have settings. */
+  /**
+   * First writes without reading the names. The log refuses the few lines whose names have settings; these lines then
+   * go through `#logDecided`.
+   */
   async *#logLines(
     changes: readonly Change<Request>[],
     ifUnchangedSince: number | undefined,
@@ -294,12 +317,16 @@ export class ListWriter<Request extends ListedPin> {
     try {
       const requests = changes.map(({ wanted }) => wanted)
       const names = conditions.names && namesOf(requests, conditions.names)
-      yield { changes, ...this.#accepted(await consensus.logPins(requests, { ...conditions, names, actor, signal })) }
+      yield {
+        changes,
+        ...this.#readOutcome(await consensus.logPins(requests, { ...conditions, names, actor, signal })),
+      }
     } catch (error) {
       // A removed peer refuses everything, so the rest of the list would be useless.
       const isRefused = error instanceof RefusedError && consensus.status().relation === 'member'
       if (!isRefused && !(error instanceof InvalidRequestError || error instanceof SecretFilesError)) throw error
       if (changes.length === 1) return yield { changes, revision: 0, reasonOf: () => error.message }
+
       const middle = Math.ceil(changes.length / 2)
       for (const half of [changes.slice(0, middle), changes.slice(middle)]) yield* this.#logPins(half, conditions)
     }
@@ -318,25 +345,30 @@ export class ListWriter<Request extends ListedPin> {
     const { consensus } = this.#components
     const { actor, dryRun, signal } = this.#options
     if (dryRun === true) {
-      const changes = [...whole, ...parts].flat().map((request) => shown('-', request))
+      const changes = [...whole, ...parts].flat().map((request) => toListedChange('-', request))
       return { recorded: changes.length, changed: changes.length, revision: 0, refused: [], changes }
     }
-    let [count, revision] = [0, viewRevision]
+
+    let count = 0
+    let revision = viewRevision
     const unpin = async (removed: Parameters<Consensus['logUnpins']>[0], since: number): Promise<Written> => {
-      const written = this.#accepted(await consensus.logUnpins(removed, { actor, signal, ifUnchangedSince: since }))
+      const written = this.#readOutcome(await consensus.logUnpins(removed, { actor, signal, ifUnchangedSince: since }))
       revision = written.revision
       return written
     }
+
     const changedMeanwhile = new Set<string>()
     for (const round of roundsOf(parts)) {
       const left = round.filter(({ cid }) => !changedMeanwhile.has(cidKey(cid)))
       if (left.length === 0) break
+
       const { reasonOf } = await unpin(left.map(requestIdOf), revision)
       for (const request of left) {
         if (reasonOf(request) === undefined) count += 1
         else changedMeanwhile.add(cidKey(request.cid))
       }
     }
+
     if (whole.length > 0) {
       const cids = whole.map(([first]) => (first as StoredRequest).cid)
       const { reasonOf } = await unpin(cids, viewRevision)
@@ -345,9 +377,10 @@ export class ListWriter<Request extends ListedPin> {
     return { recorded: count, changed: count, revision, refused: [] }
   }
 
-  #accepted({ outcome, revision }: Committed<PinManyOutcome | RefusedOutcome>): Written {
+  #readOutcome({ outcome, revision }: Committed<PinManyOutcome | RefusedOutcome>): Written {
     if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
     if (this.#options.unchangedSince !== undefined) this.#ownRevisions.add(revision)
+
     const reasons = new Map(outcome.refused.map(({ cid, reason }) => [cidKey(cid), reason]))
     return { revision, reasonOf: ({ cid }) => (reasons.size === 0 ? undefined : reasons.get(cidKey(cid))) }
   }
@@ -375,6 +408,6 @@ function namesOf(requests: readonly PinRequest[], names: readonly DecidedName[])
   return names.filter((name) => keys.has(nameKey(name)))
 }
 
-function shown(change: ListedChange['change'], { cid, name, owner }: PinRequest): ListedChange {
+function toListedChange(change: ListedChange['change'], { cid, name, owner }: PinRequest): ListedChange {
   return { change, cid, name, ...(owner ? { owner } : {}) }
 }

@@ -48,6 +48,7 @@ export class ListedNames {
     this.#options = options
   }
 
+  /** Divides the lines into those that their names allow, and those that they refuse. Writes nothing. */
   async decide<Change extends Line>(view: PinsetView, changes: readonly Change[]): Promise<DecidedLines<Change>> {
     const names = await this.#read(view, changes)
     const overfull = await this.#findOverfull(view, names, changes)

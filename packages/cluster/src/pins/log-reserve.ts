@@ -44,6 +44,7 @@ export class LogReserve {
   hasRoom(): boolean {
     const nowMs = performance.now()
     if (nowMs >= this.#pass.untilMs) return false
+
     if (nowMs >= this.#pass.renewMs) {
       this.#pass.renewMs = Infinity
       this.check().catch(() => {}) // the next pin gets this error
@@ -60,12 +61,17 @@ export class LogReserve {
       asked.map((each) => (each.peerId === this.#peerId ? this.#measure() : this.#ask(each))),
     )
     signal?.throwIfAborted()
+
     const passMs = PASS_SHARE * validMs(Math.min(...free))
     this.#pass = { renewMs: performance.now() + passMs / 2, untilMs: performance.now() + passMs }
+
     const full = asked.filter((_, at) => (free[at] ?? Infinity) < MIN_FREE_BYTES)
-    const fullVoters = voters.filter((voter) => full.includes(voter))
     if (full.length === 0) return
-    if (2 * fullVoters.length < voters.length && !full.some(({ peerId }) => peerId === this.#peerId)) return
+
+    const isMinority = 2 * voters.filter((voter) => full.includes(voter)).length < voters.length
+    const isFullHere = full.some(({ peerId }) => peerId === this.#peerId)
+    if (isMinority && !isFullHere) return
+
     throw new NoSpaceError(
       `nothing was pinned: less than ${bytesText(MIN_FREE_BYTES)} are free on the disk of ${full.map(nameOf).join(', ')}, and the cluster needs the rest to record the removal of pins. ` +
         'Free some disk space, or remove pins and see `pinset ipfs gc --help`',
@@ -75,6 +81,7 @@ export class LogReserve {
   /** The free bytes of this peer. Infinity: not known. */
   #measure(): Promise<number> {
     if (performance.now() < this.#own.untilMs) return this.#own.freeBytes
+
     const own = { freeBytes: this.#components.freeLogBytes().catch(() => Infinity), untilMs: Infinity }
     void own.freeBytes.then((freeBytes) => {
       own.untilMs = performance.now() + validMs(freeBytes)
@@ -90,6 +97,7 @@ export class LogReserve {
       const { response, failures } = reports.get(member.peerId)
       return failures > 0 ? Infinity : (response?.logFreeBytes ?? Infinity)
     }
+
     const refreshing = reports.refresh(member, validMs(reported()))
     if (refreshing !== null) this.#waits.set(member.peerId, Promise.race([refreshing, delay(WAIT_MS)]))
     await this.#waits.get(member.peerId)

@@ -38,15 +38,15 @@ export class Group<Request extends ListedPin> {
   add(given: Request): boolean {
     const request = validate(given)
     if (typeof request === 'string') return this.#refuse(given, request)
+
     const before = this.taken.at(-1)
-    const bytes =
-      (request.createdMs ? DATE_BYTES : 0) +
-      (request.version ? VERSION_BYTES : 0) +
-      request.cid.bytes.length +
-      Buffer.byteLength(request.name) +
-      (before !== undefined && sharesOptions(before, request) ? 0 : JSON.stringify(request).length)
+    const bytes = estimateBytes(request, before)
     const isFull = this.#isFull || (before !== undefined && this.#bytes + bytes > PIN_MANY_LIMITS.maxBytes)
-    if (isFull && !(before?.cid.equals(request.cid) === true && this.taken.length < MAX_REQUESTS)) return false
+    if (isFull) {
+      const staysWithNeighbour = before?.cid.equals(request.cid) === true && this.taken.length < MAX_REQUESTS
+      if (!staysWithNeighbour) return false
+    }
+
     this.#bytes += bytes
     this.#take(request)
     return true
@@ -121,6 +121,17 @@ function replaces(later: ListedPin, earlier: ListedPin): boolean {
     later.name === earlier.name &&
     later.createdMs === earlier.createdMs &&
     later.onlyIfAbsent === earlier.onlyIfAbsent
+  )
+}
+
+/** About how many bytes a request adds to an operation, if it follows `before`. */
+function estimateBytes(request: PinRequest, before: PinRequest | undefined): number {
+  return (
+    (request.createdMs ? DATE_BYTES : 0) +
+    (request.version ? VERSION_BYTES : 0) +
+    request.cid.bytes.length +
+    Buffer.byteLength(request.name) +
+    (before !== undefined && sharesOptions(before, request) ? 0 : JSON.stringify(request).length)
   )
 }
 

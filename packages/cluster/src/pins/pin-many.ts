@@ -34,10 +34,15 @@ export async function* pinMany<Request extends ListedPin>(
   const unchangedSince = options.unchangedSince ?? (replace ? revision : undefined)
   const replacement = replace ? new Replacement(unchangedSince ?? revision, onlyOwner) : undefined
   const writer = new ListWriter<Request>({ consensus, adoption, replacement }, { ...options, unchangedSince })
+
   const underWay: UnderWay<Request>[] = []
   const sharded: Request[] = []
   const failures: unknown[] = []
-  let [recorded, changed, refusals, adopted] = [0, 0, 0, NO_ADOPTION]
+  let recorded = 0
+  let changed = 0
+  let refusals = 0
+  let adopted = NO_ADOPTION
+
   const report = ({ refused, changes, accepted = [], ...result }: GroupResult<Request>): PinManyProgress<Request> => {
     recorded += result.recorded
     changed += result.changed
@@ -47,10 +52,12 @@ export async function* pinMany<Request extends ListedPin>(
     if (result.adoption !== undefined) adopted = sumOfReports(adopted, result.adoption)
     if ('failure' in result) failures.push(result.failure)
     if (adoption !== undefined) sharded.push(...accepted.filter(({ shardIndex }) => shardIndex !== undefined))
+
     const pins = options.cids === true && accepted.map(({ cid, mode }) => ({ cid, mode }))
     const optional = { ...(changes && { changes }), ...(pins && { pins }), ...(adoption && { adoption: adopted }) }
     return { recorded, changed, revision, refused, ...optional }
   }
+
   /** Reports the oldest operations while the condition holds. */
   async function* waitWhile(condition: () => boolean): AsyncGenerator<PinManyProgress<Request>, void> {
     while (condition()) {
@@ -59,6 +66,7 @@ export async function* pinMany<Request extends ListedPin>(
       if (progress.recorded + progress.refused.length > 0) yield progress
     }
   }
+
   try {
     for await (const group of groupsOf(replacement?.read(requests) ?? requests)) {
       // Operations that run at the same time may be applied in any order. But the requests for one CID must keep their
@@ -67,6 +75,7 @@ export async function* pinMany<Request extends ListedPin>(
       const isBefore = ({ cids }: UnderWay<Request>): boolean => hasSuccessors || haveCommonKey(cids, group.byCid)
       yield* waitWhile(() => underWay.length >= MAX_OPERATIONS_UNDER_WAY || underWay.some(isBefore))
       if (failures.length > 0) break
+
       signal?.throwIfAborted()
       underWay.push({ cids: group.byCid, result: writer.record(group) })
       await pause()
@@ -74,11 +83,14 @@ export async function* pinMany<Request extends ListedPin>(
   } catch (error) {
     failures.push(error)
   }
+
   yield* waitWhile(() => underWay.length > 0)
   if (failures.length > 0) throw failures[0]
+
   for (const whole of sharded) {
     for await (const result of writer.adoptShards(whole)) yield report(result)
   }
+
   if (replacement === undefined) return
   if (refusals > 0) {
     throw new InvalidRequestError(

@@ -33,7 +33,11 @@ export class Replacement {
     return this.#listed.size === 0
   }
 
-  /** Passes the list on. If a request comes twice, only the first one counts. */
+  /**
+   * Yields the requests of the list, and remembers them. If a request comes twice, only the first one counts.
+   *
+   * @throws {InvalidRequestError} when the list has more than `MAX_LISTED` requests.
+   */
   async *read<Request extends ListedPin>(requests: AsyncIterable<Request>): AsyncGenerator<Request, void> {
     for await (const request of requests) {
       const key = keyOf(request)
@@ -41,6 +45,7 @@ export class Replacement {
       if (this.#listed.size >= MAX_LISTED) {
         throw new InvalidRequestError(`the list has more than ${MAX_LISTED} pins; import it without --replace`)
       }
+
       this.#listed.add(key)
       yield request
     }
@@ -58,9 +63,14 @@ export class Replacement {
     }
   }
 
-  /** @param isOwnChange - the list has made the last change of this pin. */
+  /**
+   * Returns the requests of this pin that the list removes.
+   *
+   * @param isOwnChange - the list has made the last change of this pin.
+   */
   unlisted({ requests, modifiedIndex }: PinRecord, isOwnChange: boolean): readonly StoredRequest[] {
     if (modifiedIndex > this.#unchangedSince && !isOwnChange) return []
+
     return requests.filter((request) => {
       const key = keyOf(request)
       const isOld = modifiedIndex <= this.#unchangedSince || this.#old.has(key)

@@ -71,7 +71,10 @@ export class StoredSizes {
     this.#self = self
   }
 
-  /** Returns a promise only if it asks the IPFS node. Waiting requests share one call. Never fails. */
+  /**
+   * Returns the request, with its size if that is cheap to find. The result is a promise only if the IPFS node is
+   * asked. Waiting requests share one call. Never fails.
+   */
   complete<Request extends PinRequest>(given: Request): Request | Promise<Request> {
     const request = withInlineSize(given)
     const canAsk = hasWorkingIndex(this.#components) && performance.now() >= this.#pausedUntilMs
@@ -84,9 +87,9 @@ export class StoredSizes {
   }
 
   /**
-   * Takes the requests of one write. Leaves out a member that takes more than a second.
+   * Returns the requests of one write, with the sizes that the members report within a second.
    *
-   * @throws the errors of `Consensus.state`.
+   * @throws the errors of `Consensus.state`, when the quotas cannot be read.
    */
   async completeList<Request extends PinRequest>(
     given: readonly Request[],

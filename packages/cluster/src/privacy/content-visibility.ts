@@ -25,14 +25,17 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
         // People know only the root of a shard.
         return found && (listPublicRoots(found, readDenylist(consensus))[0] ?? listPublicRoots(found)[0])
       }
+
       const same = await firstPublic([...bothVersionsOf(cid), CID.createV1(raw.code, cid.multihash)])
       if (same !== undefined) return { visibility: 'public', reason: 'pin', publicPin: same }
+
       const reachable = consensus.status().members.flatMap((each) => (each.reachable ? each.peerId : []))
       const members = consensus.peers().membership.members.filter(({ peerId }) => [self, ...reachable].includes(peerId))
       const responses = await askMembers(rpc, members, PUBLIC_PARENT, cid, options)
       // A member may be behind, so the pinset of this peer decides.
       const parent = await firstPublic(responses.flatMap(({ response }) => response ?? []))
       if (parent !== undefined) return { visibility: 'public', reason: 'parent', publicPin: parent }
+
       const checked = new Set(responses.flatMap(({ peerId, error }) => (error === '' ? peerId : [])))
       const unchecked = consensus.peers().membership.members.filter(({ peerId }) => !checked.has(peerId))
       return { visibility: 'private', ...(unchecked.length > 0 && { uncheckedPeers: unchecked.map(nameOf) }) }

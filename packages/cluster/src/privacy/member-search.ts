@@ -48,6 +48,7 @@ export class MemberSearch {
   async #enqueue(peerId: PeerId, cid: CID): Promise<Search> {
     const queue = this.#queues.get(peerId) ?? []
     if (queue.length >= MAX_QUEUED) return { isBusy: true }
+
     const search = new Promise<Search>((resolve) => void queue.push({ cid, resolve }))
     if (!this.#queues.has(peerId)) void this.#drain(peerId, queue)
     return (await waitBriefly(search, SEARCH_MS)) ? await search : { isBusy: true }
@@ -56,6 +57,7 @@ export class MemberSearch {
   async #drain(peerId: PeerId, queue: Queue): Promise<void> {
     const { consensus, rpc } = this.#components
     this.#queues.set(peerId, queue)
+
     while (queue.length > 0) {
       const batch = queue.splice(0, MAX_CIDS_PER_REQUEST)
       const request = { cids: batch.map(({ cid }) => cid), minRevision: consensus.status().appliedIndex }

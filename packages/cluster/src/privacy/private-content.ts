@@ -72,6 +72,7 @@ const NODE_WAIT_MS = 10 * 60_000
 const CURRENT_MS = 3_000
 const NO_BLOCKS = { checksums: [], position: '', isComplete: true }
 
+/** Tells whether a CID belongs to private content, and responds to the same question from other members. */
 export class PrivateContent implements Startable {
   /** Undefined: the node knows nothing about privacy. */
   readonly announcer: UploadAnnouncer | undefined
@@ -103,6 +104,7 @@ export class PrivateContent implements Startable {
     const { consensus, rpc } = this.#components
     this.#lastRemoval = consensus.status().appliedIndex
     this.#lastHiding = this.#lastRemoval
+
     let uploaders = listUploaders(consensus)
     this.#ends.push(
       rpc.handle(PROVENANCE, async ({ cids, minRevision }, { signal }) => {
@@ -132,6 +134,7 @@ export class PrivateContent implements Startable {
         this.#filter.invalidate()
       }),
     )
+
     await this.#filter.worker.start()
     await this.announcer?.start()
   }
@@ -156,12 +159,15 @@ export class PrivateContent implements Startable {
   }
 
   /**
-   * One verdict for each CID, in order. Calls that wait at the same time share their requests.
+   * Returns one verdict for each CID, in order. Calls that wait at the same time share their requests. This peer
+   * catches up first, because it must know all private pins.
    *
-   * @throws {NoLeaderError} {RevisionTimeoutError} this peer cannot catch up, so it may not know all private pins.
+   * @throws {NoLeaderError} when no leader confirms that this peer is up to date.
+   * @throws {RevisionTimeoutError} when this peer does not catch up in time.
    */
   async check(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<readonly Verdict[]> {
     if (cids.length === 0 || !(await this.#catchUp(signal))) return cids.map(() => 'undecided')
+
     const call = { cids, ...Promise.withResolvers<readonly Verdict[]>() }
     this.#queue.push(call)
     if (!this.#isAsking) void this.#drain()
@@ -209,6 +215,7 @@ export class PrivateContent implements Startable {
     const nowMs = performance.now()
     if (nowMs < leadership.currentUntilMs) return true
     if (absenceText(consensus.status(), undefined) !== null) return false
+
     await consensus.find([], { consistency: 'linearizable', signal })
     leadership.currentUntilMs = consensus.status().role === 'leader' ? Infinity : nowMs + CURRENT_MS
     return true
@@ -284,9 +291,11 @@ export class PrivateContent implements Startable {
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
     const pinned = await findVisibilities(this.#components.consensus, cids, this.#stopped.signal)
     const suspects = cids.filter((cid, at) => pinned[at] === undefined && !this.#filter.lacks(cid))
+
     const required = this.#required
     const questions = suspects.map((cid) => ({ cid, since: NOW, required }))
     const verdicts = await this.#askMembers(this.#listReachable(), questions)
+
     const asked = new Map(suspects.map((cid, at) => [cid, verdicts[at]]))
     return cids.map((cid, at) => pinned[at] ?? asked.get(cid) ?? 'foreign')
   }

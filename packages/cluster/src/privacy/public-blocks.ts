@@ -101,8 +101,10 @@ export class PublicBlocks {
    */
   addPin(pin: Pin): void {
     if (!isWalked(pin)) return
+
     this.outdate()
-    if (this.#changed.push(pin.cid) > MAX_CHANGED_PINS) this.#changed.shift()
+    this.#changed.push(pin.cid)
+    if (this.#changed.length > MAX_CHANGED_PINS) this.#changed.shift()
   }
 
   /**
@@ -112,30 +114,35 @@ export class PublicBlocks {
   async refresh(): Promise<void> {
     const { signal } = this.#stopped
     await this.#waiting
+
     const isDue = this.#isOutdated && performance.now() >= this.#nextWalkMs
     const mayWalk = !this.isWalking && !signal.aborted
-    if (mayWalk && (isDue || this.#changed.length > 0)) {
-      if (isDue) this.#isOutdated = false
-      const work = { pins: 0, blocks: 0, bytes: 0, links: 0 }
-      this.#walk = this.#walkPins(isDue, work, signal)
-        .catch(() => this.outdate())
-        .finally(() => {
-          if (isDue) this.#nextWalkMs = performance.now() + pauseAfter(work)
-          this.#walk = null
-        })
-      this.#waiting = waitBriefly(this.#walk, WAIT_MS)
-    }
+    if (mayWalk && (isDue || this.#changed.length > 0)) this.#beginWalk(isDue ? 'all' : 'changed', signal)
     await this.#waiting
   }
 
-  async #walkPins(includesAll: boolean, work: Work, signal: AbortSignal): Promise<void> {
+  #beginWalk(scope: WalkScope, signal: AbortSignal): void {
+    if (scope === 'all') this.#isOutdated = false
+
+    const work = { pins: 0, blocks: 0, bytes: 0, links: 0 }
+    this.#walk = this.#walkPins(scope, work, signal)
+      .catch(() => this.outdate())
+      .finally(() => {
+        if (scope === 'all') this.#nextWalkMs = performance.now() + pauseAfter(work)
+        this.#walk = null
+      })
+    this.#waiting = waitBriefly(this.#walk, WAIT_MS)
+  }
+
+  async #walkPins(scope: WalkScope, work: Work, signal: AbortSignal): Promise<void> {
     const { consensus } = this.#components
     this.#wasWhole = false
     const { records } = await consensus.find(this.#changed.splice(0).toReversed(), { signal })
     const roots = records.flatMap((record) => (record && isWalked(record.pin) ? record.pin.cid : []))
+
     let internal: CID[] = []
     let hasAllPins = false
-    if (includesAll) {
+    if (scope === 'all') {
       await using view = await consensus.state({ signal })
       internal = await findInternalRoots(view, signal)
       hasAllPins = view.count <= this.#limits.maxPins
@@ -145,6 +152,7 @@ export class PublicBlocks {
         await pause()
       }
     }
+
     await this.#walkBlocks(internal, work, signal)
     this.#wasWhole = (await this.#walkBlocks(roots, work, signal)) && hasAllPins
   }
@@ -163,14 +171,17 @@ export class PublicBlocks {
       if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(dagKey(cid))) queue.set(dagKey(cid), { pin, cid })
     }
     for (const root of roots) enqueue(root, root)
+
     for (const [key, { pin, cid }] of queue) {
       if (work.bytes >= maxBytes || work.links >= maxLinks) return false
       await pause()
       if (readDenylist(consensus).denies(cid)) continue
+
       using reader = await content.open(pin, { offline: true, signal })
       const block = await reader.getBlock(cid).catch(() => undefined)
       // A missing block may arrive later, so the walk must run again.
       if (block === undefined) this.outdate()
+
       const links = readableLinks(cid, block)
       pins.add(key, pin, () => links.map(dagKey))
       for (const link of links) enqueue(pin, link)
@@ -185,6 +196,9 @@ export class PublicBlocks {
 function isWalked(pin: Pin): boolean {
   return pin.mode === 'recursive' && visibilityOf(pin) === 'public'
 }
+
+/** Which public pins a walk reads. */
+type WalkScope = 'all' | 'changed'
 
 type Work = Record<'pins' | 'blocks' | 'bytes' | 'links', number>
 

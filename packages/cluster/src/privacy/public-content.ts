@@ -70,6 +70,7 @@ const RECHECK_MS = 50
  */
 const PROBE = parseCid('bafkqaaa')
 
+/** Reads content for visitors without a token, and refuses every block that no public pin contains. */
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents
   readonly #blocks: PublicBlocks
@@ -104,6 +105,7 @@ export class PublicContent implements Startable {
       this.#isAbsent = relation === 'removed' || isLeftBehind
       if (this.#isAbsent || consensus.isDiverged()) invalidate()
     }
+
     this.#ends.push(
       consensus.events.on('pin:apply', ({ changes }) => {
         if (changes.some((each) => each.kind !== 'pin' || !each.isNew)) invalidate()
@@ -123,6 +125,7 @@ export class PublicContent implements Startable {
       consensus.events.on('status:change', onStatus),
     )
     onStatus(consensus.status())
+
     // This fails only when the peer stops or has halted.
     consensus.ready({ signal: this.#stopped.signal }).then(
       () => {
@@ -143,20 +146,22 @@ export class PublicContent implements Startable {
    *
    * @param options.isWebsite - also open `root` before this peer has caught up, because `Website.resolve` has already
    *   waited for that.
-   * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
-   * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin
-   *   may have become private. Also instead of each `NotFoundError`, while this peer is cut off or behind.
-   * @throws {OverloadedError} instead of each `NotFoundError`, while a member searches the public pins of a Kubo, or is
-   *   busy. Also for every CID, while the IPFS node of this peer is down.
+   * @throws {NotFoundError} when no public pin contains `root`. Private, removed and unknown CIDs get the same error.
+   * @throws {NoLeaderError} when this peer has not caught up since its start, or was removed: any pin may have become
+   *   private. This error also replaces `NotFoundError` while this peer is cut off or behind.
+   * @throws {OverloadedError} when the IPFS node of this peer is down. This error also replaces `NotFoundError` while
+   *   a member is busy, or searches the public pins of a Kubo.
    */
   async open(root: CID, options: PublicOpenOptions = {}): Promise<DagReader> {
     if (this.#isNodeDown) await this.#recheckNode()
+
     let cache = this.#cache
     const denyChanges = this.#denyChanges
     let grant = await this.#grantOf(root, options)
     // A client that fetches block by block asks for the linked blocks next.
     const keepsLinks = this.#components.access === undefined || options.isOneBlock === true
     const reader = await this.#components.content.open(root, options)
+
     return {
       getBlock: async (cid) => {
         if (cache !== this.#cache) {
@@ -166,6 +171,7 @@ export class PublicContent implements Startable {
           cache = current
         }
         if (grant.mode === 'direct' && !cid.toV1().equals(root.toV1())) throw notPublic()
+
         const { cid: pin, mode } = grant
         const block = await reader.getBlock(cid)
         if (keepsLinks && mode === 'recursive' && denyChanges === this.#denyChanges) this.#blocks.add(pin, cid, block)
@@ -178,12 +184,13 @@ export class PublicContent implements Startable {
   /**
    * A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it.
    *
-   * @throws {Error} when this is not certain.
+   * @throws {Error} when no pin was found, but this peer has not read all its public pins yet.
    */
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
     const { roots } = this.#components
     const isNodeCurrent = this.#hasCaughtUp && (roots === undefined || (await roots.flush()))
     const { pin } = await this.#searchHere(cid, options)
+
     const isCertain = isNodeCurrent && (roots !== undefined || this.#blocks.isComplete)
     if (pin === undefined && !isCertain) throw new Error('this peer has not read all its public pins')
     return pin
@@ -215,6 +222,7 @@ export class PublicContent implements Startable {
     }
     // The state of the others may have a deny rule or a private pin that this state lacks.
     if (this.#components.consensus.isDiverged()) throw notUpToDate()
+
     if (cid.equals(PROBE) || (isOneBlock && isInlined(cid))) return { cid, mode: 'direct' }
     const earlier = before?.mode === 'recursive' ? [before.cid] : []
     const known = await this.#findGrant(cid, (each) => this.#findKnownPin(each, { signal }, earlier), { signal })
@@ -238,12 +246,14 @@ export class PublicContent implements Startable {
     const cached = cache.get(cidKey(cid))
     if (cached !== undefined) return cached
     if (readDenylist(this.#components.consensus).denies(cid)) throw notPublic()
+
     const own = await this.#widest(bothVersionsOf(cid), options)
     const above = own?.mode === 'recursive' ? undefined : await findPinAbove(cid)
     const grant: Grant | undefined = above === undefined ? own : { cid: above, mode: 'recursive' }
     // A direct pin is not cached, because a new recursive pin can widen it, and new pins do not clear the cache.
     if (grant?.mode === 'recursive') cache.set(cidKey(cid), grant)
     if (grant !== undefined || cid.code === RAW) return grant
+
     // Under this codec, the bytes of a public raw block may be links to private blocks.
     const asRaw = await this.#findGrant(CID.createV1(RAW, cid.multihash), findPinAbove, options)
     return asRaw && { ...asRaw, mode: 'direct' }
@@ -270,6 +280,7 @@ export class PublicContent implements Startable {
     const { access, roots } = this.#components
     const pin = await this.#findKnownPin(cid, options)
     if (pin !== undefined) return { pin }
+
     await (access === undefined ? this.#blocks.refresh() : roots?.settle())
     return { isBusy: this.#blocks.isWalking, pin: await this.#findKnownPin(cid, options) }
   }
@@ -283,6 +294,7 @@ export class PublicContent implements Startable {
     const { access, consensus } = this.#components
     const remembered = await this.#findRecursive([...this.#blocks.pinsAbove(cid), ...earlier], options)
     if (remembered !== undefined || access === undefined) return remembered
+
     // With older rules, the node may name a pin above a denied block, and the cache would keep it.
     if ((await this.#components.roots?.hasDenyRules()) === false) throw stillSearching()
     const indexed = await this.#findRecursive(await this.#limit(() => access.publicPins(cid, options)), options)
@@ -302,6 +314,7 @@ export class PublicContent implements Startable {
   /** The public pin with the widest mode among these CIDs. */
   async #widest(cids: readonly CID[], options: AbortOptions): Promise<Grant | undefined> {
     if (cids.length === 0) return undefined
+
     const { consensus } = this.#components
     const { records } = await consensus.find(cids, options)
     const denylist = readDenylist(consensus)

@@ -66,6 +66,7 @@ export interface PublicRootsComponents {
   readonly logger: Logger
 }
 
+/** Keeps the public pins and the deny rules of the IPFS node up to date. */
 export class PublicRoots implements Startable {
   readonly #components: PublicRootsComponents
   readonly #maxChanges: number
@@ -105,6 +106,7 @@ export class PublicRoots implements Startable {
     this.#maxChanges = maxChanges
     this.#components = components
     this.#decider = decideReads(components, (root) => this.#isWaiting(root.cid) || this.#change(root))
+
     const subscribe = (): (() => void)[] => [
       consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
       consensus.events.on('snapshot:install', ({ revision }) => {
@@ -119,6 +121,7 @@ export class PublicRoots implements Startable {
       consensus.events.on('entries:apply', ({ revision }) => this.#onEntries(revision)),
       watch.onCheck(() => this.#sender.wake()),
     ]
+
     let ready: Promise<void> | undefined
     const task = 'tell the IPFS node which pins are public'
     this.#sender = new Worker({ task, logger, retryMs: 0, subscribe }, async (signal) => {
@@ -218,6 +221,7 @@ export class PublicRoots implements Startable {
         this.#change(rootOf(change.pin))
       }
     }
+
     this.#lag += changes.length
     this.#sender.wake()
   }
@@ -253,6 +257,7 @@ export class PublicRoots implements Startable {
   #change(root: IpfsRoot): void {
     this.#sender.wake()
     if (this.#urgent.size >= this.#maxChanges) this.#dropChanges()
+
     const key = cidKey(root.cid)
     this.#gathered.delete(key)
     this.#urgent.set(key, root)
@@ -317,6 +322,7 @@ export class PublicRoots implements Startable {
     this.#isOnHold ||= consensus.isOnHold()
     this.#position = consensus.position()
     this.#lag = Infinity
+
     // An unfinished listing begins again.
     if (this.#pages !== 'none') this.#pages = 'all'
 
@@ -374,6 +380,7 @@ export class PublicRoots implements Startable {
     if (flushed !== undefined) this.#flushed = Promise.withResolvers()
     await this.#sendNewPins(signal)
     if (!isIdle) await this.#sendUrgent(signal).then(() => this.#sendPage(signal))
+
     // A node that has restarted meanwhile must catch up first.
     flushed?.resolve(this.#instance === watch.store?.instance ? undefined : this.#flushed.promise)
     if (isIdle) return IDLE_MS
@@ -406,7 +413,8 @@ export class PublicRoots implements Startable {
     const waiting = this.#rulesSent
     this.#rulesSent = undefined
 
-    const [before, { rows }] = [this.#denyRows, readDenylist(consensus)]
+    const before = this.#denyRows
+    const { rows } = readDenylist(consensus)
     if (rows !== before) {
       const keys = [...new Set([...rows.keys(), ...before.keys()])].filter((key) => rows.get(key) !== before.get(key))
       const changes = keys.map((key) => [key, rows.get(key) ?? ''] as const)
@@ -450,7 +458,8 @@ function takeBatch<Value>(changes: Map<string, Value>): readonly (readonly [stri
   const batch = []
   for (const entry of changes) {
     changes.delete(entry[0])
-    if (batch.push(entry) === BATCH_ROOTS) break
+    batch.push(entry)
+    if (batch.length === BATCH_ROOTS) break
   }
   return batch
 }

@@ -30,6 +30,7 @@ const TIME_SHARE = 0.25
 /** The decisions for one page fit into one operation, also with the longest CIDs. */
 const PAGE_PINS = Math.floor(PIN_MANY_LIMITS.maxBytes / (PIN_LIMITS.maxCidBytes + 10))
 
+/** Returns the leader task that checks the undecided pins in rounds. */
 export function decideUndecidedPins(components: UndecidedPinsComponents): LeaderTask {
   const { consensus, logger } = components
   return async ({ signal: leading }) => {

@@ -18,10 +18,12 @@ export class UploadPrivacy {
     this.#options = options
   }
 
+  /** Resolves when the log has the announcement. Throws the errors of `UploadAnnouncer.announce`. */
   async announce(options: AbortOptions = this.#options): Promise<void> {
     this.#request ??= await this.#announcer.announce(options)
   }
 
+  /** Like `announce`, but also waits until the members know of the announcement. */
   async announceToAll(options?: AbortOptions): Promise<void> {
     await this.announce(options)
     await this.untilMembersKnow()

@@ -38,6 +38,7 @@ interface Wish {
 /** The state machine changes no existing pin for this value, and hides a pin that somebody has removed meanwhile. */
 const KEEP_OR_HIDE = 'undecided'
 
+/** Decides the visibility of pin requests, and writes them to the log. */
 export class VisibilityGate {
   readonly #components: VisibilityGateComponents
   readonly #secretFiles: SecretFiles

@@ -24,6 +24,7 @@ export interface OldVersionsComponents extends VerifyCopiesComponents {
   readonly logger: Logger
 }
 
+/** Returns the leader task that removes the requests whose successors are verified. */
 export function releaseOldVersions(components: OldVersionsComponents): LeaderTask {
   const { consensus, logger } = components
   return async ({ signal: leading }) => {
@@ -36,10 +37,14 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
         worker.wake()
       }),
     ]
+
     const worker = new Worker({ task: 'remove old versions', logger, subscribe }, async () => {
-      // Only with the signal of the leadership, a write is not forwarded to the next leader.
+      // With any other signal than that of the leadership, a write would be forwarded to the next leader.
       seen = await releaseVerified(components, seen, leading)
-      return Math.min(MIN_PAUSE_MS * 2 ** rounds++, MAX_PAUSE_MS)
+
+      const pauseMs = Math.min(MIN_PAUSE_MS * 2 ** rounds, MAX_PAUSE_MS)
+      rounds += 1
+      return pauseMs
     })
     await worker.runUntil(leading)
   }
@@ -68,12 +73,15 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
       if (found === undefined) await keepAll(components, id, waiting, signal)
       else successors.push({ ...found, id })
     }
+
     const pins = successors.map(({ record }) => ({ ...record.pin }))
     const since = new Map(pins.map((pin, at) => [pin, seen.get(successors[at]?.id ?? '') ?? Date.now()]))
     const verdicts = await verifyCopies(components, pins, { sinceMs: (pin) => since.get(pin) ?? Date.now(), signal })
+
     for (const successor of successors.filter((_, at) => verdicts[at]?.kind === 'verified')) {
       const removed = await removeReplaced(consensus, successor, waiting, signal)
       if (removed === 0) continue
+
       seen.delete(successor.id)
       const cid = successor.request.cid.toString()
       logger.info('A new version is verified, so its old versions are removed', { cid, requests: removed })
@@ -142,6 +150,7 @@ async function removeReplaced(
   signal: AbortSignal,
 ): Promise<number> {
   if (verified.request.isPartial) return 0
+
   // The loop also visits the ids that it adds.
   const ids = new Set([verified.id])
   const replaced: FoundRequest[] = []
@@ -154,12 +163,14 @@ async function removeReplaced(
       replaced.push(old)
     }
   }
+
   let removed = 0
   for (const { request } of replaced.toReversed()) {
     // Each removal changes the record of its CID, which may have more of these requests.
     const requestId = requestIdOf(request)
     const old = await findRequest({ consensus }, requestId, { signal }, 'local')
     if (old === undefined || old.request.successor !== request.successor) continue
+
     const conditions = { ifRequestExists: verified.id, ifModifiedIndex: old.record.modifiedIndex }
     const { outcome } = await consensus.logUnpin(request.cid, { requestId, ...conditions, signal })
     if (outcome.kind !== 'unpinned') break

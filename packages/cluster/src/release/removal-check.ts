@@ -47,6 +47,7 @@ export class RemovalCheck {
         .call(this.#peerId, UNFINISHED, { statuses: FETCHING_STATUSES, after: after ?? first ?? null }, { signal })
         .catch(() => []),
     )
+
     const range = { after: first, pagePins: MAX_CIDS_PER_REQUEST, signal }
     for await (const { revision, records } of pinsetPages(this.#components.consensus, range)) {
       if (this.#after === undefined) this.#roundRevision = revision
@@ -54,14 +55,17 @@ export class RemovalCheck {
       const pins = records.flatMap(({ pin, modifiedIndex }) =>
         modifiedIndex > this.#coveredRevision && isAllocatedTo(pin, this.#peerId) ? pin : [],
       )
-      const held = this.#isDead ? pins : await this.#held(pins, await lacking.upTo(last), signal)
+      const held = this.#isDead ? pins : await this.#selectHeld(pins, await lacking.upTo(last), signal)
+
       const options = { sinceMs: () => this.#sinceMs, without: this.#peerId, needsOneCopy: () => this.#isDead }
       const verdicts = await verifyCopies(this.#components, held, { ...options, signal })
       const waiting = verdicts.filter(({ kind }) => kind === 'checking' || (kind === 'lacking' && !this.#isDead))
       if (waiting.length > 0) return waiting.length
+
       this.#after = last
       if (performance.now() > untilMs) return Math.max(1, held.length)
     }
+
     this.#coveredRevision = this.#roundRevision
     this.#after = undefined
     return first === undefined ? 0 : await this.advance(signal)
@@ -73,11 +77,12 @@ export class RemovalCheck {
    * @param unfinished - if its IPFS node does not work, complete pins have the status `pin_error` too. So only this
    *   list tells what it lacks.
    */
-  async #held(pins: readonly Pin[], unfinished: readonly CID[], signal?: AbortSignal): Promise<readonly Pin[]> {
+  async #selectHeld(pins: readonly Pin[], unfinished: readonly CID[], signal?: AbortSignal): Promise<readonly Pin[]> {
     const keys = new Set(unfinished.map(cidKey))
     const cids = pins.flatMap(({ cid }) => (keys.has(cidKey(cid)) ? cid : []))
     const infos =
       cids.length === 0 ? [] : await this.#components.rpc.call(this.#peerId, STATUS, cids, { signal }).catch(() => [])
+
     const isLacking = infos.map((info) => !hasCopy(info) && info.copy?.state !== 'damaged')
     const lacking = new Set(cids.filter((_, at) => isLacking[at]).map(cidKey))
     return pins.filter(({ cid }) => !lacking.has(cidKey(cid)))

@@ -79,12 +79,14 @@ async function verifyWhole(
     const wanted = pin.allocations.length === 0 ? forAll : pin.replicationFactorMin
     return countNodes(copies) >= (needsOneCopy?.(pin) === true ? 1 : Math.max(1, wanted))
   }
+
   // A check reads all bytes, so it begins only when it can succeed.
   const asked = pins.flatMap((pin) => peersOf(pin).map((peerId) => ({ pin, peerId })))
   const reported = await copiesOf(asked, (peerId, page) => {
     const cids = page.map(({ pin }) => pin.cid)
     return rpc.call(peerId, STATUS, cids, { signal })
   })
+
   const promising = [...reported].flatMap(([pin, copies]) => (isEnough(pin, copies) ? copies : []))
   const checked = await copiesOf(promising, (peerId, page) => {
     // The clocks of peers may differ, so the request has an age.
@@ -92,8 +94,13 @@ async function verifyWhole(
     return rpc.call(peerId, CHECK, items, { signal })
   })
   signal?.throwIfAborted()
+
+  const judge = (pin: Pin): Verdict['kind'] => {
+    if (isEnough(pin, checked.get(pin))) return 'verified'
+    return isEnough(pin, reported.get(pin)) ? 'checking' : 'lacking'
+  }
   return pins.map((pin) => ({
-    kind: isEnough(pin, checked.get(pin)) ? 'verified' : isEnough(pin, reported.get(pin)) ? 'checking' : 'lacking',
+    kind: judge(pin),
     nodes: new Set(reported.get(pin)?.map(({ ipfsPeerId }) => ipfsPeerId)),
   }))
 }
@@ -105,6 +112,7 @@ interface Copy {
   readonly ipfsPeerId: string
 }
 
+/** Returns the copies that their peers report as pinned. A peer that fails is not asked about its further pages. */
 async function copiesOf(
   asked: readonly Omit<Copy, 'ipfsPeerId'>[],
   ask: (peerId: PeerId, page: typeof asked) => Promise<readonly PinInfoResponse[]>,

@@ -59,7 +59,7 @@ function isBack(removed: SizedRequest, record: PinRecord | undefined): boolean {
   return notOlder.some((each) => each.createdMs === removed.createdMs || !keepsLess(each, removed))
 }
 
-/** The request as it was before its removal. */
+/** Returns the request as it was before its removal. Undefined if the id is unknown, or the removal is too old. */
 export async function findRemoved(
   consensus: Host,
   { id, owner }: Pick<RemovedRequest, 'id' | 'owner'>,
@@ -85,7 +85,7 @@ export function forgetOldRemovals({ consensus, logger }: { consensus: Host; logg
   }
 }
 
-/** Writes nothing if no batch is so old. */
+/** Deletes the batches that were removed before this time. Writes nothing if there are none. */
 export async function forgetRemovals(consensus: Host, beforeMs: number, signal?: AbortSignal): Promise<void> {
   const hasOldBatch = async (owner: string): Promise<boolean> => {
     const { rows } = await consensus.range(BATCHES, { prefix: batchKey(owner), limit: 1, signal })

@@ -24,7 +24,7 @@ export async function askMembers<Request, Reply>(
   return await Promise.all(members.map((member) => askMember(rpc, member, method, request, options)))
 }
 
-/** Throws only when the signal is aborted. */
+/** Returns the response of one member, or why there is none. Throws only when the signal is aborted. */
 export async function askMember<Request, Reply>(
   rpc: Pick<Rpc, 'call'>,
   member: Pick<Member, 'peerId' | 'name'>,

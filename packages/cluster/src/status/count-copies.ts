@@ -40,6 +40,7 @@ interface Survey {
 
 type Counts = { -readonly [Name in keyof CopyCounts]: CopyCounts[Name] }
 
+/** Returns how many pins have each problem with their copies. Beyond the limits, `isExact` is false. */
 export async function summarizeCopies(
   components: StatusComponents,
   { signal }: AbortOptions = {},
@@ -53,24 +54,29 @@ export async function summarizeCopies(
   const reports = new Map(responses.flatMap(({ peerId, response }) => (response?.ipfs ? [[peerId, response]] : [])))
   const isSilent = (peerId: PeerId): boolean => !reports.has(peerId)
   const isOneMissing = members.some(({ peerId, mayBeAway }) => isSilent(peerId) && !mayBeAway)
+
   await using view = await consensus.state({ signal })
   const counts = await countOnSilent(view, members, isSilent, maxScannedPins, signal)
+
   const responding = members.filter(({ peerId }) => !isSilent(peerId))
   const unfinished = listStoredStatuses(
     components,
     { statuses: [...FETCHING_STATUSES, 'unpin_queued'], signal },
     responding,
   )
+
   const uncopied = new Set<string>()
   const infos = new Map<string, GlobalPinInfo>()
   let seen = 0
   for await (const info of unfinished) {
     const { peers, allocations } = info
     const { isReachable } = countCopies(info)
-    if (seen++ === maxUnfinishedPins) {
+    if (seen === maxUnfinishedPins) {
       counts.isExact = false
       break
     }
+    seen += 1
+
     if (view.shardCount > 0) infos.set(cidKey(info.cid), info)
     if (peers.some(({ status }) => FETCHING_STATUSES.includes(status))) {
       counts.unfinished += 1
@@ -87,6 +93,7 @@ export async function summarizeCopies(
     }
   }
   counts.withoutCopy += uncopied.size
+
   const nodes = countNodes([...reports].map(([peerId, { ipfs }]) => ({ peerId, ipfsPeerId: ipfs?.id })))
   const dependsOnOneDisk = nodes === 1 && members.length > 1 && !isOneMissing
   if (dependsOnOneDisk && view.count <= maxScannedPins) {
@@ -178,6 +185,7 @@ async function countOnSilent(
   if (silent.length === members.length) {
     return { ...counts, incomplete: view.count, withoutCopy: view.count, unreachable: view.count }
   }
+
   const allocated = view.allocatedPeers.filter(isSilent).map((peerId) => view.held(peerId).allocated)
   let unseen = allocated.reduce((sum, count) => sum + count, 0)
   let affected = 0
@@ -189,6 +197,7 @@ async function countOnSilent(
     unseen -= length
     if (unseen === 0) break
   }
+
   const missing = silent.find(({ mayBeAway }) => !mayBeAway)
   const incomplete = Math.max(affected, ...allocated) + (missing ? view.held(missing.peerId).everywhere : 0)
   return { ...counts, incomplete, withoutCopy: unreachable, unreachable, isExact: unseen === 0 }

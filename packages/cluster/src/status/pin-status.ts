@@ -114,8 +114,9 @@ class Listing {
 
   async *infos(): AsyncGenerator<GlobalPinInfo> {
     const { cids } = this.#filter
-    /** The sharded pins that have come in a page, and those whose shards have. */
+    /** The sharded pins that a page has listed. */
     const listed = new Set<string>()
+    /** The roots of the shards in the pages. */
     const roots = new Map<string, CID>()
 
     for await (const page of this.#pages()) {
@@ -140,7 +141,7 @@ class Listing {
     }
   }
 
-  /** Only the pins that fit the filter. */
+  /** Returns the status of those pins of the page that fit the filter. */
   async #describe(page: Page): Promise<readonly GlobalPinInfo[]> {
     const { statuses } = this.#filter
     const unfinished = statuses?.filter((status) => UNFINISHED_STATUSES.includes(status))
@@ -169,6 +170,7 @@ class Listing {
     if (statuses?.every((status) => UNFINISHED_STATUSES.includes(status)) === true) {
       return yield* this.#unfinished(statuses)
     }
+
     const infos = await this.#askForReports()
     const isPresent = (status: PinStatus): boolean =>
       status === 'cluster_error'
@@ -178,6 +180,7 @@ class Listing {
     if (present?.every((status) => UNFINISHED_STATUSES.includes(status)) === true) {
       return yield* this.#unfinished(present)
     }
+
     yield* this.#wholePinset(infos)
     for await (const { subjects } of this.#unfinished(UNPINNING_STATUSES)) {
       const gone = subjects.filter(({ record }) => record === undefined)
@@ -190,6 +193,7 @@ class Listing {
       // A member without an IPFS node, or that still searches for missed changes, cannot tell which pins are complete.
       .filter(([, info]) => info.revision > 0 && info.ipfs !== null && isMostlyComplete(info))
       .map(([peerId, info]) => ({ peerId, info, pins: this.#unfinishedOn(peerId, UNFINISHED_STATUSES) }))
+
     const { minRevision, consistency, signal } = this.#filter
     const range = { minRevision, consistency, signal, pagePins: MAX_PAGE }
     for await (const { revision, records } of pinsetPages(this.#components.consensus, range)) {
@@ -215,6 +219,7 @@ class Listing {
   /** CIDs that have one of these statuses on any member, in order. They may already be removed from the pinset. */
   async *#unfinished(statuses: readonly PinStatus[]): AsyncGenerator<Page> {
     if (statuses.length === 0) return
+
     const lists = this.#members.map(({ peerId }) => this.#unfinishedOn(peerId, statuses))
     let pageSize = MAX_CIDS_PER_REQUEST
     for (let isLast = false; !isLast; pageSize = MAX_PAGE) {
@@ -233,6 +238,7 @@ class Listing {
   async #infosOf({ subjects, members }: Page): Promise<readonly GlobalPinInfo[]> {
     const responses = await Promise.all(this.#members.map(({ peerId }) => this.#responses(peerId, subjects, members)))
     const nowMs = Date.now()
+
     const absent = this.#members
       .filter(({ peerId, mayBeAway }) => mayBeAway && this.#failed.has(peerId))
       .map((member) => this.#components.awayCopies.describe(member, subjects[0]?.revision ?? 0))
@@ -240,6 +246,7 @@ class Listing {
       const away = absent.map((describe) => describe(record)).filter(({ peerId }) => isAllocatedTo(record.pin, peerId))
       return away.length === 0 ? {} : { away }
     }
+
     return subjects.map(({ cid, revision, record }, row) => ({
       cid,
       revision,
@@ -255,6 +262,7 @@ class Listing {
         const { peerId, name } = member
         const found = responses[at]?.[row]
         if (found === undefined && member.mayBeAway && record?.pin.allocations.includes(peerId) !== true) return []
+
         const response = found ?? unanswered(nowMs, this.#failed.get(peerId))
         const info = { ...response, peerId, peerName: name, priorityPin: false }
         if (info.status !== 'unpinned' || record === undefined) return info
@@ -272,6 +280,7 @@ class Listing {
   ): Promise<readonly (PinInfoResponse | undefined)[]> {
     const page = this.#failed.has(peerId) ? undefined : pages?.get(peerId)
     const responses = subjects.map(({ record }) => page && completeResponse(record, peerId, page))
+
     const open = [...responses.keys()].filter((row) => responses[row] === undefined)
     const ask = async (rows: readonly number[]): Promise<void> => {
       const cids = rows.map((row) => (subjects[row] as Subject).cid)
@@ -300,6 +309,7 @@ class Listing {
   async #ask<Query, Reply>(peerId: PeerId, method: RpcMethod<Query, Reply>, request: Query): Promise<Reply | null> {
     const member = this.#members.find((each) => each.peerId === peerId)
     if (member === undefined || this.#failed.has(peerId)) return null
+
     const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
     const { rpc } = this.#components
     const { response, error } = await askMember(rpc, member, { ...method, timeoutMs }, request, this.#filter)
@@ -331,7 +341,7 @@ function completeResponse(
   }
 }
 
-/** Otherwise the list of unfinished pins takes longer than a request about each pin. */
+/** If most pins of a member are unfinished, listing them takes longer than asking about each pin. */
 function isMostlyComplete({ pins }: PeerResponse): boolean {
   return countStatuses(pins, UNFINISHED_STATUSES) <= countStatuses(pins, ['pinned', 'remote'])
 }

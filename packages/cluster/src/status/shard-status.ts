@@ -3,6 +3,8 @@ import type { GlobalPinInfo, PeerId, ShardHolder } from '@pinset/interface'
 import { countCopies, isAllocatedTo } from '@pinset/model'
 
 /**
+ * Returns the status of a sharded pin: the peers of its weakest shard, and the counts of all shards.
+ *
  * @param shards - in the order of `Pin.shards`.
  * @param options.isLocal - other members were not asked, so nothing is known to be missing.
  */
