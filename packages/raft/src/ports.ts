@@ -14,7 +14,7 @@ export interface RaftLogStore {
   /**
    * Entries from `from` to at most `to`, and about `maxBytes`. There is at least one.
    *
-   * @throws {CorruptError} an entry is damaged or missing.
+   * @throws {CorruptError} when an entry is damaged or missing.
    */
   read(from: Index, to: Index, maxBytes: number): Promise<readonly Entry[]>
 }
@@ -52,7 +52,7 @@ export interface RaftTransport {
    * Send a snapshot on a stream of its own.
    *
    * @param open - returns the chunks after the receiver's cursor. A chunk has at most 1 MiB.
-   * @throws {PeerUnreachableError} the stream has failed. The transfer can be resumed.
+   * @throws {PeerUnreachableError} when the stream has failed. The transfer can be resumed.
    */
   sendSnapshot(
     message: InstallSnapshot,

@@ -114,7 +114,7 @@ export interface Timing {
 /**
  * A heartbeat interval has two ticks.
  *
- * @throws {RangeError} the heartbeat is more than a third of the election timeout.
+ * @throws {RangeError} when the heartbeat is more than a third of the election timeout.
  */
 export function timingOf(init: Pick<ReplicaInit, 'electionTimeoutMs' | 'heartbeatMs'>): Timing {
   const electionTimeoutMs = init.electionTimeoutMs ?? 1000

@@ -58,7 +58,8 @@ export async function findNewestVersion(
 }
 
 /**
- * Afterwards, a member protects each part of the content until `PoolMembers.endUpload`.
+ * Returns the size of the content, and its holders or shards. Afterwards, a member protects each part of the content
+ * until `PoolMembers.endUpload`.
  *
  * @throws {IncompleteDagError} when no running member has one of its blocks.
  */
@@ -102,7 +103,11 @@ export async function placeContent(
   return await keepShards(context, cut, { maxPieceBytes, earlier, rooms }, options)
 }
 
-/** @param askedBytes - 0 or undefined: choose it by the size of the machines. */
+/**
+ * Returns the size of a shard that suits these machines.
+ *
+ * @param askedBytes - the largest size that the user wants. 0 or undefined: any size.
+ */
 export function chooseShardBytes(rooms: readonly Room[], askedBytes = 0): number {
   const averageBytes = rooms.length === 0 ? Infinity : sum(rooms, ({ capacityBytes }) => capacityBytes) / rooms.length
   return Math.max(SHARD_BYTES.min, Math.min(askedBytes || SHARD_BYTES.max, averageBytes / SHARDS_PER_MEMBER))
@@ -126,7 +131,8 @@ export async function keepShards(
   const holds = Array.from(
     Map.groupBy(shards, ({ holders }) => holders[0]),
     async ([peerId, own]) => {
-      const [roots, blocks] = [own.map(({ cid }) => cid), own.flatMap((shard) => shard.blocks)]
+      const roots = own.map(({ cid }) => cid)
+      const blocks = own.flatMap((shard) => shard.blocks)
       if (peerId !== undefined) await members.hold(peerId, roots, blocks, options)
     },
   )

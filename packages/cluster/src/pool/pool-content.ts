@@ -43,6 +43,7 @@ const CLOSE_MS = 100
 /** Each single read has a shorter time limit. */
 const MAX_WAIT_MS = 600_000
 
+/** Reads content like the IPFS node of this peer, but also finds the blocks of shards on other members. */
 export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   readonly #components: PoolContentComponents
   readonly #members = new DagMembers()

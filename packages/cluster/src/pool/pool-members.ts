@@ -100,7 +100,11 @@ export class PoolMembers implements Startable {
     await Promise.all([...this.#held.keys()].map((uploadId) => this.#release(uploadId)))
   }
 
-  /** @throws {NoLeaderError} when no leader has responded for some seconds. */
+  /**
+   * Asks the leader which members would hold a pin, and how much room the reachable members have.
+   *
+   * @throws {NoLeaderError} when no leader has responded for some seconds.
+   */
   async plan(request: PlanRequest, { signal }: AbortOptions): Promise<Plan> {
     const { consensus, content, rpc } = this.#components
 

@@ -180,6 +180,7 @@ export class Attempts {
     ) {
       return
     }
+
     const waiting = await table.countDue(queue, this.#context.settings.concurrency)
     const overdue = this.#inSlots(queue).filter((attempt) => this.#giveWayMs(attempt) <= performance.now())
     for (const attempt of overdue.sort((a, b) => a.untilMs - b.untilMs).slice(0, waiting)) {
@@ -204,6 +205,7 @@ export class Attempts {
     if (stopping.aborted) abort.abort(stopping.reason)
     // A pause may have begun while the row was read.
     if (this.#pauses > 0) abort.abort(PAUSED)
+
     this.#takeSlot(attempt, queue)
     this.#running.set(row.key, attempt)
     attempt.done = this.#context.jobs
@@ -226,6 +228,7 @@ export class Attempts {
     const { signal } = attempt.abort
     const { roomBytes = 0 } = watch
     if (roomBytes < row.neededBytes) return { ...jobs.fail(row, row.error, 'ERR_NO_SPACE'), queue: 'found' }
+
     const fetch: Fetch = (fetching, onBytes) => this.#fetch(job, attempt, { onBytes, signal: fetching })
     const wasComplete = row.mode === 'recursive' || row.mode === job.pin.mode || row.damage !== 'none'
     try {
@@ -336,6 +339,7 @@ export class Attempts {
     const { jobs, table, watch } = this.#context
     // While the IPFS node does not respond, its rows wait. This is not a failure of the pins.
     if (watch.error !== null || (signal.aborted && signal.reason !== GIVE_WAY)) return {}
+
     // A source that has failed once may work the next time.
     const hadSource = row.queue === 'found' || row.queue === 'arriving'
     const next =
@@ -344,6 +348,7 @@ export class Attempts {
         : ({ queue: 'arriving', source: '' } as const)
     if (error instanceof NotArrivedError) return { ...jobs.fail(row, error, error.code), ...next }
     if (!signal.aborted) return { ...jobs.fail(row, error), ...next }
+
     if (progress !== undefined) return { ...next, dueMs: table.nowMs, turns: row.turns + 1 }
     // One short turn without data proves nothing.
     if (queue !== 'silent' && row.turns === 0) return { ...next, turns: 1 }

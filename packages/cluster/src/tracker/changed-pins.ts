@@ -18,6 +18,7 @@ export class ChangedPins {
     this.#kept.delete(key)
     this.#kept.set(key, { cid, number: this.#last })
     if (this.#kept.size <= MAX_CHANGED_PINS) return
+
     const [[oldest, { number }]] = this.#kept as unknown as [[string, { readonly number: number }]]
     this.#kept.delete(oldest)
     this.#forgotten = number
@@ -30,7 +31,11 @@ export class ChangedPins {
     this.#forgotten = this.#last
   }
 
-  /** @param after - `last` of the previous response, or 0 for the first request. */
+  /**
+   * Returns the pins that have changed since an earlier response. If some are forgotten, `isComplete` is false.
+   *
+   * @param after - `last` of the previous response, or 0 for the first request.
+   */
   since(after: number): Changes {
     const isComplete = after >= this.#forgotten && after <= this.#last
     const changed = isComplete ? [...this.#kept.values()].filter(({ number }) => number > after) : []

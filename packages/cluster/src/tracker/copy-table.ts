@@ -278,6 +278,7 @@ export class CopyTable {
   async begin(works: readonly NewWork[], revision = this.revision): Promise<void> {
     this.#sendGathered()
     if (works.length === 0 && revision === this.revision) return
+
     const statements: Statement[] = []
     const { nowMs } = this
     const keys = new Set<string>()
@@ -285,6 +286,7 @@ export class CopyTable {
       return `${queue}${isUrgent}${search}${damage}${at >= works.length - PAGE_ROWS}`
     })
     const lastPage = new Set(works.slice(-PAGE_ROWS))
+
     for (const group of groups.values()) {
       const first = group[0] as NewWork
       const { queue, search = '', damage = '' } = first
@@ -295,12 +297,14 @@ export class CopyTable {
           [typeof cid === 'string' ? cid : rowKey(cid), pinBytes, completeMode] as const,
       )
       for (const [key] of items) keys.add(key)
+
       // In the order of their keys, the parts change different pages.
       items.sort(([a], [b]) => (a < b ? -1 : Number(a > b)))
       for (const part of splitList(items, ROWS_PER_STATEMENT)) {
         statements.push([BEGIN_WORK, JSON.stringify(part), queue, dueMs, Date.now(), search, damage])
       }
     }
+
     this.revision = revision
     const taken = await this.#write<StoredRow>(...statements, [`SELECT ${ROW} FROM copies WHERE takenFrom NOT NULL`])
     const rows = taken.filter(({ key }) => keys.has(key))
@@ -317,7 +321,8 @@ export class CopyTable {
   /** The row that `begin` would write for a new CID. `add` can write it later. */
   createRow(cid: CID, work: KeyedWork): Row {
     const { cid: key, pinBytes = 0, search = 'unknown' } = work
-    const [dueMs, changedMs] = [firstDueMs(work, this.nowMs), Date.now()]
+    const dueMs = firstDueMs(work, this.nowMs)
+    const changedMs = Date.now()
     return { ...EMPTY_ROW, cid, key, pinBytes, search, dueMs, changedMs, sinceMs: changedMs }
   }
 
@@ -390,12 +395,14 @@ export class CopyTable {
       if (isOpen) this.#init.onFailure(error)
     }
     this.#thread = new SqliteThread({ path: join(this.#init.directory, FILE), schema: SCHEMA, onFailure })
+
     const [[[revision, clockMs, notes]]] = await this.#thread.run<[[[number, number, Notes]]]>([
       'SELECT json_array(revision, clockMs, json(notes)) AS json FROM cursor',
     ])
     this.revision = revision
     this.notes = notes
     this.#clockOffsetMs = clockMs - performance.now()
+
     await this.#write(['UPDATE copies SET takenFrom = NULL WHERE takenFrom NOT NULL'])
     if (this.failure !== null) throw this.failure
     isOpen = true
@@ -408,6 +415,7 @@ export class CopyTable {
   /** @returns the rows of the last statement. */
   async #write<Result>(...statements: readonly Statement[]): Promise<readonly Result[]> {
     if (this.failure !== null || this.#thread === null) return []
+
     const results = await this.#database
       .run<unknown[][]>(
         ...statements,
@@ -422,6 +430,7 @@ export class CopyTable {
       )
       .catch(() => null)
     if (results === null) return []
+
     this.lastCounts = results.at(-1) as Count[]
     this.#dueMs = results.at(-2)?.[0] as DueTimes
     this.#init.onChange()

@@ -26,14 +26,14 @@ export function countStatuses(
   for (const { status, rows } of counts) {
     if (status !== 'pinned') add(status, rows)
   }
-  const finished = Math.max(
-    0,
-    held - sum(counts, 'rows', ({ status }) => status.startsWith('pin') && status !== 'pinned'),
-  )
+
+  const unfinished = sum(counts, 'rows', ({ status }) => status.startsWith('pin') && status !== 'pinned')
+  const finished = Math.max(0, held - unfinished)
   const pinnedRows = sum(counts, 'rows', ({ status }) => status === 'pinned')
   const pinned = isBehind ? Math.min(finished, pinnedRows) : finished
   add(complete, pinned)
   add('pin_queued', finished - pinned)
+
   const arriving = [...attempts].flatMap(({ progress }) => progress ?? [])
   const isTotalKnown = arriving.length > 0 && arriving.every(({ totalBytes }) => totalBytes !== undefined)
   return {

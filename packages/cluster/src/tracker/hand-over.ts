@@ -42,18 +42,21 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
     needsOneCopy: (pin) => downloads.has(pin),
     signal,
   })
+
   const { identity, error } = await watch.health()
   if (identity === null) throw new IpfsError(error)
   const { records } = await consensus.find(
     [...begun.keys()].map(({ cid }) => cid),
     { signal },
   )
+
   const changes = new Map<Job, RowChange>()
   const released: Job[] = []
   for (const [at, [job, copy]] of [...held].entries()) {
     const verdict = verdicts[at]
     // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
     if (verdict?.nodes.has(identity.id) === true) continue
+
     const isUnchanged = records[at]?.modifiedIndex === job.record.modifiedIndex
     if (verdict?.kind === 'verified' && isUnchanged) {
       released.push(job)
@@ -61,6 +64,7 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
       changes.set(job, { ...jobs.retry(job.row), ...(copy ?? { error: INCOMPLETE, errorCode: 'ERR_INCOMPLETE_DAG' }) })
     }
   }
+
   const rows = released.map(({ row }) => row)
   const results = rows.length === 0 ? [] : await unpin(context, rows, signal)
   for (const [at, job] of released.entries()) changes.set(job, results[at] ?? null)
@@ -79,6 +83,7 @@ async function keepStored(
 ): Promise<ReadonlyMap<Job, Held>> {
   const pins = batch.map(({ pin: { cid, mode, name } }) => ({ cid, mode, name }))
   let copies = await ipfs.copies(pins, { signal })
+
   // Blocks without a pin are garbage: those of an upload or an unfinished download, or of a pin that the node has lost.
   // But all peers have the first blocks of a sharded pin.
   const unpinned = pins.flatMap((pin, at) =>
@@ -88,12 +93,14 @@ async function keepStored(
     await ipfs.pinStored(unpinned, { isThorough: true, signal })
     copies = await ipfs.copies(pins, { signal })
   }
+
   // The node may have a direct pin where the pinset has a recursive one.
   const lacking = batch.filter((_, at) => copies[at]?.state === 'missing')
   const roots = await ipfs.copies(
     lacking.map(({ pin: { cid, name } }) => ({ cid, mode: 'direct', name })),
     { signal },
   )
+
   const held = new Map<Job, Held>()
   for (const [at, root] of roots.entries()) {
     if (root.state !== 'missing' && root.isOwn) held.set(lacking[at] as Job, null)
@@ -101,17 +108,14 @@ async function keepStored(
   for (const [at, copy] of copies.entries()) {
     const job = batch[at] as Job
     if (copy.state === 'missing' || !copy.isOwn) continue
+
     if (copy.state === 'damaged') {
       held.set(job, null)
-    }
-    // A Kubo does not know an earlier check.
-    else {
-      held.set(
-        job,
-        copy.checkedMs === 0
-          ? {}
-          : { mode: job.pin.mode, bytes: copy.bytes, checkedMs: copy.checkedMs, damage: 'none' },
-      )
+    } else if (copy.checkedMs === 0) {
+      // A Kubo does not know an earlier check.
+      held.set(job, {})
+    } else {
+      held.set(job, { mode: job.pin.mode, bytes: copy.bytes, checkedMs: copy.checkedMs, damage: 'none' })
     }
   }
   return held

@@ -99,6 +99,7 @@ export class Jobs {
     unpin?: (rows: readonly Row[]) => Promise<readonly RowChange[]>,
   ): Promise<void> {
     if (rows.length === 0) return
+
     const { consensus, table } = this.#context
     const changes = new Map<Row, RowChange>()
     try {
@@ -106,6 +107,7 @@ export class Jobs {
         rows.map(({ cid }) => cid),
         { signal },
       )
+
       const jobs: Job[] = []
       const removed: Row[] = []
       for (const [at, row] of rows.entries()) {
@@ -115,8 +117,10 @@ export class Jobs {
         else if (record === undefined) removed.push(row)
         else jobs.push({ row, record, pin: record.pin })
       }
+
       const results = jobs.length === 0 ? [] : await step(jobs, signal)
       for (const [at, change] of results.entries()) changes.set((jobs[at] as Job).row, change)
+
       const removals = removed.length === 0 ? [] : await unpin?.(removed)
       for (const [at, change] of removals?.entries() ?? []) changes.set(removed[at] as Row, change)
     } finally {
@@ -213,6 +217,7 @@ export class Jobs {
         ? 0
         : consensus.peers().membership.members.findIndex(({ peerId }) => peerId === self) + 1
     const position = allocations.length > 0 ? Math.max(0, allocations.indexOf(self)) : amongAll()
+
     // Rounding makes many sizes due at the same time, so they share one write.
     const stepMs = Math.ceil(sizeTurnMs / 4)
     return Math.ceil((table.nowMs + position * sizeTurnMs) / stepMs) * stepMs

@@ -44,6 +44,7 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
   if (context.problem !== null && (row !== undefined || isWanted)) {
     return { ...response, status: isWanted ? 'pin_error' : 'unpin_error', error: context.problem }
   }
+
   if (work === undefined) {
     if (!isWanted) return { ...response, status: row ? 'unpin_queued' : pin === undefined ? 'unpinned' : 'remote' }
     if (isNew || row?.mode !== pin?.mode || row === undefined) {
@@ -51,6 +52,7 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
     }
     return { ...response, status: 'pinned', copy: complete(row) }
   }
+
   const copy = copyDuring(work)
   return {
     ...response,
@@ -80,7 +82,7 @@ export function withoutCopy(
   return { ...response, status: isPinned ? 'pin_error' : response.status, error: DAMAGE_TEXTS[state], copy: { state } }
 }
 
-/** @param searched - see `Attempt`. */
+/** The error text for a pin without any data, with the message in `Attempt.searched`. */
 export function nothingCame(searched: string): string {
   return searched === '' ? 'no data has come yet.' : `no data has come yet; ${searched}.`
 }
@@ -104,11 +106,16 @@ function describeError(
   { silentMs, disconnection }: StatusContext,
 ): { readonly error: string; readonly errorCode?: PinErrorCode } {
   if (queue === 'hand-over' && damage !== 'none') return { error: `the copy is ${damage}; check the disk of this peer` }
+
   let { error, errorCode } = row
   if (attempt !== undefined && attempt.progress === undefined) {
     const isSilent = errorCode === null && Date.now() - sinceMs >= silentMs
-    if (attempt.searched !== '' || isSilent) [error, errorCode] = [nothingCame(attempt.searched), 'ERR_NOT_ARRIVED']
+    if (attempt.searched !== '' || isSilent) {
+      error = nothingCame(attempt.searched)
+      errorCode = 'ERR_NOT_ARRIVED'
+    }
   }
+
   if (errorCode === 'ERR_NOT_ARRIVED') error = disconnection ?? error
   if (queue !== 'unpin' && damage !== 'none') error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('; ')
   return { error, ...(errorCode !== null && { errorCode }) }

@@ -89,6 +89,7 @@ export class PinTracker implements Startable {
     this.#parts = { ...base, attempts, sources, cursor, verifier, reconciler }
     this.#steps = createSteps(this.#parts)
     this.uploads = new Uploads(this.#parts)
+
     const { ipfs, logger } = components
     const { ownCollections } = ipfs
     this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
@@ -106,6 +107,7 @@ export class PinTracker implements Startable {
 
   async start(): Promise<void> {
     if (this.#catchingUp !== null) return
+
     const { watch, attempts, cursor, reconciler, sources, table } = this.#parts
     await table.open()
     this.#unsubscribe.push(
@@ -117,6 +119,7 @@ export class PinTracker implements Startable {
         if (watch.error !== null) void attempts.abort(new Error(watch.error))
       }),
     )
+
     for (const part of [reconciler, cursor, this.#steps, this.uploads, this.#collectionGuard]) await part.start()
     void watch.health()
     this.#catchingUp = this.#catchUp()
@@ -127,6 +130,7 @@ export class PinTracker implements Startable {
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
     const reason = new Error('the pin tracker is stopping')
     this.#stopped.abort(reason)
+
     await Promise.all([reconciler, cursor, this.#steps, this.uploads, this.#collectionGuard].map((part) => part.stop()))
     await Promise.all([attempts.abort(reason), verifier.ended(), this.#catchingUp])
     await table.close()
@@ -176,6 +180,7 @@ export class PinTracker implements Startable {
     const pins = subjects.flatMap(({ record, checkedSinceMs = 0 }, at) =>
       before[at]?.status === 'pinned' && record ? [[record.pin, checkedSinceMs] as const] : [],
     )
+
     const verified = await this.#parts.verifier.check(new Map(pins), signal)
     return (await this.#recorded(subjects)).map((response, at) =>
       response.status !== 'pinned' || verified.has(subjects[at]?.record?.pin as Pin)
@@ -307,6 +312,7 @@ export class PinTracker implements Startable {
       { signal },
     )
     const adopted = records.filter((_, at) => areAdopted[at]).map(({ pin }) => pin.cid)
+
     const present = (await consensus.find(adopted, { signal })).records
     const works = adopted.map((cid, at) => ({ cid, queue: jobs.firstQueue(present[at]) }))
     await table.begin(works.filter(({ queue }) => queue !== 'new'))
@@ -319,7 +325,8 @@ export class PinTracker implements Startable {
   async recover(cid: CID): Promise<void> {
     const { attempts, jobs, table, verifier } = this.#parts
     const { rows, records } = await this.#find([cid], this.#stopped.signal)
-    const [row, record] = [rows[0], records[0]]
+    const [row] = rows
+    const [record] = records
 
     if (row?.errorCode === 'ERR_NO_SPACE') attempts.ignoreDeclaredSize(row)
     if (row?.status !== 'pinned') await table.begin([{ cid, queue: jobs.firstQueue(record) }])
@@ -412,11 +419,13 @@ export class PinTracker implements Startable {
   async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
     const { watch, ipfsConnections, attempts, cursor, jobs, table } = this.#parts
     if (subjects.length === 0) return []
+
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
     const rows = await cursor.findRows(
       subjects.map(({ cid }) => cid),
       subjects.map(({ record }) => record),
     )
+
     const failure =
       table.failure &&
       `the list of what has to be pinned cannot be read or written: ${table.failure.message}; ${this.#advice}`
@@ -425,6 +434,7 @@ export class PinTracker implements Startable {
       silentMs: this.#parts.settings.silentMs,
       disconnection: ipfsConnections?.own[0]?.message,
     }
+
     return subjects.map(({ record }, at) => {
       const row = rows[at]
       const attempt = row && beganIn(row) === 'new' ? attempts.running.get(row.key) : undefined

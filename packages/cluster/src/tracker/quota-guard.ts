@@ -74,6 +74,7 @@ export class QuotaGuard {
   async areLimited(records: readonly PinRecord[]): Promise<readonly boolean[]> {
     const owners = records.map(payersOf)
     if (owners.every((payers) => payers.length === 0)) return records.map(() => false)
+
     await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
     const free = await freeBytesOf(view, owners.flat())
     return owners.map((payers) => payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity))
@@ -155,19 +156,22 @@ export class QuotaGuard {
   /**
    * Runs `fetch` while an owner of the pin has room.
    *
-   * @throws {QuotaExceededError} Then the node has no new pin.
+   * @throws {QuotaExceededError} when no owner has room for the content. The node then has no new pin.
    */
   async fetch(record: PinRecord, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {
     const { ipfs } = this.#context
     const { pin } = record
     const { cid, name } = pin
     if (pin.bytes !== undefined) return await fetch(signal, () => {})
+
     const [isLimited] = await this.areLimited([record])
     // A quota may also begin to apply during the fetch.
     if (isLimited !== true) return await this.#watch(cid, signal, fetch)
+
     const direct = { cid, name, mode: 'direct' } as const
     const [whole, root] = await ipfs.copies([pin, direct], { signal })
     if (whole?.state !== 'missing') return await fetch(signal, () => {})
+
     await this.#require(cid, null)
     const options = { signal: this.#context.stopping }
     try {
@@ -208,11 +212,13 @@ export class QuotaGuard {
     return await this.#inTurn(async () => {
       await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
       if (view.revision === this.#seenRevision) return []
+
       await this.#prune(view)
       const cids = [...this.#stopped.values()]
       const owners = (await view.find(cids)).map(payersOf)
       const free = await freeBytesOf(view, owners.flat())
       const fitting = cids.filter((cid, at) => this.#fits(cid, owners[at] ?? [], free))
+
       for (const cid of fitting) this.#stopped.delete(cidKey(cid))
       this.#seenRevision = view.revision
       return fitting
@@ -254,6 +260,7 @@ export class QuotaGuard {
           deciding = null
         })
     }
+
     try {
       return await fetch(AbortSignal.any([signal, stop.signal]), onBytes)
     } catch (error) {
@@ -278,16 +285,17 @@ export class QuotaGuard {
       await using view = await this.#context.consensus.state({ signal: this.#context.stopping })
       const owners = payersOf((await view.find([cid]))[0])
       const free = await freeBytesOf(view, owners)
+
       const known = this.#charges.get(key)
       if (owners.length === 0 || [...free.values()].includes(Infinity)) {
         this.#charges.delete(key)
       } else if (arrived?.state === 'measured') {
         this.#charges.set(key, { cid, owners, ...arrived })
-      }
-      // Each attempt counts its bytes from 0.
-      else if (arrived !== null && arrived.bytes > (known?.bytes ?? 0)) {
+      } else if (arrived !== null && arrived.bytes > (known?.bytes ?? 0)) {
+        // Each attempt counts its bytes from 0, so only a new maximum counts.
         this.#charges.set(key, { cid, owners, ...arrived })
       }
+
       if (!this.#fits(cid, owners, free) || this.#charges.size > this.#pruneAt) await this.#prune(view)
       const fits = this.#fits(cid, owners, free)
       const charge = this.#charges.get(key)

@@ -134,12 +134,14 @@ export class Reconciler {
         'This peer cannot read its log, so it deletes nothing. `pinset cluster status` says what to do.',
       )
     }
+
     // Without rows for the newest pins, only a comparison finds their stored content.
     if (this.#node?.state === 'reconciled' && (table.failure !== null || cursor.isBehind)) {
       this.#node = { ...this.#node, state: 'compared' }
       this.compareAll()
     }
     if (this.isReconciled) return
+
     const timeout = AbortSignal.timeout(WAIT_MS)
     await once(this.#events, 'reconciled', { signal: AbortSignal.any([signal, timeout, stopping]) }).catch(
       (err: unknown) => {
@@ -158,6 +160,7 @@ export class Reconciler {
       this.#node = null
       return
     }
+
     const { instance, damagedPins, damagedBlocks } = watch.store
     // Only a comparison finds the damaged pins that do not fit into the list.
     const hasUnlisted = damagedPins.length >= MAX_DAMAGED_LISTED && damagedBlocks !== this.#node?.damagedBlocks
@@ -325,6 +328,7 @@ export class Reconciler {
       records.map(({ pin }) => pin.cid),
       records,
     )
+
     const pins = records.flatMap((record, at) => {
       const { cid, mode, name } = record.pin
       const row = rows[at]
@@ -338,12 +342,14 @@ export class Reconciler {
       const isAsked = isUrgent ? mayKeep : isAllocated && !isBusy
       return isAsked ? { cid, mode, name, keepsIncomplete: hadCopy(row) } : []
     })
+
     let copies = await ipfs.copies(pins, { signal })
     const unpinned = pins.filter((_, at) => copies[at]?.state === 'missing')
     if (isUrgent && unpinned.length > 0) {
       await ipfs.pinStored(unpinned, { isThorough: true, signal })
       copies = await ipfs.copies(pins, { signal })
     }
+
     const losses = pins.flatMap(({ cid, keepsIncomplete }, at) => {
       const state = copies[at]?.state ?? 'missing'
       return state === 'damaged' || (state === 'missing' && keepsIncomplete) ? { cid, state } : []

@@ -102,6 +102,7 @@ export class Sources {
     return rpc.handle(HAS_ROOTS, async (cids, { signal }) => {
       const { identity, error } = await watch.health()
       if (identity === null) throw new Error(error)
+
       const sizes = cids.length === 0 ? [] : await ipfs.stat(cids, { signal })
       const found = sizes.flatMap((bytes, at) =>
         bytes === undefined ? [] : { at, bytes: Math.min(Math.ceil(bytes), UNKNOWN_BYTES) },
@@ -273,12 +274,14 @@ export class Sources {
       { signal },
     )
     const batch = rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
+
     const withOrigins = batch.flatMap((job) => (asksOrigins && this.#isWorthAskingOrigins(job) ? job.pin : []))
     const cids = batch.map(({ pin }) => pin.cid)
     const [{ sources, isCertain }, areAtOrigins] = await Promise.all([
       this.#askMembers(others, cids, signal),
       withOrigins.length === 0 ? [] : ipfs.askOrigins(withOrigins, { signal }),
     ])
+
     const atOrigins = new Set(withOrigins.filter((_, at) => areAtOrigins[at]))
     const outside = batch.map(({ pin }, at) => sources[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
     const found = members.includes(jobs.peerId) ? await this.#addOwnNode(cids, outside, signal) : outside
@@ -386,9 +389,11 @@ export class Sources {
       }
       if (!sources.includes(undefined)) allFound.resolve(null)
     }
+
     const asks = members.map((peerId) => ask(peerId).catch(() => this.#silent.add(peerId)))
     const failures = await Promise.race([Promise.all(asks), allFound.promise])
     signal.throwIfAborted()
+
     const haveResponded = failures?.every((failure) => failure === undefined) ?? false
     return { sources: [...sources], isCertain: haveResponded && this.#others().every((each) => members.includes(each)) }
   }
@@ -397,6 +402,7 @@ export class Sources {
     const { maxRetryDelayMs } = this.#context.settings
     // A member may fail large requests and respond to probes. It must not end the pauses all the time.
     if (!this.#silent.has(peerId) || performance.now() < this.#nextSkipMs) return
+
     this.#silent.delete(peerId)
     this.#swept.delete(peerId)
     this.#nextSkipMs = performance.now() + maxRetryDelayMs * SKIP_PAUSE_SHARE

@@ -110,6 +110,7 @@ export class SqliteThread {
     const pending: Thread['pending'] = []
     // A disk that hangs must not get a second thread.
     const idleTimer = setTimeout(() => void (pending.length === 0 ? this.close() : idleTimer.refresh()), IDLE_MS)
+
     worker.on('message', (message: string | Failure) => {
       if (typeof message === 'string') return pending.shift()?.resolve(message)
       const error = this.#fail(message)
@@ -120,6 +121,7 @@ export class SqliteThread {
       if (this.#thread?.worker === worker) void this.close()
       for (const { reject } of pending.splice(0)) reject(error)
     })
+
     const earlier = this.#exited
     this.#exited = new Promise((resolve) => worker.once('exit', () => resolve(earlier)))
     return { worker, pending, idleTimer: idleTimer.unref() }

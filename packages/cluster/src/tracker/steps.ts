@@ -37,6 +37,7 @@ const SCRUB_RETRY_MS = 5_000
 export function createSteps(parts: TrackerParts): Steps {
   const { attempts, consensus, jobs, logger, quotas, reconciler, settings, sources, table, watch } = parts
   const { newPins } = parts.cursor
+
   /** A worker that runs `round` while the IPFS node works. */
   const whileNodeWorks = (
     task: string,
@@ -44,6 +45,7 @@ export function createSteps(parts: TrackerParts): Steps {
     init?: Partial<WorkerInit>,
   ): Worker =>
     new Worker({ task, logger, ...init }, async (signal) => (watch.store === null ? Infinity : await round(signal)))
+
   /** Such a worker that runs `step` while `waitMs` returns 0. */
   const whenDue = (
     task: string,
@@ -51,10 +53,12 @@ export function createSteps(parts: TrackerParts): Steps {
     step: (signal: AbortSignal) => Promise<void>,
     init?: Partial<WorkerInit>,
   ): Worker => whileNodeWorks(task, async (signal) => waitMs() || (await step(signal).then(waitMs)), init)
+
   /** Infinity before this peer has caught up. */
   const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
     jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
   const waitMsOf = (queue: BatchQueue): number => Math.min(newPins.waitMs(queue), table.waitMs(queue))
+
   /** Such a worker for a queue that has rows in memory and in the table. */
   const inBatches = (task: string, queue: BatchQueue, step: Step, maxBytes?: () => number): Worker =>
     whenDue(
@@ -102,6 +106,7 @@ export function createSteps(parts: TrackerParts): Steps {
       Math.min(await quotas.resumeFitting(), await attempts.fillSlots(signal)),
     ),
   ]
+
   const { scrub } = settings
   const all = [
     ...queued,
@@ -111,6 +116,7 @@ export function createSteps(parts: TrackerParts): Steps {
       ? []
       : [new Worker({ task: 'scrub', logger, retryMs: SCRUB_RETRY_MS }, (signal) => scrubIfDue(parts, scrub, signal))]),
   ]
+
   return {
     start: async () => void (await Promise.all(all.map((worker) => worker.start()))),
     stop: async () => void (await Promise.all(all.map((worker) => worker.stop()))),

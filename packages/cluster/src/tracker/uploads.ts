@@ -142,6 +142,7 @@ export class Uploads {
     const rows = await cursor.findRows(cids, records)
     // A table that has failed may lack any row.
     if (table.failure !== null) areNew.fill(true)
+
     const works = new Map<string, NewWork>()
     let at = -1
     for (const ended of leases) {
@@ -152,6 +153,7 @@ export class Uploads {
           count(this.#roots, cid, -1)
           return false
         }
+
         const isOnItsWay = row !== undefined && row.attempts === 0 && ON_ITS_WAY.has(row.queue)
         if (ended.isFresh && !isOnItsWay) {
           works.set(cidKey(cid), { cid, queue: jobs.firstQueue(record), isUrgent: true })
@@ -161,6 +163,7 @@ export class Uploads {
       ended.isFresh = false
     }
     await table.begin([...works.values()])
+
     const done = leases.filter(({ roots }) => roots.length === 0)
     await Promise.all(done.map(({ lease }) => lease.release()))
     for (const ended of done) this.#ended.delete(ended)

@@ -66,6 +66,7 @@ export class Verifier {
     const { ipfs, table } = this.#context
     const { freshMs } = this.#context.settings
     const [copies, rows] = await Promise.all([ipfs.copies(pins, { signal }), table.find(pins.map(({ cid }) => cid))])
+
     const nowMs = Date.now()
     const fresh: Pin[] = []
     const stale: { readonly pin: Pin; readonly changedMs: number }[] = []
@@ -81,6 +82,7 @@ export class Verifier {
       else stale.push({ pin, changedMs })
     }
     await this.lost(losses)
+
     const due = stale.filter((each) => !this.#hasPassed(each))
     const checks = due.map(({ pin, changedMs }) =>
       this.#start(pin, () => Math.max(changedMs, Date.now() - freshMs / 10)),
@@ -121,6 +123,7 @@ export class Verifier {
     const result = await ipfs.verify(pin, options)
     const { copy, repaired, lost } = result
     const nowMs = performance.now()
+
     this.#passed.delete(keyOf(pin))
     if (copy.state === 'complete') {
       // The check of a huge copy takes longer than `freshMs`. It counts for as long as it took, unless it was slow on
@@ -131,6 +134,7 @@ export class Verifier {
       this.#passed.set(keyOf(pin), { checkedMs: copy.checkedMs, untilMs })
       if (this.#passed.size > MAX_CHECKS) this.#passed.delete(this.#passed.keys().next().value as string)
     }
+
     if (repaired > 0) logger.warn('Damaged blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
     if (lost.length > 0) {
       logger.error('No peer has sent the damaged blocks of a pin', { cid: pin.cid.toString(), lost: lost.length })
@@ -146,10 +150,12 @@ export class Verifier {
    */
   async lost(losses: readonly Loss[]): Promise<number> {
     if (losses.length === 0) return 0
+
     const { changed, consensus, cursor, jobs, stopping, table } = this.#context
     const cids = losses.map(({ cid }) => cid)
     const { records } = await consensus.find(cids, { signal: stopping })
     const rows = await cursor.findRows(cids, records)
+
     const works = losses.flatMap(({ cid, state }, at) => {
       const row = rows[at]
       // A hand-over pins an unfinished download, and the node calls each incomplete pin damaged.
@@ -161,6 +167,7 @@ export class Verifier {
         ? []
         : { cid, queue: row?.queue === 'hand-over' ? row.queue : ('new' as const), damage, isUrgent: true }
     })
+
     await table.begin(works)
     for (const { cid } of works) changed.add(cid)
     return works.length
@@ -169,9 +176,11 @@ export class Verifier {
   async #record({ cid, mode }: Pin, copy: IpfsCopy): Promise<void> {
     const { table } = this.#context
     if (copy.state !== 'complete') return void (await this.lost([{ cid, state: copy.state }]))
+
     const [row] = await table.find([cid])
     // The mode may have changed during the check.
     if (row === undefined || (row.mode ?? mode) !== mode) return
+
     await table.change([[row, { mode, bytes: copy.bytes, checkedMs: copy.checkedMs }]])
     if (row.damage !== 'none') await table.begin([{ cid, queue: beganIn(row), damage: 'none' }])
   }

@@ -60,15 +60,18 @@ export function clusterVersions(components: VersionComponents): ClusterVersions 
       const found = await findRequest(components, id, options)
       if (found === undefined) throw noRequest(id)
       const request = await asVersion(components, found, options)
+
       if (successor !== undefined) {
         if (successor === id) throw new InvalidRequestError('a request cannot be its own successor')
         const next = await findRequest(components, successor, options)
         if (next === undefined) throw new RefusedError(`${id} stays, because ${noRequest(successor).message}`)
         checkSuccessor(found.request, next.request)
+
         const marked = await setSuccessor(consensus, id, successor, options)
         if (marked === undefined) throw noRequest(id)
         return { request: { ...request, successor }, revision: marked.revision }
       }
+
       const { actor, signal } = options
       const { outcome, revision } = await consensus.logUnpin(request.cid, { requestId: id, actor, signal })
       if (outcome.kind === 'refused') throw new RefusedError(`${id} was not removed: ${outcome.reason}`)
@@ -118,15 +121,18 @@ export async function unpinAfter(
   { actor, ifModifiedIndex, owner, requestId, signal }: UnpinOptions,
 ): Promise<Committed<UnpinOutcome>> {
   if (cidKey(cid) === cidKey(successor)) throw new InvalidRequestError('a pin cannot be its own successor')
+
   const found = await consensus.find([cid, successor], { consistency: 'linearizable', signal })
   const [old, next] = found.records.map((record) => (owner === undefined ? record : ownedBy(record, owner)))
   let { revision } = found
   const requests = old?.requests.filter((request) => requestId === undefined || requestIdOf(request) === requestId)
   if (old === undefined || !requests?.length) return { outcome: { kind: 'not-pinned' }, revision }
+
   const { modifiedIndex } = old
   if ((ifModifiedIndex ?? modifiedIndex) !== modifiedIndex) {
     return { outcome: { kind: 'conflict', modifiedIndex }, revision }
   }
+
   const pairs = requests.map((request) => {
     const chosen =
       newestRequest(next, (each) => each.owner === request.owner && each.name === request.name) ??
@@ -140,6 +146,7 @@ export async function unpinAfter(
     checkSuccessor(request, chosen)
     return [requestIdOf(request), requestIdOf(chosen)] as const
   })
+
   for (const pair of pairs) revision = (await setSuccessor(consensus, ...pair, { actor, signal }))?.revision ?? revision
   return { outcome: { kind: 'unpinned', pin: old.pin }, revision }
 }

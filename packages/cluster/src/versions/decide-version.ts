@@ -41,7 +41,11 @@ export interface Decision {
 type Options = Pick<VersionWriteOptions, 'onlyAdds'> & Pick<PinWriteOptions, 'isNew'>
 type Placed = Pick<Decision, 'request' | 'isNew' | 'moved'>
 
-/** @throws {RefusedError} when a token that only adds would change the retention. */
+/**
+ * Returns the request to write, and the settings of its name afterwards.
+ *
+ * @throws {RefusedError} when a token that only adds would change the retention.
+ */
 export function decide(read: ReadName, options: Options): Decision {
   const { kind, given, same } = read
   const settings = nextSettings(read, options)

@@ -118,6 +118,7 @@ export async function checkFirstRetention(
   }
 }
 
+/** Returns the error for a name that has no versions. */
 export function noVersion(name: string): NotFoundError {
   return new NotFoundError(`there is no version with the name ${JSON.stringify(name)}; \`pinset ls\` shows all names`)
 }
@@ -129,7 +130,11 @@ interface Replacement {
   readonly successor: ListedRequest
 }
 
-/** @param versions - the newest first. */
+/**
+ * Yields each version beyond `keep`, with its successor.
+ *
+ * @param versions - the newest first.
+ */
 async function* replacements(versions: AsyncIterable<ListedRequest>, keep: number): AsyncGenerator<Replacement> {
   /** The complete versions that stay, by date. */
   const kept: ListedRequest[] = []
@@ -141,6 +146,7 @@ async function* replacements(versions: AsyncIterable<ListedRequest>, keep: numbe
     const isOld = newest !== undefined && others.length >= keep
     // A version keeps its successor. Otherwise, each new version would rewrite all versions that still wait.
     if (isOld) yield { old, successor: newer.get(old.successor ?? '') ?? newest }
+
     if (old.isPartial) continue
     if (newer.size < MAX_SUCCESSORS) newer.set(old.id, old)
     if (!isOld && old.successor === null) kept.push(old)

@@ -38,7 +38,7 @@ export const commandCodec = createCodec(
 /** A request, who has asked for it, and under which conditions. log.proto describes the fields. */
 export type PinsetCommand = ValueOf<typeof commandCodec>
 
-/** @throws {InvalidRequestError} an option is invalid. */
+/** @throws {InvalidRequestError} when an option is invalid. */
 export function toCommand(request: PinsetRequest, options: PinWriteOptions & PinManyOptions): PinsetCommand {
   const { idempotencyKey: key, actor = '', isNew = false, isUpload = false, ifNameUnchangedSince = null } = options
   const ifModifiedIndex = options.ifModifiedIndex ?? options.ifUnchangedSince ?? null

@@ -39,7 +39,7 @@ export const idempotencyKey = field
   .bytes({ min: 16, max: 16 })
   .refine((key) => (key[6] ?? 0) >>> 4 === 7 && (key[8] ?? 0) >>> 6 === 2, 'not a UUID of version 7')
 
-/** @throws {InvalidRequestError} the text is not a UUIDv7. */
+/** @throws {InvalidRequestError} when the text is not a UUIDv7. */
 export function parseIdempotencyKey(text: string): Uint8Array {
   if (!KEY_TEXT.test(text)) {
     throw new InvalidRequestError(

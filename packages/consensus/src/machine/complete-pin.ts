@@ -39,8 +39,8 @@ export interface AllocationRequest extends ReplicationFactors {
 /**
  * Chooses the peers that keep a pin, sorted by id. Empty: all peers. Runs on the leader before the pin is in the log.
  *
- * @throws {RefusedError} too few peers can hold the pin.
- * @throws {OverloadedError} this peer does not know the others well enough yet. The request is repeated.
+ * @throws {RefusedError} when too few peers can hold the pin.
+ * @throws {OverloadedError} when this peer does not know the others well enough yet. The request is repeated.
  */
 export type Allocate = (request: AllocationRequest) => readonly PeerId[]
 
@@ -103,9 +103,9 @@ export function pinsToRead(request: LoggedRequest, defaults: ReplicationFactors,
 }
 
 /**
- * @throws {InvalidRequestError} the replication factors do not fit each other, or the pin would expire at once.
+ * @throws {InvalidRequestError} when the replication factors do not fit each other, or the pin would expire at once.
  * @throws {NotFoundError} the owner has no request for `pinUpdate`.
- * @throws {RefusedError} too few peers can hold the pin.
+ * @throws {RefusedError} when too few peers can hold the pin.
  */
 export function completePin(request: LoggedRequest, context: CompletionContext): LoggedRequest {
   const { nowMs, defaults, find, allocate } = context

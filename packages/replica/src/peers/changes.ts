@@ -172,7 +172,7 @@ export class MembershipChanges {
     while (!hasHeard() && clock.nowMs() < endMs) await delay(clock, timing.heartbeatMs, signal)
   }
 
-  /** @throws {RefusedError} the member runs. */
+  /** @throws {RefusedError} when the member runs. */
   async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
     await this.#listenUntil(() => this.#isRunning(member), signal)
     if (!this.#isRunning(member)) return
