@@ -41,7 +41,7 @@ export class DenyRows {
     return this.rows.size > 0 && this.#deniesPath('ipfs', cid, names)
   }
 
-  /** Like `denies`, for an IPNS key or a domain. */
+  /** Like `denies`, for a name below `/ipns/`. */
   deniesName(name: string, names: readonly string[] = []): boolean {
     return this.rows.size > 0 && this.#deniesPath('ipns', parseName(name), names)
   }
