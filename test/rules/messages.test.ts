@@ -1,5 +1,4 @@
 /** Messages name the real cause, and no secret. */
-import * as dagCbor from '@ipld/dag-cbor'
 import { type LogFields, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
@@ -11,6 +10,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 
+import { dagCbor } from '../../packages/dag/src/codecs/ipld-codecs.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { blocksToCar, cidText, OTHER_PEER_IDS, startPeer, type TestPeer } from '../peers/index.ts'
 

@@ -489,7 +489,7 @@ export class Allocator {
       const { record, holders } = stuck
       const move = { avoided: this.#avoided(record.pin, [stuck]), holders, group: groupOf(record) }
       const failure = await this.#move(record, move, signal)
-      if (failure === '') moved += 1
+      if (failure === undefined) moved += 1
     }
 
     const { logger } = this.#components
@@ -552,7 +552,7 @@ export class Allocator {
         return move === null ? [] : this.#move(record, move, signal)
       })
 
-      const failed = (await Promise.all(moves)).filter((failure) => failure !== '')
+      const failed = (await Promise.all(moves)).filter((failure) => failure !== undefined)
       moved += moves.length - failed.length
       failures += failed.length
       problem = failed.at(-1) ?? problem
@@ -592,8 +592,8 @@ export class Allocator {
     }
   }
 
-  /** Allocates the pin again. Returns why this failed, or an empty text, as in `MoveResult.problem`. */
-  async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string> {
+  /** Allocates the pin again. Returns why this failed, or undefined. */
+  async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string | undefined> {
     const { consensus, clock } = this.#components
     for (;;) {
       try {
@@ -602,7 +602,7 @@ export class Allocator {
 
         // Somebody may have changed the pin in the meantime. Then that change is right.
         await consensus.logUpdates([{ cid: pin.cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })
-        return problem ?? ''
+        return problem
       } catch (error) {
         signal.throwIfAborted()
         if (!TEMPORARY_ERRORS.some((kind) => error instanceof kind)) return messageOf(error)
