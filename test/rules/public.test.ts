@@ -477,6 +477,19 @@ describe('a public direct pin', () => {
     expect(records.filter((each) => each?.pin.mode === 'recursive' && each.pin.visibility !== 'private')).toEqual([])
   })
 
+  it.each(['name=head', 'name=rest', 'name=rest&visibility=private'])(
+    'from outside does not publish an upload with %s',
+    async (query) => {
+      const folder = await folderToCar({ a: query })
+      await peer.ask('root', `POST /pins/${folder.cid}?mode=direct&name=head`)
+
+      const upload = multipart([{ path: 'folder.car', content: folder.car }])
+      const { text } = await peer.ask('root', `POST /add?format=car&${query}`, upload)
+      expect(text).toContain('only the first block')
+      expect((await peer.visit(`/ipfs/${folder.cid}/a`)).status).toBe(404)
+    },
+  )
+
   it('is refused beside a private recursive pin', async () => {
     const cid = await add('name=album', { a: 'an album' })
     await expect(peer.admin.pin(cid, { mode: 'direct', visibility: 'public' })).rejects.toThrow('all blocks')

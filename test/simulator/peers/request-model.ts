@@ -37,6 +37,9 @@ export function withRequest(
   const own = strongest({ ...before, requests: before.requests.filter(({ owner }) => owner === given.owner) })
   const ofOthers = strongest(before)?.visibility === 'private' ? ({ visibility: 'private' } as const) : undefined
   const request = { ...given, visibility: given.visibility ?? (old ?? own ?? ofOthers)?.visibility }
+  const isFromOutside = unchanged.some(({ visibility }) => visibility === undefined)
+  if (addsBlocks && isFromOutside && request.visibility === 'private') return null
+
   if (old !== undefined && given.createdMs === 0) {
     request.createdMs = old.createdMs
     request.version ||= old.version

@@ -77,12 +77,17 @@ function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] 
   return own.length === 0 && visibility === 'public' ? undefined : visibility
 }
 
-/** Whether somebody has published only the first block, and `given` would publish the others without asking for it. */
+/**
+ * Whether only the first block is public, and `given` would publish the others without asking for it. A direct pin
+ * without a visibility has content from outside, so it may become recursive, but not through a private request.
+ */
 export function publishesMore(given: LoggedRequest, row: PinRow, replaced: StoredRequest | undefined): boolean {
   if (given.mode === 'direct' || given.visibility === 'public' || modeOf(row.requests) === 'recursive') return false
 
   const hidden = given.visibility === 'private' ? replaced : undefined
-  return row.requests.some((each) => each.visibility === 'public' && each !== hidden)
+  const published = row.requests.filter((each) => each !== hidden && visibilityOf(each) === 'public')
+  const visibility = given.visibility ?? (replaced ? replaced.visibility : visibilityFor(given.owner, row))
+  return published.some((each) => each.visibility === 'public' || visibilityOf({ visibility }) === 'private')
 }
 
 /** Whether `given` asks to publish only the first block of a private recursive pin. A pin has one visibility. */
