@@ -28,8 +28,7 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
   }
 
   /** Replaces the only file of the MFS. */
-  async function putPhoto(): Promise<{ text: string; file: string; root: string }> {
-    const text = randomUUID()
+  async function putPhoto(text: string = randomUUID()): Promise<{ text: string; file: string; root: string }> {
     await kubo.call('files/rm?arg=/photo&force=true')
     const file = await add(text, 'pin=false&to-files=/photo')
     return { text, file, root: readCid(await kubo.call('files/stat?arg=/')) }
@@ -70,6 +69,32 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
     expect(await visit(`${root}/photo`)).toBe(status)
   })
 
+  it('is refused while an earlier import publishes its first block', async () => {
+    const { text, root } = await putPhoto()
+    await kubo.call(`pin/add?arg=${root}&recursive=false`)
+    await kubo.call('files/rm?arg=/photo')
+    expect(await importAll('--wait')).toMatchObject({ code: 0 })
+
+    await putPhoto(text)
+    expect(await importAll('--wait')).toMatchObject({ code: 2, stderr: expect.stringContaining('direct pin private') })
+    expect(await visit(`${root}/photo`)).toBe(404)
+
+    await peer.must(['pin', 'set', root, '--private'])
+    expect(await importAll('--wait')).toMatchObject({ code: 0 })
+    expect(await peer.must(['cat', 'mfs/photo'])).toBe(text)
+    expect(await visit(`${root}/photo`)).toBe(404)
+  })
+
+  it('is the newest version when earlier files return', async () => {
+    const before = await listVersions()
+    for (const text of ['first', 'second', 'first', 'first']) {
+      await putPhoto(text)
+      expect(await importAll('--wait')).toMatchObject({ code: 0 })
+      expect(await peer.must(['cat', 'mfs/photo'])).toBe(text)
+    }
+    expect(await listVersions()).toHaveLength(before.length + 3)
+  })
+
   it('fails the import if it cannot be read, but the pins arrive', async () => {
     await kubo.call(`pin/add?recursive=false&name=note&arg=${await add('a note', 'pin=false')}`)
     using proxy = await serve(async ({ pathname, search }, { method = '' }) => {
@@ -84,10 +109,12 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
     expect(await peer.must(['cat', 'note'])).toBe('a note')
   })
 
-  it('is followed privately', async () => {
-    for (let change = 0; change < 2; change += 1) {
-      const { text, root } = await putPhoto()
+  it('is followed privately, also when earlier files return', async () => {
+    const listFollowed = () => Array.fromAsync(peer.admin.requests({ name: 'mfs', owner: 'follow:desktop' }))
+    for (const [at, text] of ['spring', 'winter', 'spring'].entries()) {
+      const { root } = await putPhoto(text)
       await peer.admin.addFollow({ name: 'desktop', source: await kubo.url() })
+      await until(async () => (await listFollowed()).length === at + 1)
       await until(async () => (await peer.ask('root', `GET /pins/${root}`)).text.includes('"pinned"'))
 
       expect(await peer.must(['cat', 'mfs/photo', '--owner', 'follow:desktop'])).toBe(text)

@@ -71,7 +71,7 @@ export function listedPinReader(
 
     if (json?.['Type'] === 'mfs') {
       const request = read(given)
-      return request && { ...request, visibility: 'private' }
+      return request && { ...request, visibility: 'private', isNewest: true }
     }
 
     const content = typeof given === 'string' ? given : given['cid']

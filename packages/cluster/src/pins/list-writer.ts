@@ -22,6 +22,7 @@ import {
 } from '@pinset/interface'
 import { cidKey, nameKey, requestIdOf } from '@pinset/model'
 
+import { findNewest } from '../versions/read-name.ts'
 import { type Adoption, NO_ADOPTION } from './adoption.ts'
 import { compareListed } from './compare-listed.ts'
 import { ListedNames } from './listed-names.ts'
@@ -189,6 +190,7 @@ export class ListWriter<Request extends ListedPin> {
     const lists = [...group.byCid.values()]
     const cids = lists.map(([first]) => (first as Request).cid)
     const { records, revision } = await consensus.find(cids, { signal })
+    const dated = await this.#dateNewest(group)
     const context = {
       startMs: this.#startMs,
       defaults: consensus.status().replication,
@@ -200,7 +202,7 @@ export class ListWriter<Request extends ListedPin> {
       const record = records[at]
       const own: Change<Request>[] = []
       for (const request of requests) {
-        const { matches, wanted } = compareListed(request, record, context)
+        const { matches, wanted } = compareListed(dated.get(request) ?? request, record, context)
         replacement?.keep(matches)
         if (wanted === null) continue
         own.push({ request, wanted, record, isNew: !matches.some(({ createdMs }) => createdMs === wanted.createdMs) })
@@ -211,6 +213,23 @@ export class ListWriter<Request extends ListedPin> {
       return record === undefined ? own.sort(publicFirst) : own
     })
     return { changes, revision }
+  }
+
+  /** Gives a new date to each line with `isNewest` whose name has other content now. So it matches no old version. */
+  async #dateNewest({ taken }: Group<Request>): Promise<ReadonlyMap<Request, ListedPin>> {
+    const { signal } = this.#options
+    const dated = new Map<Request, ListedPin>()
+    const lines = taken.filter(({ isNewest, name }) => isNewest === true && name !== '')
+    if (lines.length === 0) return dated
+
+    await using view = await this.#components.consensus.state({ signal })
+    for (const line of lines) {
+      const { found } = await findNewest(view, { owner: line.owner ?? '', name: line.name }, { signal })
+      if (found === undefined || found.request.cid.equals(line.cid)) continue
+
+      dated.set(line, { ...line, createdMs: Math.max(this.#startMs, found.request.createdMs + 1) })
+    }
+    return dated
   }
 
   /**

@@ -158,6 +158,8 @@ export interface ListedPin extends PinRequest {
   readonly onlyIfAbsent?: boolean
   /** Only the line says `public`, not the caller. An old list must not publish content that is private now. */
   readonly staysPrivate?: boolean
+  /** This is the present content of its name. It becomes the newest version, also if an older version has its CID. */
+  readonly isNewest?: boolean | undefined
   /** For content that IPFS Cluster has split: the block that links to its shards. `adopt` takes their pins over too. */
   readonly shardIndex?: CID
   /** The settings for a name that has no versions yet. They never make it public. */

@@ -8,6 +8,7 @@ import { type ListedPath, listedPinReader } from '@pinset/endpoints'
 import {
   DEFAULT_PIN_OPTIONS,
   type IndexedRequest,
+  type ListedPin,
   MAX_CIDS_ASKED,
   messageOf,
   type PinRequest,
@@ -116,7 +117,9 @@ class ListPoll {
           this.#lacking.set(listedKey(request), { cid, mode, isNew, ...(known !== undefined && { bytes: known }) })
           this.#noteIncomplete(request)
         }
-        yield* findChange(request, record, isLacking)
+
+        // Only `pinMany` looks at the other versions of the name. It writes nothing if this one is the newest.
+        yield* request.isNewest === true ? [request] : findChange(request, record, isLacking)
       }
     }
   }
@@ -148,7 +151,7 @@ class ListPoll {
   }
 
   /** Each pin of the list, once. Ends without an error if the list breaks off, so the earlier pins are recorded. */
-  async *#read(): AsyncGenerator<PinRequest> {
+  async *#read(): AsyncGenerator<ListedPin> {
     const maxListed = Math.min((this.#poll.follow.maxPins || Infinity) + MAX_OVER_QUOTA, MAX_LISTED)
     let count = 0
 
@@ -174,7 +177,7 @@ class ListPoll {
     }
   }
 
-  async *#readLines(): AsyncGenerator<PinRequest | ListedPath> {
+  async *#readLines(): AsyncGenerator<ListedPin | ListedPath> {
     const read = listedPinReader({}, { fallback: '' }, isOrigin)
     let wrongLines = 0
 
@@ -210,10 +213,10 @@ class ListPoll {
   }
 
   /** Takes only harmless options. Without a visibility, a request never publishes private content. */
-  #toRequest(cid: CID, listed: PinRequest | ListedPath): PinRequest {
-    const { name, mode, metadata, version, isPartial, createdMs = 0 } = listed
+  #toRequest(cid: CID, listed: ListedPin | ListedPath): ListedPin {
+    const { name, mode, metadata, version, isPartial, isNewest, createdMs = 0 } = listed
     const origins = this.#source.origins ?? listed.origins
-    const taken = { ...DEFAULT_PIN_OPTIONS, cid, name, mode, metadata, version, isPartial }
+    const taken = { ...DEFAULT_PIN_OPTIONS, cid, name, mode, metadata, version, isPartial, isNewest }
     return {
       ...taken,
       owner: this.#poll.owner,
