@@ -99,7 +99,17 @@ describe('the formats of lists', () => {
       JSON.stringify({ size: 1, results: [{ root: { '/': A }, insertedAt: DATE }] }),
       [{ cid: A, createdMs }],
     ],
+    [
+      'a line of Storacha with dates',
+      JSON.stringify({ insertedAt: DATE, root: { '/': A }, shards: [{ '/': A }], updatedAt: '2022-01-01T00:00:00Z' }),
+      [{ cid: A, createdMs }],
+    ],
     ['a page of nft.storage', JSON.stringify({ ok: true, value: [NFT] }), [NAMED]],
+    [
+      'a record of nft.storage without a name',
+      JSON.stringify({ ...NFT, scope: 'session', size: 1, pin: { cid: A, status: 'pinned' }, deals: [] }),
+      [{ cid: A, name: '', createdMs }],
+    ],
     ['a line of nft.storage', JSON.stringify(NFT), [NAMED]],
     [
       'a part of the files of Lighthouse',
