@@ -222,9 +222,9 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
     }
     expect(await first.must('status')).toMatch(/everywhere.*0 of 3.*damaged/u)
     await until('cluster status names the damage', async () =>
-      /peer-3 has 1 damaged copy/u.test(await first.must('cluster', 'status')),
+      /peer-3 has 1 copy to repair/u.test(await first.must('cluster', 'status')),
     )
-    expect(await (await first.fetch('/health/alerts')).text()).toContain('damaged copy')
+    expect(await (await first.fetch('/health/alerts')).text()).toContain('copy to repair')
     await first.must('ipfs', 'gc')
 
     await first.cli('add', file.path, '--raw-leaves', '--chunker', `size-${LEAF_BYTES}`, '--no-wait')

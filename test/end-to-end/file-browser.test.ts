@@ -180,10 +180,10 @@ describe.skipIf(!hasBrowser)(`the file browser of the web page${hasBrowser ? '' 
     }
     await peer.cli('verify', 'rotten')
     await open('')
-    await row('rotten').getByText('0 of 2, damaged').waitFor()
+    await row('rotten').getByText('0 of 2, needs repair').waitFor()
     await expectAccessible(page)
     await open('#name=rotten&file=a.txt')
-    await shows('A copy is damaged')
+    await shows('A copy needs repair')
     await expectAccessible(page)
     await peer.must('add', folder, '--raw-leaves')
     await expect.poll(() => page.locator('pre').innerText(), { timeout: 60_000 }).toBe(content.toString())

@@ -45,7 +45,7 @@ describe('conditionsOf', () => {
     expect(conditionsOf({ status, peers }).map(({ member, level, text }) => [member.name, level, text])).toEqual([
       ['kubo', 'failed', 'Its IPFS node does not answer'],
       ['off', 'failed', 'No answer'],
-      ['rotten', 'failed', '1 damaged copy'],
+      ['rotten', 'failed', '1 copy to repair'],
       ['full', 'warning', 'Disk almost full'],
       ['b2', 'running', 'All 2 pins'],
       ['b10', 'running', 'Running'],

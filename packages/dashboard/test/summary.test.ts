@@ -258,11 +258,11 @@ describe('the sentence at the top', () => {
 
   it('names the machine with damaged copies', () => {
     const [tone, title] = said({ nas: {}, attic: { pins: { pinned: 10, pin_error: 2 }, damaged: 2 } })
-    expect([tone, title]).toEqual(['problem', 'attic has 2 damaged copies'])
+    expect([tone, title]).toEqual(['problem', 'attic has 2 copies to repair'])
     const rotten = { pins: { pinned: 11, pin_error: 1 }, damaged: 1 }
     expect(said({ nas: rotten, attic: rotten })).toEqual([
       'problem',
-      'attic and nas have damaged or missing copies',
+      'attic and nas have copies to repair',
       expect.stringContaining('add the same files again'),
     ])
   })

@@ -52,10 +52,8 @@ export function parseBytes(text: string): number {
   return Math.round(Number(value) * (binary === undefined ? 1000 : 1024) ** power)
 }
 
-/** For example `2 damaged copies and 1 missing copy`. Empty if there are none. */
+/** For example `2 copies to repair`, or empty. The counts do not tell a wrong hash from a lost block. */
 export function damageText({ damaged = 0, missing = 0 }: Pick<PinCounts, 'damaged' | 'missing'>): string {
-  return Object.entries({ damaged, missing })
-    .filter(([, count]) => count > 0)
-    .map(([state, count]) => `${numberText(count)} ${state} ${count === 1 ? 'copy' : 'copies'}`)
-    .join(' and ')
+  const count = damaged + missing
+  return count === 0 ? '' : `${countText(count, 'copy', 'copies')} to repair`
 }

@@ -30,7 +30,7 @@ interface Copy {
 /** All copies of a pin. The mark is that of the copy that needs most attention. */
 export interface Copies extends Pick<Copy, 'mark' | 'share' | 'text'> {
   readonly complete: number
-  readonly isDamaged: boolean
+  readonly needsRepair: boolean
   /** All complete copies were checked at this time or later. */
   readonly checkedMs?: number | undefined
 }
@@ -42,7 +42,7 @@ const BY_URGENCY: readonly Mark[] = ['failed', 'arriving', 'waiting', 'off', 'un
 
 export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info: GlobalPinInfo | undefined): Copies {
   if (info === undefined) {
-    return { mark: 'unknown', text: '', complete: 0, isDamaged: false }
+    return { mark: 'unknown', text: '', complete: 0, needsRepair: false }
   }
 
   const counted = countCopies(info)
@@ -75,7 +75,7 @@ export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info:
     share,
     text,
     complete,
-    isDamaged: info.peers.some(({ copy }) => copy?.state === 'damaged'),
+    needsRepair: info.peers.some(({ copy }) => copy?.state === 'damaged'),
     checkedMs: checks.length === 0 ? undefined : Math.min(...checks),
   }
 }
@@ -101,7 +101,7 @@ function describeCopy(member: MemberStatus, pin: Allocated, info: GlobalPinInfo 
   if (!member.reachable) return plain('off', 'This machine does not answer')
 
   const found = info?.peers.find(({ peerId }) => peerId === member.peerId)
-  if (found?.copy?.state === 'damaged') return plain('failed', 'Damaged', found.error)
+  if (found?.copy?.state === 'damaged') return plain('failed', 'Needs repair', found.error)
   if (found?.copy?.state === 'missing') return plain('failed', 'Missing', found.error)
 
   switch (found?.status) {

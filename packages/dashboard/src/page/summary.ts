@@ -201,7 +201,7 @@ function describeDamage({ members }: ClusterStatus, peers: Known['peers']): Summ
     title:
       found.length === 1
         ? `${first.name} has ${first.text}`
-        : `${machinesText(found.map(({ name }) => name))} have damaged or missing copies`,
+        : `${machinesText(found.map(({ name }) => name))} have copies to repair`,
     detail:
       'The machines repair this by themselves if another machine has the content. If none has it, add the same files again. Check the disks.',
     isAboutPins: true,

@@ -29,13 +29,13 @@ interface Props {
 }
 
 /** A read waits half a minute for missing content. The copies tell the reason at once. */
-export function Unreadable({ error, copies: { complete, mark, isDamaged }, onRetry }: Props): JSX.Element {
+export function Unreadable({ error, copies: { complete, mark, needsRepair }, onRetry }: Props): JSX.Element {
   const retry = error !== undefined && <Button label="Read again" look="small" onClick={onRetry} />
   const isNowhere = complete === 0 && mark !== 'unknown'
 
-  if (isDamaged && (isNowhere || error !== undefined)) {
+  if (needsRepair && (isNowhere || error !== undefined)) {
     return (
-      <Message title="A copy is damaged" action={retry}>
+      <Message title="A copy needs repair" action={retry}>
         {isNowhere
           ? 'No running machine has a complete copy. If you have the files, add them again. That repairs the copies.'
           : 'The machine repairs it from another copy. Until then, open this page on another machine.'}
