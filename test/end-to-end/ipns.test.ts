@@ -194,7 +194,7 @@ describe('pinset publish --ipns', () => {
     expect(await peer.must('publish', '--pinset')).toMatch(
       /pinset follow http:\/\/127\.0\.0\.1:\d+\/ipns\/k51\w+ --name list-\w+/u,
     )
-    await peer.must('unpublish', '--pinset', '--force')
+    await peer.must('unpublish', '--pinset', '--delete-key')
     expect(await peer.must('publish')).not.toContain('pinset-list')
   })
 })

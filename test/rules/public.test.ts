@@ -694,11 +694,11 @@ describe('a published name', () => {
 
     expect(await run('unpublish zine --domain A.test')).toMatch(/^0 a\.test is not published any more/u)
     expect(await run('unpublish zine --domain b.test --domain c.test')).toMatch(/^2 .*not published as c\.test/u)
-    expect(await run('unpublish zine')).toMatch(/^2 .*--force/u)
+    expect(await run('unpublish zine')).toMatch(/^2 .*--delete-key/u)
     expect(await listDomains('zine')).toEqual(['b.test', 'zine.test'])
 
     expect(await run('unpublish b.test')).toContain('still published under zine.test, /ipns/')
-    expect(await run('unpublish zine --force')).toMatch(/^0 /u)
+    expect(await run('unpublish zine --delete-key')).toMatch(/^0 /u)
     expect(await run('publish')).not.toContain('zine')
   })
 })

@@ -15,7 +15,7 @@ import { createProgram } from '../src/program.ts'
 const PACKAGES = join(import.meta.dirname, '..', '..')
 const CID = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 const REMOVES =
-  /^(?:\w+ )?(?:rm|gc|unpublish|unfollow)\b|^cluster recover|--(?:expire-in(?! never)|keep|replace|remove-pins)\b|\.keep \d/u
+  /^(?:\w+ )?(?:rm|gc|unpublish|unfollow)\b|^cluster recover|--(?:expire-in(?! never)|keep|replace|delete-key|remove-pins)\b|\.keep \d/u
 
 /** The commands in the messages of a package, without the word `pinset`. */
 function listHints(name: string): readonly string[] {
@@ -82,13 +82,13 @@ describe('hints', () => {
   })
 })
 
-it('there are at most 62 commands and 78 flags to learn, with hidden ones and second names of commands', () => {
+it('there are at most 62 commands and 79 flags to learn, with hidden ones and second names of commands', () => {
   const program = createProgram(new Context(process as unknown as Io), () => {})
   const commands = listCommands(program).filter((command) => command.commands.length === 0)
   const flags = new Set([program, ...commands].flatMap(({ options }) => options.map(({ long }) => long)))
 
   expect(commands.flatMap((command) => [command.name(), ...command.aliases()]).length).toBeLessThanOrEqual(62)
-  expect(flags.size).toBeLessThanOrEqual(78)
+  expect(flags.size).toBeLessThanOrEqual(79)
 })
 
 it('a letter stands for one option, except where ipfs-cluster-ctl has two', () => {

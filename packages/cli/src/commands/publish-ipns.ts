@@ -25,7 +25,7 @@ export const EXPORT_KEY_OPTION = {
 interface KeyFlags {
   readonly key?: string | undefined
   readonly exportKey?: string | undefined
-  readonly force?: boolean | undefined
+  readonly deleteKey?: boolean | undefined
 }
 
 /**
@@ -66,7 +66,7 @@ async function printAddress(context: Context, { isList, ipnsName }: PublicationS
 }
 
 /**
- * Ends an IPNS name, which deletes its key. The peer refuses this without `--export-key` or `--force`.
+ * Ends an IPNS name, which deletes its key. The peer refuses this without `--export-key` or `--delete-key`.
  *
  * @throws {CommandError} when the key cannot be saved; the name stays published then.
  */
@@ -74,7 +74,7 @@ export async function unpublishIpns(context: Context, text: string, flags: KeyFl
   const publication = await findPublication(context, text)
   if (flags.exportKey !== undefined) await saveKey(context, publication, flags.exportKey)
 
-  const deleteKey = flags.exportKey !== undefined || flags.force === true
+  const deleteKey = flags.exportKey !== undefined || flags.deleteKey === true
   await context.client.rmPublication(publication.ipnsName, { deleteKey })
   await context.print(PUBLICATION.write(publication), `/ipns/${publication.ipnsName} is not published any more`)
   if (!context.json) context.note(`${publication.name} stays public, and its last record is valid for up to a year`)

@@ -18,7 +18,7 @@ const OPTIONS = {
   '--ipns': 'end only the IPNS name',
   '--pinset': { about: 'end the IPNS name of the list of pins', conflicts: 'domain' },
   ...EXPORT_KEY_OPTION,
-  '--force': 'delete the key of the IPNS name without saving it',
+  '--delete-key': 'delete the key of the IPNS name without saving it',
   ...OWNER_OPTION,
 } as const
 

@@ -104,7 +104,7 @@ export class Publications {
     const { ipnsName } = await this.find(text, options)
     if (options.deleteKey !== true) {
       throw new RefusedError(
-        'nothing was changed: this deletes the key of the IPNS name for ever; add --export-key FILE, or --force to lose the key',
+        'nothing was changed: this deletes the key of the IPNS name for ever; add --export-key FILE, or --delete-key',
       )
     }
     return await this.#peer.consensus.logChange(PUBLICATION_EXTENSION, { kind: 'remove', ipnsName }, options)
