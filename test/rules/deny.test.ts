@@ -24,6 +24,21 @@ async function write(name: string, lines: readonly string[]): Promise<string> {
 }
 
 describe('pinset deny', () => {
+  it.each(['alice', 'ci', 'reader'] as const)('is closed to %s, who is no administrator', async (user) => {
+    const [present, absent] = [`/ipfs/${await cidText('present')}`, `/ipfs/${await cidText('absent')}`]
+    await deny(present)
+    const { text: before } = await peer.ask('root', 'GET /denylist')
+
+    expect((await peer.ask(user, 'GET /denylist')).status).toBe(403)
+    for (const change of [{ rules: [absent] }, { rules: [present], remove: true }]) {
+      const request = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(change) }
+      expect((await peer.ask(user, 'POST /denylist', request)).status).toBe(403)
+    }
+
+    expect((await peer.ask('root', 'GET /denylist')).text).toBe(before)
+    await peer.must(['deny', 'rm', present])
+  })
+
   it('names a wrong line, and changes nothing', async () => {
     const rule = `/ipfs/${await cidText('not recorded')}`
     for (const lines of [

@@ -9,10 +9,12 @@ import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { type Ran, runCommand } from '../../../test/peers/index.ts'
+import { override } from '../../../test/peers/overrides.ts'
 import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 import { isLinux, isWindows } from '../../../test/tools.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
@@ -101,6 +103,23 @@ async function unpacked(root: CID, options: Partial<UnpackOptions> = {}, isLost?
 }
 
 describe('pinset get', () => {
+  it('refuses wrong bytes from a peer', async () => {
+    const root = await stored(await folderOf({ order: 'pay 100 to Alice' }))
+    const endFault = override(shared.cluster.content, 'blocks', (real) => {
+      return async function* (...given) {
+        const frames = await buffer(real(...given))
+        yield Buffer.from(frames.toString('latin1').replace('pay 100', 'pay 999'), 'latin1')
+      }
+    })
+
+    expect((await get(root)).code).toBe(1)
+    expect(fs.existsSync(join(target, 'order'))).toBe(false)
+
+    endFault()
+    expect((await get(root)).code).toBe(0)
+    expect(String(read('order'))).toBe('pay 100 to Alice')
+  })
+
   it('saves every readable file, names the others, and completes the folder after a repair', async () => {
     const [large, small] = [bytesOf(1_000_000, 21), bytesOf(500, 22)]
     const build = async (): Promise<string> =>
