@@ -21,8 +21,8 @@ const TICK_MS = 20
 const COARSE_TICK_MS = 2000 + TICK_MS
 /** The unit of `Stats.blocks`. */
 const STAT_BLOCK_BYTES = 512
-/** Smaller holes fill no block of the usual size, so they save nothing. */
-const MIN_HOLE_BYTES = 256 << 10
+/** Smaller holes count as data. On a file system that compresses, most files seem to have a small hole. */
+const MIN_HOLE_BYTES = 16 << 20
 const MAX_SAMPLES = 64
 const ZERO_SAMPLE = Buffer.alloc(4096)
 

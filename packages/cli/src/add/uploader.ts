@@ -200,10 +200,14 @@ export class Uploader {
     }
 
     const uploadId = randomUUID()
+    let estimatedBytes: number | undefined
     const sender = new BlockSender({
       client: this.#context.client,
       options: { ...optionsOf(counts), uploadId },
-      estimateBytes: () => Math.max(0, this.#estimateBytes(upload) - upload.storedBytes),
+      estimateBytes: () => {
+        estimatedBytes ??= this.#estimateBytes(upload)
+        return Math.max(0, estimatedBytes - upload.storedBytes)
+      },
       hasBlocks: (cids, signal) => has(cids, true, signal),
       partBytes: this.#partBytes,
       signal: this.#context.signal,
