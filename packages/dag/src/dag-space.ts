@@ -36,7 +36,14 @@ interface DagSpace {
 interface Estimate {
   readonly missingBytes: number
   readonly storedBytes: number
+  readonly links: number
   readonly lastMissing: CID
+}
+
+interface StoredSize {
+  readonly bytes: number
+  /** The search has found stored parts, and then reached its limit. So the node may have much more. */
+  readonly isCutOff: boolean
 }
 
 /** A DAG and its declared size. */
@@ -73,15 +80,16 @@ export async function checkDagSpace(
 }
 
 /** Returns the declared size of the parts below the root that the node has. The search may miss some. */
-export async function sumStoredBytes(node: DagReader, root: CID): Promise<number> {
-  if (root.code !== dagPb.code) return 0
+export async function sumStoredBytes(node: DagReader, root: CID): Promise<StoredSize> {
+  let stored = { bytes: 0, isCutOff: false }
+  if (root.code !== dagPb.code) return stored
 
-  let storedBytes = 0
   for await (const estimate of searchTop(node, root)) {
     if (estimate === 'unreadable') break
-    storedBytes = estimate.storedBytes
+    const { storedBytes: bytes, links } = estimate
+    stored = { bytes, isCutOff: bytes > 0 && links > MAX_LINKS }
   }
-  return storedBytes
+  return stored
 }
 
 /** The size of a block and of the DAGs below it. Only dag-pb declares these, and nothing proves them. */

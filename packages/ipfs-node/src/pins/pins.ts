@@ -32,7 +32,7 @@ import { walkDag } from './walk-dag.ts'
 const FETCH_CONCURRENCY = 256
 const STALL_MS = 120_000
 const ASK_ORIGINS_MS = 2_000
-/** A lost block must not keep a fetch from its other blocks. */
+/** The time limit of the search for stored parts. Without a limit, one lost block would stall the whole fetch. */
 const SEARCH_STORED_MS = 5_000
 const FOUND = new Error('a member has the block')
 
@@ -335,7 +335,7 @@ export class Pins {
       const deadline = AbortSignal.timeout(SEARCH_STORED_MS)
       const readInTime = (cid: CID): Promise<Uint8Array | undefined> =>
         read(cid, AbortSignal.any([fetch.signal, deadline])).catch(() => undefined)
-      storedBytes = await sumStoredBytes({ ...node, read: readInTime }, root)
+      storedBytes = (await sumStoredBytes({ ...node, read: readInTime }, root)).bytes
     }
     fetch.transfer.reserve(Math.max(0, Math.min(missingBytes, bytes - storedBytes)))
   }

@@ -297,8 +297,9 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
     has: (cids) => destination.has(cids, { members: true }),
     read: (cid) => readChecked(source, cid, root),
   }
-  const storedBytes = await sumStoredBytes(members, root)
-  return { pin, expectedBytes: Math.max(0, (bytes ?? declaredBytes) - storedBytes) }
+  const stored = await sumStoredBytes(members, root)
+  // An unknown size is sent as 0. With a size that is too high, the peer would refuse each retry.
+  return { pin, expectedBytes: stored.isCutOff ? 0 : Math.max(0, (bytes ?? declaredBytes) - stored.bytes) }
 }
 
 /** Like `checkKept`, for a DAG on several members. Reads only the blocks above the parts that a member has whole. */
