@@ -109,7 +109,7 @@ export async function* movePinsAway(
 /** Why another peer cannot copy a pin of the leaving peer. Looks only at the first failed pins. */
 async function findFailedCopy(components: StatusComponents, leaving: PeerId): Promise<string | undefined> {
   const infos = listStoredStatuses(components, { statuses: ['pin_error'], signal: AbortSignal.timeout(SEARCH_MS) })
-  // The removal goes on without an explanation.
+  // The result is only a hint for the user, so a failed search must not stop the removal.
   const first = await Array.fromAsync(take(infos, MAX_CIDS_PER_REQUEST)).catch(() => [])
 
   const failed = first

@@ -79,7 +79,7 @@ function divideFairly(rooms: readonly Room[], { bytes, copies }: Need): readonly
     .map((room) => ({ peerId: room.peerId, maxBytes: (bytes * weigh(room)) / totalWeight }))
 }
 
-/** Shards cannot fill a disk to its last byte. */
+/** The room for copies of this size. A member takes one whole copy, or else shards up to `USABLE_SHARE` of its room. */
 function sumUsableBytes(rooms: readonly Room[], bytes: number): number {
   return sum(rooms, ({ roomBytes }) => (roomBytes >= bytes ? bytes : roomBytes * USABLE_SHARE))
 }

@@ -228,7 +228,10 @@ export function hadCopy(row: Row | undefined): boolean {
   return row !== undefined && (row.mode !== null || row.damage !== 'none')
 }
 
-/** For a hand-over. An attempt without an error has found a complete copy, even if the row has no details. */
+/**
+ * Whether the row of a hand-over shows no sign that this peer ever had the whole pin. An earlier attempt without an
+ * error is such a sign, because only a complete copy causes no error.
+ */
 export function wasNeverComplete(row: Row | undefined): boolean {
   return !hadCopy(row) && (row === undefined || row.attempts === 0 || row.errorCode !== null)
 }

@@ -59,13 +59,13 @@ export async function allocateShards(
       : allocate(asked)
   }
 
-  // Neighbours have the same first holder. In their order, the last holder would stay emptier than the others.
+  // Consecutive shards have their first copies on the same peer. Sorting by CID mixes them, so the disks fill evenly.
   const mixed = [...shards.entries()].slice(1).sort(([, a], [, b]) => Buffer.compare(a.cid.bytes, b.cid.bytes))
   const chosen = new Map(mixed.map(([at, shard]) => [at, choosePeers(shard, at)]))
   return shards.map((shard, at) => ({ ...shard, allocations: chosen.get(at) ?? [] }))
 }
 
-/** The peers that keep a shard if it gets fewer copies. Another root may still need the others. */
+/** Chooses which holders keep a shard when this root wants fewer copies. More stay if another root needs them. */
 function chooseStaying(asked: AllocationRequest, allocate: Allocate): readonly PeerId[] {
   const { max, present } = asked
   if (max === -1 || present.length <= max) return present

@@ -70,6 +70,7 @@ export function planShardChanges(
     const next = withRequest(row, request, present, (hasPeers ? row : (given ?? row)) ?? { allocations: [] })
     if (row === undefined || next.allocations.length >= row.allocations.length) return { cid, row, next }
 
+    // The shard gets fewer copies. Among its present holders, prefer those that the leader has chosen.
     const chosen = row.allocations.filter((peerId) => given?.allocations.includes(peerId))
     const staying = [...new Set([...chosen, ...row.allocations])].slice(0, next.allocations.length)
     return { cid, row, next: { ...next, allocations: staying.sort() } }

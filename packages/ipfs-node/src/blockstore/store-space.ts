@@ -132,7 +132,7 @@ export class StoreSpace {
     return Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
   }
 
-  /** Whether these bytes exceed the free space, and also what one collection frees in addition. */
+  /** Whether these bytes need a large garbage collection: they exceed both the free space and `extraBytes`. */
   async isScarce(bytes: number): Promise<boolean> {
     return bytes > this.#grantedBytes && bytes > this.extraBytes() && bytes > (await this.#readStorage()).freeBytes
   }
