@@ -39,7 +39,7 @@ async function startRecordingProxy(): Promise<readonly Recording[]> {
     const [options, ...rest] = given.flat() as [Partial<TcpSocketConnectOpts>, ...unknown[]]
     if (options.port === undefined) return connect.apply(this, given)
 
-    ports.set(this, Number(options.port))
+    ports.set(this, options.port)
     return connect.call(this, { ...options, port: (proxy.address() as AddressInfo).port }, ...rest)
   }
   onTestFinished(() => {
@@ -64,8 +64,9 @@ describe('a TCP proxy between two peers @long', { timeout: 60_000 }, () => {
     const plainHttp = Buffer.concat(recordings.flatMap(({ port, chunks }) => (port === apiPort ? chunks : [])))
     const betweenPeers = Buffer.concat(recordings.flatMap(({ port, chunks }) => (port === apiPort ? [] : chunks)))
     const secrets = [name, small, large.subarray(0, 32), large.subarray(-32)]
-    expect(secrets.filter((secret) => plainHttp.includes(secret))).toEqual(secrets)
+    const findSecrets = (traffic: Buffer) => secrets.filter((secret) => traffic.includes(secret))
+    expect(findSecrets(plainHttp)).toEqual(secrets)
     expect(betweenPeers.length).toBeGreaterThan(large.length)
-    expect(secrets.filter((secret) => betweenPeers.includes(secret))).toEqual([])
+    expect(findSecrets(betweenPeers)).toEqual([])
   })
 })

@@ -1,5 +1,6 @@
 /** A pin is refused for lack of room only if it needs the room. */
 import { silentLogger } from '@pinset/interface'
+import { spaceOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
@@ -24,6 +25,15 @@ describe('the room for a pin @long', { timeout: 120_000 }, () => {
     await peer.untilPinned(first[''])
 
     expect((await peer.cluster.rollback({ owner: '', name: 'data' })).outcome.kind).toBe('pinned')
+  })
+
+  it('is checked before a whole pin is sharded for more copies', async () => {
+    await using pool = await startPool([20, 2, 2])
+    const [peer] = pool.peers
+    const { '': root } = await peer.add('root', 'replication=1&name=data', randomFiles(24, MB / 4))
+
+    await expect(peer.must(['pin', 'set', 'data', '--replication', '2'])).rejects.toThrow('it can store only 2')
+    expect(await findShards(peer, root)).toEqual([])
   })
 
   it('is found by sharding a whole pin that gets more copies, until all disks are too small', async () => {
@@ -66,6 +76,11 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     const root = await add(72)
     await peer.untilPinned(root)
     await expectEven(root, 54 / 61)
+    // The trial of a removal counts only the bytes that the peers have reported as pinned.
+    await until(async () => {
+      const infos = await Array.fromAsync(peer.cluster.peers())
+      return infos.reduce((sum, { storage }) => sum + (storage ? spaceOf(storage).pinnedBytes : 0), 0) >= 54 * MB
+    })
 
     const shards = await findShards(peer, root)
     await expect(peer.must(['peers', 'rm', 'p3'])).rejects.toThrow(/MB must move, but .* cannot fit.*p0 has room for/u)

@@ -2,8 +2,10 @@ import { type PeerId, type RebalancePlan, silentLogger } from '@pinset/interface
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { override, recordCalls } from '../../../test/peers/overrides.ts'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
+import { findRemovalRefusal } from '../src/allocator/removal-trial.ts'
 import { INFO, SAMPLE, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
@@ -48,6 +50,7 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
   let count = 0
   return {
     allocator,
+    clock,
     consensus,
     rpc,
     /** The names of the peers for a new pin. */
@@ -80,6 +83,14 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
       const moving = allocator.rebalance(false, signal)
       await this.pass(3)
       return await moving
+    },
+    /** Resolves with the reason for a refusal. */
+    tryRemoval(name: string): Promise<string | undefined> {
+      const { candidates } = allocator.plan({ cid: cidOf(''), min: 1, max: 1, userAllocations: [], present: [] })
+      const leaving = candidates.map((each) =>
+        each.name === name ? { ...each, problem: 'leaves', isLost: true } : each,
+      )
+      return findRemovalRefusal({ consensus, clock }, idOf(name), leaving, signal)
     },
     freeOf(name: string): number {
       const { candidates } = allocator.plan({ cid: cidOf(''), min: 1, max: 1, userAllocations: [], present: [] })
@@ -227,6 +238,52 @@ describe('Allocator: pins of known size', () => {
     await leader.consensus.put(pinOf('known', { ...onFull, bytes: 7 }))
     await leader.consensus.put(pinOf('unknown', onFull))
     expect(await leader.allocator.rebalance(true, signal)).toMatchObject({ copies: 2, bytes: 7, unknownSizes: 1 })
+  })
+})
+
+describe('the trial of a removal', () => {
+  it('counts the largest version of each name, and no queued bytes', async () => {
+    const leader = await leaderOf({ old: { free: 50, used: 110 }, b: { free: 15, used: 100, queued: 50 } })
+    await leader.put(5, 1, 'old', { name: 'site' })
+    await leader.put(2, 10, 'old', { name: 'site' })
+    expect(await leader.tryRemoval('old')).toBeUndefined()
+
+    await leader.put(1, 10, 'old', { name: 'other' })
+    expect(await leader.tryRemoval('old')).toMatch(/^20.* must move.*b has room for 15/u)
+  })
+
+  it('needs no room for a name whose first versions have moved', async () => {
+    const leader = await leaderOf({ old: { free: 50, used: 10 }, b: { free: 5, used: 10 } })
+    for (const holder of ['old', 'b']) await leader.put(2, 10, holder, { name: 'site' })
+    expect(await leader.tryRemoval('old')).toBeUndefined()
+  })
+
+  it('needs no more room than the leaving peer uses', async () => {
+    const leader = await leaderOf({ old: { free: 50, used: 10 }, b: { free: 15 }, tiny: { free: 1 } })
+    await leader.put(5, 10, 'old')
+    expect(await leader.tryRemoval('old')).toBeUndefined()
+  })
+
+  it('reads only counters if the allocated pins fit on each peer', async () => {
+    const leader = await leaderOf({ old: { free: 50, used: 110 }, b: { free: 15, used: 100 } })
+    await leader.consensus.put(pinOf('for all peers', { bytes: 100 * GB }))
+    await leader.put(1, 10, 'old')
+    const reads = recordCalls(leader.consensus, 'state')
+    expect(await leader.tryRemoval('old')).toBeUndefined()
+    expect(reads).toHaveLength(1)
+  })
+
+  it('pauses between pages of pins', async () => {
+    const leader = await leaderOf({ old: { free: 50, used: 300 }, b: { free: 15 } })
+    await leader.put(300, 1, 'old')
+    let pauses = 0
+    override(leader.clock, 'setTimer', (setTimer) => (delayMs, callback) => {
+      pauses += 1
+      setImmediate(() => leader.clock.advance(1))
+      return setTimer(delayMs, callback)
+    })
+    expect(await leader.tryRemoval('old')).toContain('cannot fit')
+    expect(pauses).toBe(1)
   })
 })
 

@@ -81,6 +81,7 @@ export class SnapshotView implements PinsetView {
     const [own, everywhere] = [findSum(this.#totals, peerId), findSum(this.#totals)]
     return {
       allocated: own.pins,
+      allocatedBytes: own.bytes,
       everywhere: everywhere.pins,
       bytes: own.bytes + everywhere.bytes,
       unknownSizes: own.unknownSizes + everywhere.unknownSizes,

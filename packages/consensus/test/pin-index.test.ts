@@ -64,9 +64,9 @@ describe.concurrent('the holders of pins', () => {
 
     await using view = await consensus.state()
     expect([first, second, third].map((peer) => view.held(peer))).toEqual([
-      { allocated: 502, everywhere: 1, bytes: 0, unknownSizes: 503 },
-      { allocated: 500, everywhere: 1, bytes: 0, unknownSizes: 501 },
-      { allocated: 1, everywhere: 1, bytes: 0, unknownSizes: 2 },
+      { allocated: 502, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 503 },
+      { allocated: 500, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 501 },
+      { allocated: 1, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 2 },
     ])
     const byThird = await pinsOf(view, { select: { by: 'allocation', peerId: third } })
     expect(byThird.map(({ cid }) => cid.toString())).toEqual([cids[0]?.toString()])

@@ -129,7 +129,7 @@ describe('finished pins', () => {
 describe('counted allocated peers', () => {
   it('checkCounts() finds a wrong count, and an allocated peer that the view does not know', () => {
     const pins = [pin, { ...pin, allocations: [a, b] }]
-    const held = () => ({ allocated: 1, everywhere: 1, bytes: 0, unknownSizes: 2 })
+    const held = () => ({ allocated: 1, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 2 })
     checkCounts({ allocatedPeers: [a, b], held }, pins)
     expect(() => checkCounts({ allocatedPeers: [a], held }, pins)).toThrow('counted holders')
     expect(() => checkCounts({ allocatedPeers: [a, b, c], held }, pins)).toThrow('c has 0 pins')

@@ -418,7 +418,7 @@ export class Allocator {
 
     const candidates = this.#candidates()
     const canStay = !this.#isGone(peerId) && candidates.some((each) => each.peerId === peerId)
-    const problem = canStay ? await findRemovalRefusal(consensus, peerId, candidates, signal) : undefined
+    const problem = canStay ? await findRemovalRefusal({ consensus, clock }, peerId, candidates, signal) : undefined
     if (problem !== undefined) {
       // The next attempt is due at once, because a forced removal may follow.
       this.#attempts.set(peerId, { failures: 0, problem, againMs: 0, healthy: healthy.length, stalemate: undefined })

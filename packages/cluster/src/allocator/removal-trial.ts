@@ -1,41 +1,61 @@
-/** Tries the moves for the removal of a peer in memory, so that a removal that cannot end moves nothing. */
+/**
+ * Tries the moves for the removal of a peer in memory, so that a removal that cannot end moves nothing.
+ *
+ * A new leader repeats the trial in the middle of a removal. So all estimates favour the removal.
+ */
 import { pinsetPages } from '@pinset/consensus/internal'
-import { type Consensus, type PeerId, type Pin, RefusedError } from '@pinset/interface'
-import { bytesText, nameOf } from '@pinset/model'
+import { type Consensus, type OwnedName, type PeerId, type Pin, RefusedError } from '@pinset/interface'
+import { bytesText, nameOf, take } from '@pinset/model'
+import { type Clock, delay } from '@pinset/replica/internal'
 
 import { addLoad, allocate, type Candidate, hasRoom } from './allocate.ts'
+import { isVersion, nameKey } from './version-groups.ts'
+
+/** The trial pauses after this many pins, because it runs on the thread of Raft. */
+const PAGE_PINS = 256
+/** Limits the memory. Further names are left out. */
+const MAX_NAMES = 10_000
+
+type Pinset = Pick<Consensus, 'state'>
+
+interface Move {
+  readonly pin: Pin
+  /** Peers with a version of the same name. They may need no room. */
+  readonly related: readonly PeerId[]
+}
 
 /**
  * @param candidates - with the leaving peer, which counts as lost.
- * @returns why the other peers have no room for its pins. Undefined: they probably have.
+ * @returns why the other peers have no room for its pins. Undefined: they may have.
  */
 export async function findRemovalRefusal(
-  consensus: Pick<Consensus, 'state'>,
+  { consensus, clock }: { readonly consensus: Pinset; readonly clock: Clock },
   peerId: PeerId,
   candidates: readonly Candidate[],
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const heldBytes = await readHeldBytes(consensus, peerId)
+  // No peer needs more room than the leaving peer uses, whichever pins share blocks.
+  const { loadBytes = Infinity } = candidates.find((each) => each.peerId === peerId) ?? {}
+  const maxBytes = Math.min(loadBytes, await readAllocatedBytes(consensus, peerId))
+  const fitsAll = ({ roomBytes = Infinity }: Candidate): boolean => roomBytes >= maxBytes
   const others = candidates.filter(({ problem, isFull, isLost }) => !isLost && (problem === null || isFull))
-  if (others.every((each) => hasRoom(each, { bytes: heldBytes }))) return undefined
+  if (others.every(fitsAll)) return undefined
 
-  // Pins that share blocks need less than the sum of their sizes.
-  const { loadBytes = heldBytes } = candidates.find((each) => each.peerId === peerId) ?? {}
-  const storedShare = Math.min(1, loadBytes / heldBytes)
-
-  let loaded = candidates
+  const loaded = candidates.map(withoutQueue)
   let neededBytes = 0
   let unplacedBytes = 0
+  let pins = 0
   try {
-    for await (const { records } of pinsetPages(consensus, { select: { by: 'allocation', peerId }, signal })) {
-      for (const { pin } of records) {
-        const bytes = Math.floor((pin.bytes ?? 0) * storedShare)
-        for (const target of chooseTargets(pin, bytes, loaded)) {
-          neededBytes += bytes
-          if (hasRoom(target, { bytes })) loaded = loaded.with(loaded.indexOf(target), addLoad(target, bytes))
-          else unplacedBytes += bytes
-        }
+    for await (const move of listMoves(consensus, peerId, signal)) {
+      const { bytes = 0 } = move.pin
+      for (const target of chooseTargets(move, loaded)) {
+        neededBytes += bytes
+        if (hasRoom(target, { bytes })) loaded[loaded.indexOf(target)] = addLoad(target, bytes)
+        else if (!fitsAll(target)) unplacedBytes += bytes
       }
+
+      pins += 1
+      if (pins % PAGE_PINS === 0) await delay(clock, 1, signal)
     }
   } catch (error) {
     if (error instanceof RefusedError) return error.message
@@ -43,21 +63,66 @@ export async function findRemovalRefusal(
   }
   if (unplacedBytes === 0) return undefined
 
-  const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.freeBytes ?? 0)}`)
+  const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
   return (
     `${bytesText(neededBytes)} must move, but ${bytesText(unplacedBytes)} of it cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
     'Add a peer, remove pins, or allow fewer copies with --replication'
   )
 }
 
-async function readHeldBytes(consensus: Pick<Consensus, 'state'>, peerId: PeerId): Promise<number> {
+async function readAllocatedBytes(consensus: Pinset, peerId: PeerId): Promise<number> {
   await using view = await consensus.state()
-  return view.held(peerId).bytes
+  return view.held(peerId).allocatedBytes
 }
 
-/** The peers that would get a new copy. */
-function chooseTargets(pin: Pin, bytes: number, candidates: readonly Candidate[]): readonly Candidate[] {
-  const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
-  const peers = max === -1 ? [] : allocate({ cid, min, max, userAllocations, present, bytes }, candidates)
-  return candidates.filter(({ peerId }) => peers.includes(peerId) && !present.includes(peerId))
+/** The queue of a peer counts each version in full, so it proves no lack of room. */
+function withoutQueue(candidate: Candidate): Candidate {
+  const { capacityBytes, roomBytes } = candidate
+  if (capacityBytes === undefined || roomBytes === undefined) return candidate
+  return { ...candidate, loadBytes: capacityBytes - roomBytes, freeBytes: roomBytes }
+}
+
+/** Yields the shards and unnamed pins of this peer, and then the largest version of each name. */
+async function* listMoves(consensus: Pinset, peerId: PeerId, signal: AbortSignal): AsyncGenerator<Move> {
+  const largest = new Map<string, { readonly pin: Pin; readonly name: OwnedName }>()
+  const select = { by: 'allocation', peerId } as const
+  for await (const { records } of pinsetPages(consensus, { select, pagePins: PAGE_PINS, signal })) {
+    for (const { pin, requests } of records) {
+      const name = requests.find(isVersion)
+      if (name === undefined) {
+        yield { pin, related: [] }
+        continue
+      }
+
+      const known = largest.get(nameKey(name))?.pin
+      const isKept = known === undefined ? largest.size < MAX_NAMES : (pin.bytes ?? 0) > (known.bytes ?? 0)
+      if (isKept) largest.set(nameKey(name), { pin, name })
+    }
+  }
+
+  for (const { pin, name } of largest.values()) yield { pin, related: await findHolders(consensus, name) }
+}
+
+/** The peers with versions of this name. Reads only one page of versions. */
+async function findHolders(consensus: Pinset, { owner, name }: OwnedName): Promise<readonly PeerId[]> {
+  await using view = await consensus.state()
+  const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }), PAGE_PINS))
+  const records = await view.find(versions.map(({ cid }) => cid))
+  return [...new Set(records.flatMap((record) => record?.pin.allocations ?? []))]
+}
+
+/** The peers that would get a new copy, and need room for it. */
+function chooseTargets({ pin, related }: Move, candidates: readonly Candidate[]): readonly Candidate[] {
+  const {
+    cid,
+    bytes,
+    replicationFactorMin: min,
+    replicationFactorMax: max,
+    userAllocations,
+    allocations: present,
+  } = pin
+  const peers = max === -1 ? [] : allocate({ cid, min, max, userAllocations, present, related, bytes }, candidates)
+  return candidates.filter(
+    ({ peerId }) => peers.includes(peerId) && !present.includes(peerId) && !related.includes(peerId),
+  )
 }

@@ -295,10 +295,10 @@ function versionOf(
 }
 
 /** The shards of a pin have the same name, but must be spread. */
-function isVersion({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): boolean {
+export function isVersion({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): boolean {
   return name !== '' && owner !== SHARD_OWNER
 }
 
-function nameKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): string {
+export function nameKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): string {
   return `${owner}/${name}`
 }

@@ -14,6 +14,7 @@ import { randomUUID } from 'node:crypto'
 import { importEntries } from '../pins/import-entries.ts'
 import { canBeSharded, OversizedPins } from './oversized-pins.ts'
 import { findNewestVersion, placeContent, type PoolContext } from './place-content.ts'
+import { hasTotalRoom } from './plan-runs.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
 
@@ -46,7 +47,7 @@ export class Pool implements Startable {
     return importEntries(this.#context, entries, options, route)
   }
 
-  /** Whether an owner wants more copies of a whole pin than there are members with room for all of it. */
+  /** Whether an owner wants further copies of a whole pin that fit as shards, but not whole. */
   async needsShards(request: PinRequest, { signal }: AbortOptions): Promise<boolean> {
     const { consensus, members } = this.#context
     const { cid, owner = '', replicationFactorMin: copies, userAllocations } = request
@@ -59,7 +60,10 @@ export class Pool implements Startable {
 
     const { holders, rooms } = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
     // With only one member for each copy, each of them would need all shards.
-    return holders.length === 0 && rooms.length > copies
+    if (holders.length > 0 || rooms.length <= copies) return false
+
+    const others = rooms.filter(({ peerId }) => !related.includes(peerId))
+    return hasTotalRoom(others, { bytes, copies: copies - related.length })
   }
 
   /**

@@ -150,7 +150,9 @@ export interface PinsetView extends AsyncDisposable {
   /** All peers that are in the allocations of a pin. Some may have left the cluster. */
   readonly allocatedPeers: readonly PeerId[]
   /** How many pins this peer has to hold: pins that are allocated to it, and pins that all peers hold. */
-  held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number } & SizeSum
+  held(
+    peerId: PeerId,
+  ): { readonly allocated: number; readonly allocatedBytes: number; readonly everywhere: number } & SizeSum
   /** Pins in the order of their CID bytes. */
   pins(options?: PinsOptions): AsyncIterable<PinRecord>
   /** The same pins, some hundred at a time, which is faster for long lists. No page is empty. */
