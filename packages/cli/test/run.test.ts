@@ -103,6 +103,18 @@ describe('usage errors', () => {
       'this is no invitation, and there is no such file; copy the whole line that `pinset invite` prints on a machine of the cluster',
     ],
     [
+      ['state', 'import', 'nas:5001'],
+      'there is no file nas:5001; for a running service, give its URL, such as http://127.0.0.1:5001',
+    ],
+    [
+      ['state', 'import', '/ip4/127.0.0.1/tcp/5001'],
+      'there is no file /ip4/127.0.0.1/tcp/5001; for a running service, give its URL, such as http://127.0.0.1:5001',
+    ],
+    [
+      ['state', 'import', '--origin', 'https://example.org/ipfs/'],
+      '--origin https://example.org/ipfs/ is invalid: it takes a URL without a path, such as https://HOST, or an address such as /ip4/10.0.0.5/tcp/4001/p2p/12D3KooW…',
+    ],
+    [
       ['init', '--listen', '0.0.0.0:9096'],
       '--listen 0.0.0.0:9096 is invalid: it takes an address such as /ip4/0.0.0.0/tcp/9096',
     ],

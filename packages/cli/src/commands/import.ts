@@ -2,6 +2,7 @@
 import type { PinListOptions } from '@pinset/client'
 import type { AdoptionReport, PinListProgress } from '@pinset/interface'
 import { bytesText, countText, nameToOwner } from '@pinset/model'
+import { existsSync } from 'node:fs'
 
 import { CommandError, EXIT, refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
@@ -18,6 +19,8 @@ import { WAIT_OPTIONS } from './wait-flags.ts'
 
 /** Without `--json`, the command names so many refused lines. */
 const MOST_NAMED = 20
+/** HOST:PORT, or a multiaddr such as the one that Kubo prints for its API. */
+const ADDRESS = /^[\w.-]+:\d+$|^\/(?:ip[46]|dns[46]?)\//u
 
 const OPTIONS = {
   '--pins-only': 'take only the pins of a backup, and add them to the running cluster',
@@ -106,6 +109,11 @@ async function importPins(context: Context, given: string | undefined, flags: Im
 function checkLocalSource({ io }: Context, path: string | undefined, { tokenFile }: ImportFlags): void {
   if (tokenFile !== undefined) {
     throw new CommandError('--token-file is for a running service; give its URL, such as https://pinning.example/psa')
+  }
+  if (path !== undefined && ADDRESS.test(path) && !existsSync(path)) {
+    throw new CommandError(
+      `there is no file ${path}; for a running service, give its URL, such as http://127.0.0.1:5001`,
+    )
   }
   if ((path ?? '-') === '-' && io.stdin.isTTY === true) {
     throw new CommandError('name the file with the list, or send the list to standard input')

@@ -22,7 +22,7 @@ import { noteDomains } from '../views/pin-notes.ts'
 const OPTIONS = {
   '--all': 'bring back all removed versions of a name, not only the newest',
   '-n, --name <name>': 'bring it back under this name',
-  '--public': 'let everybody read it; otherwise it comes back private',
+  '--public': 'let everybody read it; otherwise it comes back private, but its shared links work again',
   ...ALLOW_SECRETS_OPTION,
   ...OWNER_OPTION,
 } as const

@@ -120,7 +120,9 @@ export function listenAddresses(text: string, before?: readonly string[]): strin
 /** Addresses of IPFS nodes and gateways. */
 export function origins(text: string, before?: readonly string[]): string[] {
   if (/^https?:\/\/[^/,]+\/?$|^\/.+\/(?:p2p\/[^/,]+|https?)$/u.test(text)) return collected(text, before)
-  throw new InvalidArgumentError('it takes an address such as https://HOST or /ip4/10.0.0.5/tcp/4001/p2p/12D3KooW…')
+  throw new InvalidArgumentError(
+    'it takes a URL without a path, such as https://HOST, or an address such as /ip4/10.0.0.5/tcp/4001/p2p/12D3KooW…',
+  )
 }
 
 /** The address of a new peer. */

@@ -25,8 +25,8 @@ export function BringBack({ items }: { readonly items: readonly Item[] }): JSX.E
   return (
     <Form title={`Bring back ${subject}?`} action="Bring back" mayStop run={run}>
       <p>
-        A version comes back private, and replaces no other version. If its whole name was removed, the name keeps all
-        versions from now on.
+        A version comes back private, and replaces no other version. Links that you have shared work again. If its whole
+        name was removed, the name keeps all versions from now on.
       </p>
       {single !== undefined && (
         <>
