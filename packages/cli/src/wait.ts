@@ -117,7 +117,9 @@ export async function waitForStatus(
       }
       check?.(info, progress)
 
-      if (context.progress.isShown || waitedMs >= nextLineMs) {
+      // A healthy peer may miss the short time limit, and must not be shown as silent.
+      const isUncertain = isHurried && info.peers.some(({ status }) => status === 'cluster_error')
+      if (!isUncertain && (context.progress.isShown || waitedMs >= nextLineMs)) {
         report(progressLine(context.progress.isShown ? cut(label, MOST_LABEL) : label, info, progress))
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
       }
