@@ -68,7 +68,7 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
     const pin = { cid: CID.parse(cid), mode: 'recursive', name: '', origins: [address] } as const
     const [failure] = await connectTo(node.api, { stallMs: 3_000 }).fetch([pin])
     expect(String(failure as Error)).toMatch(
-      /none can be reached.*QUIC, which is not available.*QUIC is not available/u,
+      /QUIC is not available.*none can be reached.*QUIC, which is not available/u,
     )
     const [copy] = await node.ipfs.fetch([{ ...pin, origins: [await addressOf(kubo, 'ws', pem)] }])
     expect(copy).not.toBeInstanceOf(Error)

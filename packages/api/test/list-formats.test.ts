@@ -117,7 +117,7 @@ describe('the formats of lists', () => {
       [NAMED, /only 1 of 2 pins/],
     ],
     ['CSV with foreign columns', `File Name,ipfs_pin_hash,date_pinned\na,${A},${DATE}\n`, [NAMED]],
-    ['CSV with a private pin', `cid,visibility\n${A},Private\n`, [{ cid: A, visibility: 'private' }]],
+    ['CSV with a private pin', `cid, Visibility\n${A},Private\n`, [{ cid: A, visibility: 'private' }]],
     ['a wrong foreign date', JSON.stringify({ cid: A, created: '2021-99-99' }), [{ cid: A }]],
     ['a misspelled option', JSON.stringify({ cid: A, visibilty: 'private' }), [/no field "visibilty"/]],
     [

@@ -242,6 +242,13 @@ describe('Allocator: pins of known size', () => {
 })
 
 describe('the trial of a removal', () => {
+  it('is not refused for the sizes of unnamed pins that share blocks', async () => {
+    const leader = await leaderOf({ a: { free: 100, used: 105 }, b: { free: 45, used: 105 } })
+    await leader.put(5, 100, 'a')
+
+    expect(await leader.tryRemoval('a')).toBeUndefined()
+  })
+
   it('counts the largest version of each name, and no queued bytes', async () => {
     const leader = await leaderOf({ old: { free: 50, used: 110 }, b: { free: 15, used: 100, queued: 50 } })
     await leader.put(5, 1, 'old', { name: 'site' })

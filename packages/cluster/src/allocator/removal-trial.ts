@@ -15,6 +15,8 @@ import { isVersion, nameKey } from './version-groups.ts'
 const PAGE_PINS = 256
 /** Limits the memory. Further names are left out. */
 const MAX_NAMES = 10_000
+/** Allows for a few shared blocks, such as the lists of shards. */
+const MAX_SIZE_FACTOR = 1.1
 
 type Pinset = Pick<Consensus, 'state'>
 
@@ -61,7 +63,9 @@ export async function findRemovalRefusal(
     if (error instanceof RefusedError) return error.message
     throw error
   }
-  if (unplacedBytes === 0) return undefined
+
+  // If the sizes add up to more than the peer stores, the pins share blocks, and their sizes prove nothing.
+  if (unplacedBytes === 0 || neededBytes > MAX_SIZE_FACTOR * loadBytes) return undefined
 
   const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
   return (

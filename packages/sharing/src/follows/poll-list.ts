@@ -119,7 +119,12 @@ class ListPoll {
         }
 
         // Only `pinMany` looks at the other versions of the name. It writes nothing if this one is the newest.
-        yield* request.isNewest === true ? [request] : findChange(request, record, isLacking)
+        if (request.isNewest === true) {
+          const { metadata, expireAtMs } = findPresent(request, record) ?? request
+          yield { ...request, metadata, expireAtMs }
+        } else {
+          yield* findChange(request, record, isLacking)
+        }
       }
     }
   }

@@ -42,7 +42,8 @@ function createRowReader(header: string): (row: string) => string {
 
   const names = split(header)
   const keys = findForeignKeys(names)
-  const places = [keys.cid, keys.name, keys.date, 'visibility'].map((key) => names.findIndex((name) => name === key))
+  const visibilityKey = names.find((name) => name.trim().toLowerCase() === 'visibility')
+  const places = [keys.cid, keys.name, keys.date, visibilityKey].map((key) => names.findIndex((name) => name === key))
 
   return (row) => {
     const values = split(row)
@@ -50,9 +51,9 @@ function createRowReader(header: string): (row: string) => string {
       return JSON.stringify({ error: `the row must have ${names.length} values, as the header; check its quotes` })
     }
 
-    const [cid, name, date, visibility] = places.map((at) => values[at]?.trim())
+    const [cid, name, date, visibility = ''] = places.map((at) => values[at]?.trim())
     const pin = { cid, name, timestamp: readForeignDate(date) }
     // Other columns are ignored, but ignoring this one would publish the content.
-    return JSON.stringify(visibility?.toLowerCase() === 'private' ? { ...pin, visibility: 'private' } : pin)
+    return JSON.stringify(/^(?:private|undecided)$/iu.test(visibility) ? { ...pin, visibility: 'private' } : pin)
   }
 }
