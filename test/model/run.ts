@@ -19,7 +19,7 @@ import { World } from './world.ts'
 
 const ACTIONS: Readonly<Record<Kind, Action>> = { ...versions, ...names, ...removals, ...sharing, ...operation }
 const STEPS_PER_TURN = 3
-const NO_ROOM_AT_LEADER = /all peers together|all peers are full|it has room for/u
+const NO_ROOM_AT_LEADER = /in all, and the peers can take|all peers are full|it has room for/u
 
 export interface RunOptions {
   readonly peers: number
