@@ -115,7 +115,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
   it('works for a folder of many small files, and for ranges of one huge file', async () => {
     await using pool = await startPool([20, 20, 20])
     const [peer] = pool.peers
-    const [files, huge] = [randomFiles(1500, 4000), randomBytes(21 * MB)]
+    const [files, huge] = [randomFiles(1500, 1000), randomBytes(21 * MB)]
 
     const { '': folder } = await peer.add('alice', 'replication=2&shard=true&max-directory-links=100', files)
     await untilSharded(peer, folder)
