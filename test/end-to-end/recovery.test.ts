@@ -10,6 +10,8 @@ import { ClockCluster } from './clock-cluster.ts'
 import { cidOf, type TestPeer, until } from './harness.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
+/** The peers compare their clocks only every 10 seconds, so the test takes over two minutes on a slow machine. */
+const TIMEOUT_MS = 300_000
 
 /** What the guide says about the log of a peer with a wrong clock, with any number of seconds. */
 function clockWarning(): RegExp {
@@ -24,7 +26,7 @@ async function pin(peer: TestPeer, label: string): Promise<string> {
   return cid
 }
 
-describe('pinset cluster recover', () => {
+describe('pinset cluster recover', { timeout: TIMEOUT_MS }, () => {
   it('the last peer keeps all pins and accepts new peers; an old peer is refused, and comes back as a new one', async () => {
     await using cluster = await ClockCluster.of(3)
     const survivor = await cluster.follower()
