@@ -181,6 +181,26 @@ describe('a followed list', () => {
     expect(await kept(follow)).toEqual(new Set([a, b]))
   })
 
+  it('keeps the options of each version of an MFS apart, when earlier files return', async () => {
+    async function pollFiles(text: string): Promise<ListedRequest[]> {
+      const follow = offerList('desktop', { Cid: inline(text), Name: 'mfs', Type: 'mfs' })
+      await poll({ ...follow, keepRemovedMs: 0 })
+      return (await requestsOf(follow)).sort((a, b) => a.createdMs - b.createdMs)
+    }
+
+    const lasting = { expireAtMs: null }
+    const expiring = { expireAtMs: Date.UTC(2100, 0) }
+    await pollFiles('spring')
+    const [oldest] = await pollFiles('winter')
+    await box.admin.changeRequest(oldest?.id ?? '', expiring)
+    const versions = await pollFiles('spring')
+    expect(versions).toMatchObject([expiring, lasting, lasting])
+
+    const changed = { expireAtMs: Date.UTC(2101, 0), metadata: { season: 'second' } }
+    await box.admin.changeRequest(versions.at(-1)?.id ?? '', changed)
+    expect(await pollFiles('spring')).toMatchObject([expiring, lasting, changed])
+  })
+
   it('loses nothing when it is short for one poll, and then down', async () => {
     await poll(offerList('short', a, b))
     const follow = offerList('short', a)

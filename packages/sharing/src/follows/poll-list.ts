@@ -22,6 +22,7 @@ import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
 import { copyPins, type LackingPin } from './copy-pins.ts'
+import { findNewest } from './poll-name.ts'
 import { findChange, findPresent, type Poll, versionDate } from './poll.ts'
 import { OVER_BYTES, OVER_PINS } from './quota-meter.ts'
 import { removeUnlisted } from './removals.ts'
@@ -118,15 +119,20 @@ class ListPoll {
           this.#noteIncomplete(request)
         }
 
-        // Only `pinMany` looks at the other versions of the name. It writes nothing if this one is the newest.
-        if (request.isNewest === true) {
-          const { metadata, expireAtMs } = findPresent(request, record) ?? request
-          yield { ...request, metadata, expireAtMs }
-        } else {
-          yield* findChange(request, record, isLacking)
-        }
+        // `pinMany` makes a new version of content that returns. It writes nothing if this version is the newest.
+        if (request.isNewest === true && request.name !== '' && !isNew) yield await this.#keepOptions(request)
+        else yield* findChange(request, record, isLacking)
       }
     }
+  }
+
+  /** The newest version keeps what an administrator has set. Content that returns gets no expiry of an old version. */
+  async #keepOptions(request: ListedPin): Promise<ListedPin> {
+    const { peer, owner, signal } = this.#poll
+    const newest = await findNewest(peer.consensus, { owner, name: request.name }, signal)
+    if (newest?.cid.equals(request.cid) !== true) return request
+
+    return { ...request, metadata: newest.metadata, expireAtMs: newest.expireAtMs }
   }
 
   /**
