@@ -249,6 +249,15 @@ describe('the trial of a removal', () => {
     expect(await leader.tryRemoval('a')).toBeUndefined()
   })
 
+  it('does not mistake several new copies of a pin for shared blocks', async () => {
+    const disks = { old: { free: 50, used: 80 }, b: { free: 40, used: 100 }, c: { free: 40, used: 100 } }
+    const leader = await leaderOf(disks)
+    const factors = { replicationFactorMin: 1, replicationFactorMax: 2 }
+    for (const size of [30, 50]) await leader.put(1, size, 'old', { factors })
+
+    expect(await leader.tryRemoval('old')).toMatch(/50.* of it cannot fit/u)
+  })
+
   it('counts the largest version of each name, and no queued bytes', async () => {
     const leader = await leaderOf({ old: { free: 50, used: 110 }, b: { free: 15, used: 100, queued: 50 } })
     await leader.put(5, 1, 'old', { name: 'site' })

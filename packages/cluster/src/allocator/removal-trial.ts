@@ -44,13 +44,17 @@ export async function findRemovalRefusal(
   if (others.every(fitsAll)) return undefined
 
   const loaded = candidates.map(withoutQueue)
+  /** Counts each pin once, although it may get several new copies. */
+  let leavingBytes = 0
   let neededBytes = 0
   let unplacedBytes = 0
   let pins = 0
   try {
     for await (const move of listMoves(consensus, peerId, signal)) {
       const { bytes = 0 } = move.pin
-      for (const target of chooseTargets(move, loaded)) {
+      const targets = chooseTargets(move, loaded)
+      if (targets.length > 0) leavingBytes += bytes
+      for (const target of targets) {
         neededBytes += bytes
         if (hasRoom(target, { bytes })) loaded[loaded.indexOf(target)] = addLoad(target, bytes)
         else if (!fitsAll(target)) unplacedBytes += bytes
@@ -65,7 +69,7 @@ export async function findRemovalRefusal(
   }
 
   // If the sizes add up to more than the peer stores, the pins share blocks, and their sizes prove nothing.
-  if (unplacedBytes === 0 || neededBytes > MAX_SIZE_FACTOR * loadBytes) return undefined
+  if (unplacedBytes === 0 || leavingBytes > MAX_SIZE_FACTOR * loadBytes) return undefined
 
   const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
   return (
