@@ -1,5 +1,6 @@
 /**
  * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
+ * This file decides when pins move, and writes the moves. `placer.ts` chooses the peers.
  *
  * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
  * never costs a copy.
@@ -26,12 +27,13 @@ import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
 import type { PinsLeft } from '../rpc/methods.ts'
-import { addLoad, allocate, type Candidate, hasRoom } from './allocate.ts'
+import { type Candidate, hasRoom } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
+import { type AllocationPlan, type Move, Placer } from './placer.ts'
 import { Rebalancer } from './rebalance.ts'
 import { findRemovalRefusal } from './removal-trial.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
-import { type FindGroup, lackingBytes, type VersionGroup, VersionGroups } from './version-groups.ts'
+import { type FindGroup, VersionGroups } from './version-groups.ts'
 
 export interface AllocatorComponents extends CandidatesComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logUpdates'>
@@ -45,12 +47,6 @@ export interface AllocatorInit {
    * copies are left.
    */
   readonly repinAfterMs: number
-}
-
-export interface AllocationPlan {
-  /** Undefined: too few peers can hold the pin. */
-  readonly holders: readonly PeerId[] | undefined
-  readonly candidates: readonly Candidate[]
 }
 
 const CHECK_MS = 1_000
@@ -69,9 +65,8 @@ const LEAVING_MS = 30_000
  * condition.
  */
 const TEMPORARY_ERRORS = [OverloadedError, NoLeaderError, CommitOutcomeUnknownError]
-/** How long a list of candidates is reused. */
-const RECENT_MS = 100
-const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex: 0, untilMs: 0 }
+/** The pause while a rebalance waits for the first reports of the members. */
+const READY_CHECK_MS = 100
 /** Pins that are reallocated at the same time. */
 const PAGE_PINS = 256
 
@@ -85,16 +80,6 @@ interface LostPeer {
   readonly leaves: boolean
   /** The number of pins that are allocated to it. */
   readonly pins: number
-}
-
-/** How the next allocation of a pin differs from the usual one. */
-interface Move {
-  readonly group: VersionGroup | undefined
-  readonly avoided?: readonly PeerId[]
-  /** Peers that have a complete copy, so they need no room. */
-  readonly holders?: readonly PeerId[]
-  /** The allocations that a rebalance has chosen. */
-  readonly planned?: readonly PeerId[]
 }
 
 /** Null: the pin stays. */
@@ -122,6 +107,7 @@ export class Allocator {
   readonly #components: AllocatorComponents
   readonly #repinAfterMs: number
   readonly #members: Candidates
+  readonly #placer: Placer
   readonly #groups: VersionGroups
   /** Peers that leave, and until when this is valid. */
   readonly #leaving = new Map<PeerId, number>()
@@ -129,11 +115,6 @@ export class Allocator {
   readonly #expectedMs = new Map<PeerId, number>()
   /** By lost peer. */
   readonly #attempts = new Map<PeerId, Attempt>()
-  /** The space that the shards have got so far, by `AllocationRequest.root`. */
-  readonly #reservedByRoot = new WeakMap<object, (readonly [PeerId, number])[]>()
-  /** The space that the shards have given up, by the same key. Other pins get it only after the hand-over. */
-  readonly #releasedByRoot = new WeakMap<object, Map<PeerId, number>>()
-  #recent = NO_CANDIDATES
   #stuck: StuckPins
   #nextSurveyMs = 0
   /** The signal of the running leader task. */
@@ -145,56 +126,19 @@ export class Allocator {
     this.#stuck = new StuckPins(components)
     this.#groups = new VersionGroups(components)
     this.#members = new Candidates(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
+
+    const { consensus, clock } = components
+    this.#placer = new Placer({ consensus, clock, members: this.#members, listCandidates: () => this.#candidates() })
   }
 
-  /**
-   * Returns the peers for a pin, and reserves its space on them. Consensus calls this before it proposes the pin.
-   *
-   * @throws {RefusedError} when too few peers can hold the pin. The earlier shards of its root lose their space too.
-   * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
-   */
+  /** See {@link Placer.allocate}. */
   allocate(asked: AllocationRequest): readonly PeerId[] {
-    const { root, present, bytes } = asked
-    const reserved = (root && this.#reservedByRoot.get(root)) ?? []
-    const released = root && (this.#releasedByRoot.get(root) ?? new Map<PeerId, number>())
-    if (root !== undefined && released !== undefined) {
-      this.#reservedByRoot.set(root, reserved)
-      this.#releasedByRoot.set(root, released)
-    }
-
-    try {
-      const recent = this.#recentCandidates()
-      const candidates = released ? recent.map((each) => addLoad(each, -(released.get(each.peerId) ?? 0))) : recent
-      const peers = allocate(this.#requestOf(asked), candidates)
-
-      for (const peerId of present) {
-        if (!peers.includes(peerId)) released?.set(peerId, (released.get(peerId) ?? 0) + (bytes ?? 0))
-      }
-      for (const peerId of peers) {
-        if (bytes === undefined || present.includes(peerId)) continue
-        this.#reserve(peerId, bytes)
-        reserved.push([peerId, bytes])
-      }
-      return peers
-    } catch (error) {
-      for (const [peerId, reservedBytes] of reserved.splice(0)) this.#reserve(peerId, -reservedBytes)
-      throw error
-    }
+    return this.#placer.allocate(asked)
   }
 
-  /**
-   * Returns what `allocate` would choose now, and from which members. Reserves nothing.
-   *
-   * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
-   */
+  /** See {@link Placer.plan}. */
   plan(asked: AllocationRequest): AllocationPlan {
-    const candidates = this.#recentCandidates()
-    try {
-      return { holders: allocate(this.#requestOf(asked), candidates), candidates }
-    } catch (error) {
-      if (!(error instanceof RefusedError)) throw error
-      return { holders: undefined, candidates }
-    }
+    return this.#placer.plan(asked)
   }
 
   /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
@@ -207,7 +151,7 @@ export class Allocator {
     this.#leaving.clear()
     this.#attempts.clear()
     this.#stuck = new StuckPins(this.#components)
-    this.#recent = NO_CANDIDATES
+    this.#placer.forgetCandidates()
     this.#leadership = signal
 
     const { clock, logger } = this.#components
@@ -230,7 +174,7 @@ export class Allocator {
     const { clock, consensus } = this.#components
     if (!this.#isLeaving(peerId)) this.#attempts.delete(peerId)
     this.#leaving.set(peerId, clock.nowMs() + LEAVING_MS)
-    this.#recent = NO_CANDIDATES
+    this.#placer.forgetCandidates()
 
     await using view = await consensus.state()
     const { problem = '' } = this.#attempts.get(peerId) ?? {}
@@ -250,7 +194,7 @@ export class Allocator {
     const { clock } = this.#components
     while (!this.#members.isReady) {
       if (this.#leadership === null) throw new NoLeaderError('the leader has changed; try again in a moment')
-      await delay(clock, RECENT_MS, signal)
+      await delay(clock, READY_CHECK_MS, signal)
     }
 
     const leaving = this.#candidates().find(({ peerId }) => this.#isLeaving(peerId))
@@ -289,67 +233,16 @@ export class Allocator {
       for (const record of records) {
         const { pin } = record
         const avoided = this.#avoided(pin, stuck.size === 0 ? [] : stuck.get(cidKey(pin.cid)))
-        const userAllocations = this.#withSuccessors(pin.userAllocations)
+        const userAllocations = this.#placer.withSuccessors(pin.userAllocations)
         rebalancer.add({ ...pin, userAllocations }, groupOf(record), avoided)
       }
     }
     return { rebalancer, revision: view.revision }
   }
 
-  /** The first version that moves finds and reserves the room for its group. The other versions follow it. */
-  #reallocate(pin: Pin, { group, avoided = [], holders = [], planned }: Move): readonly PeerId[] {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
-    const candidates = this.#recentCandidates().filter(({ peerId }) => !avoided.includes(peerId))
-    const spare = candidates.filter(({ peerId, problem }) => problem === null && !present.includes(peerId))
-    if (planned?.some((peer) => !present.includes(peer) && !spare.some(({ peerId }) => peerId === peer)) === true) {
-      throw new RefusedError('a peer has failed or become full during the rebalance; run it again')
-    }
-
-    // The size of a group is only an estimate, so it must not prevent a repair. Without room, each version moves alone.
-    const kept = candidates.filter(({ peerId, isLost }) => !isLost && present.includes(peerId))
-    const fitting = spare.flatMap((each) => (group !== undefined && fitsGroup(each, group) ? each.peerId : []))
-    const { bytes } = group !== undefined && kept.length + fitting.length >= min ? group : pin
-    const related = [...holders, ...fitting.filter((peerId) => group?.lacking.has(peerId))]
-    const request = this.#requestOf({ cid, min, max, userAllocations, present, related, bytes })
-    const peers = planned ?? allocate(request, candidates)
-
-    for (const peerId of peers.filter((peer) => !present.includes(peer))) {
-      if (group !== undefined && (planned ?? fitting).includes(peerId)) {
-        this.#reserve(peerId, lackingBytes(group, peerId))
-        group.lacking.set(peerId, 0)
-      } else if (pin.bytes !== undefined) {
-        this.#reserve(peerId, pin.bytes)
-      }
-    }
-    return peers
-  }
-
-  /** The next pin does not get the space that this one needs. */
-  #reserve(peerId: PeerId, bytes: number): void {
-    this.#members.reserve(peerId, bytes)
-    this.#recent = NO_CANDIDATES
-  }
-
   #reachablePeers(): readonly PeerId[] {
     const nowMs = this.#components.clock.nowMs()
     return this.#members.list(nowMs).flatMap(({ peerId }) => (this.#members.goneMs(peerId, nowMs) === 0 ? peerId : []))
-  }
-
-  #requestOf(asked: AllocationRequest): AllocationRequest {
-    const { present, userAllocations } = asked
-    return { ...asked, present: this.#withSuccessors(present), userAllocations: this.#withSuccessors(userAllocations) }
-  }
-
-  /** The same list for a while, because every write needs it. A removed peer is out of it at once. */
-  #recentCandidates(): readonly Candidate[] {
-    const { clock, consensus } = this.#components
-    const nowMs = clock.nowMs()
-    const membershipIndex = consensus.peers().index
-    if (nowMs >= this.#recent.untilMs || membershipIndex !== this.#recent.membershipIndex) {
-      if (!this.#members.isReady) throw new OverloadedError('the leader does not know yet which peers can hold pins')
-      this.#recent = { candidates: this.#candidates(), membershipIndex, untilMs: nowMs + RECENT_MS }
-    }
-    return this.#recent.candidates
   }
 
   #candidates(): readonly Candidate[] {
@@ -360,23 +253,13 @@ export class Allocator {
     })
   }
 
-  /** A peer that has lost its data gives its allocations to the peer that takes its place. */
-  #withSuccessors(peers: readonly PeerId[]): readonly PeerId[] {
-    const { members, replaced } = this.#components.consensus.peers().membership
-    const findSuccessor = (peer: PeerId): PeerId =>
-      members.some(({ peerId }) => peerId === peer)
-        ? peer
-        : (replaced.findLast(({ peerId }) => peerId === peer)?.successor ?? peer)
-    return replaced.length === 0 ? peers : [...new Set(peers.map(findSuccessor))]
-  }
-
   /**
    * The old record of this peer is removed, and the new one is about to be added. Its pins must not go to other peers
    * in between.
    */
   #isExpected(peer: PeerId): boolean {
     const { consensus, clock } = this.#components
-    const [successor] = this.#withSuccessors([peer])
+    const [successor] = this.#placer.withSuccessors([peer])
     if (!consensus.peers().membership.returning.some(({ peerId }) => peerId === successor)) {
       this.#expectedMs.delete(peer)
     } else if (!this.#expectedMs.has(peer)) {
@@ -470,7 +353,7 @@ export class Allocator {
   /** Replaces one stuck peer of each pin that has too few copies, if another peer can try. */
   async #replaceStuckPeers(signal: AbortSignal): Promise<void> {
     const stuckPins = [...(await this.#survey(signal)).values()]
-    this.#recent = NO_CANDIDATES
+    this.#placer.forgetCandidates()
 
     const replaceable: StuckPin[] = []
     for (const stuck of stuckPins) {
@@ -501,7 +384,8 @@ export class Allocator {
     const { record, holders } = stuck
     const excluded = new Set([...record.pin.allocations, ...this.#avoided(record.pin, [stuck])])
     const isShard = rootsOfShard(record).length > 0
-    return this.#recentCandidates()
+    return this.#placer
+      .recentCandidates()
       .filter(({ peerId, problem }) => problem === null && !excluded.has(peerId))
       .some((each) => !isShard || holders.includes(each.peerId) || hasRoom(each, record.pin))
   }
@@ -538,7 +422,7 @@ export class Allocator {
    */
   async #movePins(peerId: PeerId | null, prepare: PrepareMoves, signal: AbortSignal): Promise<MoveResult> {
     const { clock, consensus, logger } = this.#components
-    this.#recent = NO_CANDIDATES // An older list may still contain the lost peer.
+    this.#placer.forgetCandidates() // An older list may still contain the lost peer.
 
     let problem = ''
     let failures = 0
@@ -573,31 +457,12 @@ export class Allocator {
     return this.#members.countCopies(left) < replicationFactorMin
   }
 
-  /**
-   * After a restore or a recovery, there may be fewer members than a pin needs. Then each of them takes the place of a
-   * former member. The other former members stay in the allocations, so that the pin is found again when a peer joins.
-   */
-  #choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem?: string } {
-    const { replicationFactorMax: max, allocations: present } = pin
-    try {
-      return { allocations: max === -1 ? [] : this.#reallocate(pin, move) }
-    } catch (error) {
-      if (!(error instanceof RefusedError)) throw error
-
-      const members = this.#recentCandidates()
-      const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !present.includes(each.peerId))
-      const stays = (peer: PeerId): boolean => members.some(({ peerId }) => peerId === peer)
-      const allocations = present.map((peer) => (stays(peer) ? peer : (spare.pop()?.peerId ?? peer)))
-      return { allocations, problem: error.message }
-    }
-  }
-
   /** Allocates the pin again. Returns why this failed, or undefined. */
   async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string | undefined> {
     const { consensus, clock } = this.#components
     for (;;) {
       try {
-        const { allocations, problem } = this.#choose(pin, move)
+        const { allocations, problem } = this.#placer.choose(pin, move)
         if (problem !== undefined && allocations.join() === pin.allocations.join()) return problem
 
         // Somebody may have changed the pin in the meantime. Then that change is right.
@@ -610,9 +475,4 @@ export class Allocator {
       }
     }
   }
-}
-
-function fitsGroup(candidate: Candidate, group: VersionGroup): boolean {
-  const { peerId, capacityBytes = Infinity } = candidate
-  return group.bytes <= capacityBytes && hasRoom(candidate, { bytes: lackingBytes(group, peerId) })
 }
