@@ -8,7 +8,7 @@ import type { MultihashDigest } from 'multiformats/hashes/interface'
 
 /** One `Map` cannot have more than 16.7 million entries. */
 const SHARDS = 64
-/** Stands for the codec of a CIDv0, which differs from the CIDv1 of the same block. */
+/** Used as the codec of a CIDv0, which differs from the CIDv1 of the same block. */
 const VERSION_0 = -1
 
 /** Needs about 85 bytes of heap per CID. */

@@ -14,7 +14,7 @@ import { definitionOf } from './describe-schema.ts'
 const BYTES = '$bytes'
 const UTF8 = new TextDecoder('utf-8', { fatal: true })
 
-/** Stands in for a class of `pb`. Each message is an object, so that a newer version can add fields beside a list. */
+/** Replaces a class of `pb`. Each message is an object, so that a newer version can add fields beside a list. */
 const JSON_MESSAGE = {
   prototype: undefined,
   // A replacer and a reviver double the time, and long lists have no bytes.

@@ -1,6 +1,6 @@
 /**
  * Replaces a damaged state by an empty one. The peer then applies its log again. If the log is compacted, the empty
- * state stands for "no state", and the peer waits for a snapshot.
+ * state means "no state", and the peer waits for a snapshot.
  */
 import { emptyState, fill } from './create-storage.ts'
 import type { KeyValueEnvironment } from './key-value.ts'

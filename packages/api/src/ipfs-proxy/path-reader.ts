@@ -84,7 +84,7 @@ export class PathReader implements Disposable {
   }
 }
 
-/** Stands for a block that is not stored. Compare by identity, because a stored block may be empty too. */
+/** Placeholder for a block that is not stored. Compare by identity, because a stored block may be empty too. */
 export const MISSING: Uint8Array = new Uint8Array()
 
 interface ParsedPath {

@@ -29,7 +29,7 @@ export function signedUrlCaller(request: RequestHead, signer: User): Caller {
 }
 
 /**
- * A visitor of the public gateway. A proxy on this machine that reports no address stands for all visitors, so it may
+ * A visitor of the public gateway. A proxy on this machine that reports no address represents all visitors, so it may
  * use all slots.
  */
 export function visitorCaller(request: RequestHead): Caller {

@@ -23,7 +23,7 @@ const PASS_SHARE = 0.1
 export interface LogReserveComponents {
   readonly consensus: Pick<Consensus, 'peers'>
   readonly reports: Pick<MemberReports, 'get' | 'refresh'>
-  /** The own report may wait for the IPFS node, so this peer measures its own disk. */
+  /** This peer measures its disk directly, because its report may wait for the IPFS node. */
   readonly freeLogBytes: () => Promise<number>
 }
 

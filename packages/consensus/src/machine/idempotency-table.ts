@@ -71,7 +71,7 @@ export function readQueue(row: ExpiryQueue | undefined): ExpiryQueue {
 
 /**
  * Only commands move committed time and delete keys. So a full table accepts a key when an old one is due, or when time
- * has stood still.
+ * has not advanced.
  *
  * @throws {OverloadedError} when the table has no room for another key.
  */

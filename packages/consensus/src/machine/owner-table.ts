@@ -44,7 +44,7 @@ const MAX_AHEAD_MS = 10_000
 /** So much metadata of each request is free. So content as large as a quota fits with the usual options. */
 const FREE_METADATA_BYTES = 500
 
-/** By owner. The empty owner stands for the administrators. */
+/** By owner. The empty owner means the administrators. */
 export const OWNERS: Table<OwnerRow> = { name: 'owner', encodeLater: true, ...ownerRow }
 
 /**

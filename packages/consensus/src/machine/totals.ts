@@ -5,7 +5,7 @@ import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import * as z from 'zod'
 
-/** Stands for the pins that all peers hold. */
+/** The key for the pins that all peers hold. */
 const EVERYWHERE = ''
 const MAX_SUMS = 2048
 const MAX_REMOVALS = 512

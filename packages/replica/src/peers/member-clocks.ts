@@ -2,7 +2,7 @@
  * The time that the leader writes into the log. It is the leader's own clock, corrected by the clocks of the other
  * voters.
  *
- * The corrected time lies between the clocks of two majorities, so one wrong clock of three changes nothing. With two
+ * The corrected time is between the clocks of two majorities, so one wrong clock of three changes nothing. With two
  * voters nobody knows which clock is right, and the leader uses its own. It also does so until a majority have sent
  * their time.
  */

@@ -19,7 +19,7 @@ export interface ChangeProps {
   readonly onSuccess?: () => void
 }
 
-/** @param isByCid - the row stands only for the versions with its CID. */
+/** @param isByCid - the row represents only the versions with its CID. */
 export function rowToTarget(row: ListedName, isByCid: boolean): Target {
   const { name, owner, cid } = row
   const title = titleOf(row)
