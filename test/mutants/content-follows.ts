@@ -68,7 +68,7 @@ export const followMutants: readonly Mutant[] = [
     find: 'some.length === 1',
     replace: 'true',
     harm: 'One pin that does not fit keeps all others out.',
-    test: { file: rules, name: 'too large for the store' },
+    test: { file: rules, name: 'without a declared size' },
   },
   {
     id: 'content-follow-removes-after-a-failure',

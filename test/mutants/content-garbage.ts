@@ -66,7 +66,7 @@ export const garbageMutants: readonly Mutant[] = [
     find: ' && pin.bytes === undefined',
     replace: '',
     harm: 'A repair that does not fit deletes the files that it has rescued.',
-    test: { file: 'test/end-to-end/incomplete-pins.test.ts', name: 'rest does not fit' },
+    test: { file: collections, name: 'has filled the store' },
   },
   {
     id: 'content-gc-trusts-an-allocation',
@@ -170,7 +170,7 @@ export const garbageMutants: readonly Mutant[] = [
     find: 'MAX_THREADS = 1',
     replace: 'MAX_THREADS = 4',
     harm: "A hanging disk under the content stops the writes of Raft's log.",
-    test: { file: packReads, name: 'one thread' },
+    test: { file: packReads, name: 'no second thread' },
   },
   {
     id: 'content-store-trusts-kubo',

@@ -162,7 +162,7 @@ export const privacyMutants: readonly Mutant[] = [
     find: 'ready ??= components.consensus.ready({ signal })',
     replace: 'void ready',
     harm: 'A peer that was away publishes a pin that has become private.',
-    test: { file: 'packages/cluster/test/public-roots.test.ts' },
+    test: { file: 'packages/cluster/test/public-roots.test.ts', name: 'before the peer has caught up' },
   },
   {
     id: 'content-privacy-ignores-a-silent-node',

@@ -11,7 +11,7 @@ export const publicMutants: readonly Mutant[] = [
     find: '(each.reachable || each.peerId === this.#self ?',
     replace: '(each.peerId === this.#self ?',
     harm: 'A pin through another peer publishes the blocks of an unfinished upload.',
-    test: { file, name: 'when another peer pins them: a part' },
+    test: { file: 'packages/cluster/test/private-content.test.ts', name: 'has announced no upload' },
   },
   {
     id: 'content-public-refused-upload-is-not-announced',

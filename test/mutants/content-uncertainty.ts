@@ -14,7 +14,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
     find: '!isUrgent || (await this.#restoreUnapplied(signal))',
     replace: 'true',
     harm: 'A peer that starts alone deletes the acknowledged files that only its log names.',
-    test: { file: wanted, name: 'keeps the files of its log' },
+    test: { file: 'packages/cluster/test/reconciliation.test.ts', name: 'collects garbage if its log has' },
   },
   {
     id: 'content-power-cut-ignores-an-unreadable-entry',
@@ -62,7 +62,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
     find: 'onProtected: pinRoot.onProtected,',
     replace: '',
     harm: 'An upload with a name loses its protection before its root is pinned.',
-    test: { file: wanted, name: 'keeps an upload with a name' },
+    test: { file: 'test/rules/uploads.test.ts', name: 'just before its pin' },
   },
   {
     id: 'content-upload-looks-abandoned',

@@ -91,6 +91,7 @@ export const differentStateMutants: readonly Mutant[] = [
     file: 'packages/cluster/src/privacy/public-roots.ts',
     find: 'if (consensus.isDiverged())',
     replace: 'if (false)',
+    and: [{ file: 'packages/cluster/src/privacy/public-roots.ts', find: ' || consensus.isDiverged()', replace: '' }],
     harm: 'The IPFS node serves content that the other voters have denied.',
     test: { file: 'packages/cluster/test/public-roots.test.ts', name: 'differs' },
   },

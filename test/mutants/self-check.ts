@@ -53,8 +53,9 @@ export class GreenSeeds {
 
 async function mustNotice(copy: WorkingCopy, catcher: Catcher, name: string, options: CatcherOptions): Promise<void> {
   try {
-    // The tests of these two packages load only some of their files.
-    const source = { cluster: 'rpc/methods.ts', peer: 'auth/users.ts' }[name] ?? 'index.ts'
+    // The tests of these packages load only some of their files.
+    const loaded = { cluster: 'rpc/methods.ts', consensus: 'codec/pin-codec.ts', peer: 'auth/users.ts' }[name]
+    const source = loaded ?? 'index.ts'
     await copy.edit(`packages/${name}/src/${source}`, (text) => `${text}\nthrow new Error('${POISON}')\n`)
     const verdict = await catcher.run(copy.directory, options)
     if (verdict.kind === 'missed' || !('what' in verdict) || !verdict.what.includes(POISON)) {

@@ -9,7 +9,7 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest'
 import { updateList } from '../../packages/sharing/src/public-list/list-dag.ts'
 import { createNameKey } from '../../packages/sources/test/name-servers.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
-import { cidText, folderToCar, multipart, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { blocksToCar, cidText, folderToCar, multipart, startPeer, type TestPeer, until } from '../peers/index.ts'
 
 const box = await startPeer({ settings: { 'ipfs.storageMax': '3MB' } })
 afterAll(box.stop)
@@ -271,6 +271,23 @@ describe('a followed list', () => {
     expect(await isStored(draft), 'nothing is deleted for the large pin').toBe(true)
     for (const note of notes) await box.untilPinned(note[''])
     await box.admin.rmFollow(options.name, { removePins: true })
+  })
+
+  it('copies the other pins if one without a declared size fills the store @long', async () => {
+    await using home = await startPeer()
+    const toBlock = async (codec: number, bytes: Uint8Array) => ({
+      cid: CID.createV1(codec, await sha256.digest(bytes)),
+      bytes,
+    })
+    const leaves = await Promise.all([1, 2, 3, 4].map(() => toBlock(0x55, randomBytes(1e6))))
+    const root = await toBlock(0x0129, Buffer.from(JSON.stringify(leaves.map(({ cid }) => cid))))
+    await home.addCar('root', 'name=film', blocksToCar([root.cid.toString()], [root, ...leaves]))
+    const { '': note } = await home.add('root', 'name=note', { 'a/b/c': randomBytes(100) })
+
+    const problem = await poll({ name: 'undeclared', source: home.urls.api, token: home.tokens.reader })
+    expect(problem).toContain(`cannot copy 1 pin: ${root.cid.toString()}`)
+    await box.untilPinned(note)
+    await box.admin.rmFollow('undeclared', { removePins: true })
   })
 })
 

@@ -7,8 +7,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
+import { LeaderJobs } from '../../packages/sharing/src/leader-jobs.ts'
 import { type PeerOptions, send, startPeer, type TestPeer, until } from '../peers/index.ts'
 
 const RESUME = 'pinset cluster resume'
@@ -164,6 +165,7 @@ describe('a restored cluster', () => {
   })
 
   it('signs nothing, runs no job and deletes nothing, also after a restart', async () => {
+    using report = vi.spyOn(LeaderJobs.prototype, 'report')
     cids.draft = await addPage(peer, 'name=notes&keep=1', 'draft')
     await addPage(peer, 'name=notes', 'final')
     cids.newerBlog = await addPage(peer, 'name=blog', 'newer blog')
@@ -180,7 +182,7 @@ describe('a restored cluster', () => {
     await peer.must(['pin', 'set', 'brief', '--private'])
     expect(await findPublication(peer, keys.blog)).toMatchObject({ value: `/ipfs/${cids.blog}` })
     expect(routing.has(keys.site, cids.newerSite)).toBe(true)
-    expect(warnings, 'a job would notice the private photo').not.toContain('An IPNS name has a problem')
+    expect(report, 'each round of a job reports its result').not.toHaveBeenCalled()
     expect((await peer.ask('root', 'POST /ipfs/gc')).text).toContain(RESUME)
   })
 

@@ -2,8 +2,9 @@
 import { type Block, NO_ROOT, readCar } from '@pinset/dag'
 import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 
+import { VisibilityGate } from '../../packages/cluster/src/privacy/visibility-gate.ts'
 import { blocksToCar, cidOf, folderToCar, lines, multipart, type Ran, startPeer } from '../peers/index.ts'
 
 const peer = await startPeer()
@@ -30,6 +31,20 @@ async function getCar(name: string): Promise<{ roots: string[]; blocks: string[]
   const { roots, blocks } = await readCar(createReadStream(path))
   return { roots: roots.map(String), blocks: listCids(await Array.fromAsync(blocks)) }
 }
+
+describe('an upload with a name', () => {
+  it('survives a garbage collection just before its pin', async () => {
+    using logPin = vi.spyOn(VisibilityGate.prototype, 'logPin')
+    logPin.mockImplementationOnce(async function (this: VisibilityGate, ...write) {
+      await peer.admin.collectGarbage()
+      return await this.logPin(...write)
+    })
+
+    const { '': cid } = await peer.add('root', 'name=collected', { file: 'only its lease keeps it' })
+    expect(logPin).toHaveBeenCalledTimes(2)
+    expect(await peer.admin.has([cid])).toEqual([true])
+  })
+})
 
 describe('the parts of a split CAR file', () => {
   it('make no version of a placeholder', async () => {

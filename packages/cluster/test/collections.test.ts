@@ -186,6 +186,20 @@ describe.each<[string, () => Promise<unknown>]>([
   })
 })
 
+describe('a fetch that has filled the store', () => {
+  it('keeps its blocks only if its pin has had a complete copy', async () => {
+    const [repair, download] = [parent(leaf()), parent(leaf())]
+    await store(node.ipfs, repair, download)
+    stallQueues()
+    await pinInBurst(repair, { bytes: 1000 })
+    await pinInBurst(download)
+
+    const cids = [repair.cid, download.cid]
+    const wanted = await tracker.reconciled(signal)
+    expect(await wanted.find(cids, cids)).toEqual(['recursive', undefined])
+  })
+})
+
 describe('an upload that does not fit', () => {
   it('gets the space of a pin that was just removed, although the node knows of no garbage', async () => {
     const { garbage } = must(node.running)

@@ -76,6 +76,12 @@ describe('PrivateContent', () => {
     expect(await content.check([INNER])).toEqual(['private'])
   })
 
+  it('asks a member that has announced no upload, also without private pins', async () => {
+    const { rpc, content } = await start()
+    rpc.respond(HOLDER.peerId, PROVENANCE, ({ cids }) => cids.map(() => 'private'))
+    expect(await content.check([INNER])).toEqual(['private'])
+  })
+
   it('decides nothing while the state of this peer differs', async () => {
     const { consensus, content } = await start()
     expect(await content.check([INNER])).toEqual(['foreign'])
@@ -404,10 +410,13 @@ describe('PrivateContent.mayBePrivate', () => {
   /** Sends a stream of pins until the peer has begun three more renewals. Fails if one of the pins is not checked. */
   async function expectDoubt(content: PrivateContent, consensus: SoloConsensus): Promise<void> {
     const readsStatus = vi.spyOn(consensus, 'status')
+    // One renewal reads the status several times.
+    const seenCounts = new Set<number>()
     let wasSure = false
     await vi.waitFor(() => {
       wasSure ||= findSuspects(content) !== null
-      expect(wasSure || readsStatus.mock.calls.length > 3).toBe(true)
+      seenCounts.add(readsStatus.mock.calls.length)
+      expect(wasSure || seenCounts.size > 3).toBe(true)
     }, WAIT)
     expect(wasSure).toBe(false)
   }
@@ -448,7 +457,7 @@ describe('PrivateContent.mayBePrivate', () => {
   })
 
   it.each(['status:change', 'snapshot:install'] as const)('does not trust a list from before %s', async (event) => {
-    const { consensus, rpc, content } = await start()
+    const { consensus, rpc, content } = await startWithLists()
     rpc.respond(SELF.peerId, LIST_BLOCKS, () => {
       consensus.emit(event, { ...consensus.status(), revision: 0 })
       return { checksums: [], position: '', isComplete: true }

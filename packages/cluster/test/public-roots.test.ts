@@ -174,7 +174,7 @@ describe('PublicRoots', () => {
     for (const name of ['diary', 'film']) await consensus.put(pinOf(name))
     await using node = await start(undefined, consensus)
     for (let count = 0; count < 20; count++) await turn()
-    const early = [...node.roots.keys()]
+    const early = [...node.calls]
     await consensus.put(pinOf('diary', { visibility: 'private' }))
     caughtUp.resolve()
     expect(early).toEqual([])
@@ -282,6 +282,7 @@ describe('decideReads', () => {
     onTestFinished(() => worker.stop())
     await worker.start()
 
-    await expect.poll(() => foreign, WAIT).toEqual([cidOf('foreign').toString()])
+    await vi.waitUntil(() => foreign.length > 0, WAIT)
+    expect(foreign).toEqual([cidOf('foreign').toString()])
   })
 })

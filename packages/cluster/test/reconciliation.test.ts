@@ -158,6 +158,8 @@ describe('PinTracker: reconciliation', () => {
     node.damage(other.bytes)
     expect(await readable(ipfs, other)).toEqual([false])
     await watch.check()
+    // A status would ask the node, and find the damage by itself.
+    await expect.poll(() => tracker.damage, WAIT).toEqual({ damaged: 1, missing: 0 })
     await becomes({ copy: { state: 'damaged' } })
     await store(ipfs, other)
     await becomes({ status: 'pinned' })

@@ -41,7 +41,8 @@ describe('PinTracker: the lease of an upload', () => {
     expect(ends).toEqual([true])
   })
 
-  it('stays while an older pin of the same content is being removed', async () => {
+  // A second write moves the row of a new pin from memory into the table, which has the old copy.
+  it.each([1, 2])('stays while an older pin of the same content is being removed (writes: %i)', async (writes) => {
     await startTracker()
     await consensus.put(pin)
     await becomes(pin, 'pinned')
@@ -55,7 +56,7 @@ describe('PinTracker: the lease of an upload', () => {
     }
     await consensus.logUnpin(pin.cid)
     await begun.promise
-    await consensus.put(pin, { isUpload: true })
+    for (let count = 0; count < writes; count += 1) await consensus.put(pin, { isUpload: true })
     const ends = await endUpload().finally(allowed.resolve)
     await eventually(() => expect(ends).toHaveLength(1))
     expect(ends).toEqual([true])

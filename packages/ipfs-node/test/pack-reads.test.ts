@@ -3,12 +3,13 @@ import type { Block } from '@pinset/dag'
 import { FrameSocket, RangeReader } from '@pinset/ipfs-connector'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, constants, openSync } from 'node:fs'
+import { closeSync, constants, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { isWindows } from '../../../test/tools.ts'
+import { readPacks } from '../../ipfs-connector/src/built-in/pack-reads.ts'
 import { leaf, parent, readable, store, storeAndPin } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { read } from '../../ipfs-connector/test/reading.ts'
 import { bytesOf, collect, must } from '../../ipfs-connector/test/samples.ts'
@@ -144,6 +145,22 @@ describe.skipIf(isWindows)('a disk that hangs after the node has named a pack', 
     const sentBytes = countSentBytes()
     expect(await readable(node.ipfs, must(blocks[9]))).toEqual([true])
     expect(sentBytes()).toBe(0)
+  })
+
+  it('gets no second thread for another pack @long', async () => {
+    const directory = await nodes.directory()
+    const [hanging, sound] = [createPipe({ directory }), join(directory, 'sound')]
+    writeFileSync(sound, 'x')
+    const listeners = process.listenerCount('exit')
+    const askNode = vi.fn<() => AsyncIterable<Uint8Array>>(async function* () {})
+
+    const blocks = [hanging, sound].map((path) => ({ cid: leaf().cid, path, start: 0, length: 1 }))
+    await Promise.all(blocks.map((block) => collect(readPacks([block], askNode))))
+
+    const writer = openSync(hanging, constants.O_RDWR)
+    onTestFinished(() => closeSync(writer))
+    await until(() => process.listenerCount('exit') === listeners)
+    expect(askNode).toHaveBeenCalledTimes(2)
   })
 
   it('does not keep the process from ending @long', async () => {
