@@ -41,8 +41,14 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
 
   it('makes no pin while it is empty', async () => {
     const before = await listVersions()
-    expect(await importAll('--wait')).toMatchObject({ code: 0 })
+    expect(await importAll('--wait')).toMatchObject({ code: 0, stderr: expect.not.stringContaining('MFS') })
     expect(await listVersions()).toHaveLength(before.length)
+  })
+
+  it('is named by the import', async () => {
+    await putPhoto()
+    expect((await importAll('--dry-run', '--name', 'desk')).stderr).toContain('as the pin "desk"')
+    expect((await importAll('--wait')).stderr).toContain('MFS of this Kubo as the pin "mfs"; they are private')
   })
 
   it.each([[[]], [['--public']]])('becomes one private version for each change, with %j', async (flags) => {

@@ -88,7 +88,7 @@ async function importPins(context: Context, given: string | undefined, flags: Im
   await using backupPins = new ListFile('the pins of the backup', context)
   if (isBackup) await backupPins.download(listBackupPins(context, file))
   const list = isBackup ? backupPins : file
-  const brokenOff = source && (await list.download(source.list()))
+  const brokenOff = source && (await list.download(source.list((name) => noteMfs(context, flags.name ?? name))))
   if (brokenOff !== undefined && replace) throw brokenOff
 
   const options = {
@@ -118,6 +118,12 @@ function checkLocalSource({ io }: Context, path: string | undefined, { tokenFile
   if ((path ?? '-') === '-' && io.stdin.isTTY === true) {
     throw new CommandError('name the file with the list, or send the list to standard input')
   }
+}
+
+function noteMfs(context: Context, name: string): void {
+  context.note(
+    `an import takes the files in the MFS of this Kubo as the pin ${JSON.stringify(name)}; they are private, unless a public pin has them too`,
+  )
 }
 
 interface ListToSend {

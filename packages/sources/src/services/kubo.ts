@@ -5,13 +5,14 @@ import { type Server, StatusError } from './server.ts'
 
 /** The IPFS proxy of a peer with the built-in node has no MFS. */
 const NOT_IMPLEMENTED = 501
+const MFS_NAME = 'mfs'
 
 /**
  * Yields lines as from `ipfs pin ls`. Unless the MFS is empty, its root has a line with the type `mfs`.
  *
  * @throws {SourceError} when the pins break off. After all pins, when the MFS cannot be read.
  */
-export async function* listKubo(server: Server): AsyncGenerator<Uint8Array> {
+export async function* listKubo(server: Server, onMfs?: (name: string) => void): AsyncGenerator<Uint8Array> {
   const listPins = (type: string): AsyncIterable<Uint8Array> =>
     server.stream(`POST /api/v0/pin/ls?type=${type}&names=true&stream=true`)
 
@@ -19,7 +20,10 @@ export async function* listKubo(server: Server): AsyncGenerator<Uint8Array> {
   // and a direct pin publishes no file below the root.
   yield* listPins('recursive')
   const root = await findMfsRoot(server)
-  if (typeof root === 'string') yield Buffer.from(`${JSON.stringify({ Cid: root, Name: 'mfs', Type: 'mfs' })}\n`)
+  if (typeof root === 'string') {
+    onMfs?.(MFS_NAME)
+    yield Buffer.from(`${JSON.stringify({ Cid: root, Name: MFS_NAME, Type: 'mfs' })}\n`)
+  }
   yield* listPins('direct')
 
   if (root instanceof SourceError) throw root

@@ -17,9 +17,10 @@ export interface Source {
   /**
    * Reads the pins from their beginning, in a format of `readList`.
    *
+   * @param onMfs - gets the name of the pin for the MFS of a Kubo, if the list has such a pin.
    * @throws {SourceError} when the source refuses the request, or the list is incomplete. The readable pins come first.
    */
-  readonly list: () => AsyncIterable<Uint8Array>
+  readonly list: (onMfs?: (name: string) => void) => AsyncIterable<Uint8Array>
   /**
    * Only for a Pinset: a text that changes when the cluster is restored, recovered or replaced.
    *
@@ -144,7 +145,7 @@ async function openKubo(server: Server): Promise<Source | undefined> {
 
   return {
     title: `Kubo at ${server.name}`,
-    list: () => listKubo(server),
+    list: (onMfs) => listKubo(server, onMfs),
     // Without `offline`, Kubo would search for a missing block, and store it.
     getBlock: (cid) => server.bytes(`POST /api/v0/block/get?arg=${cidText(cid)}&offline=true`, MAX_BLOCK_BYTES),
   }
