@@ -112,12 +112,27 @@ describe('pinset get', () => {
       }
     })
 
-    expect((await get(root)).code).toBe(1)
+    expect(await get(root)).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/does not match its hash.*pinset verify --content/u),
+    })
     expect(fs.existsSync(join(target, 'order'))).toBe(false)
 
     endFault()
     expect((await get(root)).code).toBe(0)
     expect(String(read('order'))).toBe('pay 100 to Alice')
+  })
+
+  it('does not say "wrote" if it could save no file', async () => {
+    const only = bytesOf(500, 91)
+    const root = await stored(await folderOf({ only }))
+    damage(only)
+
+    expect(await get(root)).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining('not saved') })
+    expect(await get(await stored(await folderOf({})))).toMatchObject({
+      code: 0,
+      stdout: `wrote ${target}: 0 files, 0 B\n`,
+    })
   })
 
   it('saves every readable file, names the others, and completes the folder after a repair', async () => {

@@ -49,6 +49,12 @@ export interface BlockReaderInit {
   readonly unreadable: (cid: CID) => Error
   /** The error for a stream that ends too early or is malformed. */
   readonly broken: () => Error
+  /**
+   * The error for a block that arrives with a wrong hash.
+   *
+   * @default broken
+   */
+  readonly mismatched?: (cid: CID) => Error
 }
 
 /** Joins the reads of one turn of the event loop into requests, and checks the hashes. The caller limits its reads. */
@@ -91,7 +97,7 @@ function joinReads(init: BlockReaderInit): GetBlock {
 }
 
 async function receive(reads: readonly Read[], init: BlockReaderInit): Promise<void> {
-  const { request, isChecked = false, unreadable, broken } = init
+  const { request, isChecked = false, unreadable, broken, mismatched } = init
   await using reader = new FrameReader(request(reads.map(({ cid }) => cid.toV1())), broken)
   for (const { cid, isShared, resolve, reject } of reads) {
     const length = (await reader.bytes(LENGTH_BYTES)).readUint32BE()
@@ -101,7 +107,7 @@ async function receive(reads: readonly Read[], init: BlockReaderInit): Promise<v
     // The CID of a link is a view of its block.
     if (isShared === true || !isLeaf(cid, bytes)) share(bytes)
     if ((isChecked && length > 0) || isBlockOf(cid, bytes)) resolve(bytes)
-    else reject(length === 0 ? unreadable(cid) : broken())
+    else reject(length === 0 ? unreadable(cid) : (mismatched?.(cid) ?? broken()))
   }
 
   // After a complete response, the connection can be used again.

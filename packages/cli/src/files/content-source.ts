@@ -48,7 +48,12 @@ export function runningSource(client: PinsetClient, waitMs: number): ContentSour
         request: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, signal })),
         requestUnchecked: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, unchecked: true, signal })),
         unreadable: (cid) => new UnreadableError(`block ${cid.toString()} did not arrive`),
-        broken: () => new CommandError('the download broke off; run the command again'),
+        broken: () =>
+          new CommandError('the download broke off; run the command again. If this repeats, see the log of the peer'),
+        mismatched: (cid) =>
+          new CommandError(
+            `block ${cid.toString()} arrived damaged: it does not match its hash. Run \`pinset verify --content\`, and check any proxy in front of the peer. Or use another peer with --api`,
+          ),
       }),
     [Symbol.dispose]: () => done.abort(),
   }

@@ -130,7 +130,7 @@ async function download(
   target: string,
   flags: GetFlags & Pick<UnpackOptions, 'maxLosses' | 'onFailure'>,
 ): Promise<void> {
-  const { force: replace = false, limit: isLimited, maxLosses, onFailure } = flags
+  const { force: replace = false, limit: isLimited, maxLosses } = flags
   const { signal } = context
   const isCar = flags.format === 'car'
   const onProgress = transferReporter(context, 'getting')
@@ -139,6 +139,12 @@ async function download(
   const onInterrupt = (): void =>
     context.note(isCar ? `stopped; nothing was written to ${target}` : 'stopped; run the same command to continue')
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
+
+  let failures = 0
+  const onFailure: UnpackOptions['onFailure'] = (path, error) => {
+    failures += 1
+    flags.onFailure(path, error)
+  }
 
   const writeCar = async (): Promise<Unpacked> => {
     let bytes = 0
@@ -154,6 +160,7 @@ async function download(
     : await unpack(getBlock, cid, target, { replace, isLimited, maxLosses, signal, onProgress, onFailure })
   context.io.interrupt.removeEventListener('abort', onInterrupt)
   context.progress.remove()
+  if (failures > 0 && files === 0 && !context.json) return
 
   const before = present === 0 ? '' : `; ${present} ${present === 1 ? 'was' : 'were'} there already`
   const text = `wrote ${target}: ${files === 1 ? '1 file' : `${files} files`}, ${bytesText(bytes)}${before}`
