@@ -227,6 +227,16 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
     expect(await versionsOf('old menu')).toMatchObject([{ owner: 'alice', visibility: 'private' }])
   })
 
+  it('tells removed versions without a number apart', async () => {
+    const cids = [await add('draft', 'first draft'), await add('draft', 'second draft')]
+    await peer.must(['state', 'import', `${await peer.writeFiles({ list: cids.join('\n') })}/list`, '--name', 'moved'])
+    for (const { id } of await versionsOf('moved')) await peer.admin.rmRequest(id)
+
+    await open('root', '#removed')
+    for (const cid of cids) await button(`Bring back moved (${cid.slice(0, 6)}…${cid.slice(-6)})`).waitFor()
+    await checkLooks()
+  })
+
   it('shows how full each disk is, and why a machine does not advance', async () => {
     await peer.add('alice', 'name=kept', randomFiles(1, 1e6))
     await peer.add('root', 'no-pin=true', randomFiles(1, 1e6))

@@ -8,7 +8,7 @@ import { client, notices, session } from '../app.ts'
 import { DialogButton } from '../parts/dialog.tsx'
 import { Alert } from '../parts/elements.tsx'
 import { useReading } from '../parts/hooks.ts'
-import { versionText } from '../text.ts'
+import { shortId, versionText } from '../text.ts'
 import { BringBack } from './changes/bring-back.tsx'
 import { type Column, PageHeader, SearchField, Table, Time } from './controls.tsx'
 import { RowCheckbox, SelectionBar, useSelection } from './selection.tsx'
@@ -83,11 +83,17 @@ function RemovedTable({ rows }: { readonly rows: readonly Row[] }): JSX.Element 
   )
 }
 
+/** An imported version may have no fixed number. Then its CID tells it from the other versions. */
+function removedText(removed: RemovedRequest): string {
+  const { name, version, cid } = removed
+  return name !== '' && version === 0 ? `${versionText(removed)} (${shortId(cid.toString())})` : versionText(removed)
+}
+
 /** @param wanted - a part of a name or the beginning of a CID, in lower case. */
 async function readRows(wanted: string, signal: AbortSignal): Promise<readonly Row[]> {
   const rows: Row[] = []
   for await (const removed of client.removed({ signal })) {
-    const title = versionText(removed)
+    const title = removedText(removed)
     if (!title.toLowerCase().includes(wanted) && !removed.cid.toString().toLowerCase().startsWith(wanted)) continue
 
     rows.push({ ...removed, title, key: `${removed.owner}/${removed.id}` })
