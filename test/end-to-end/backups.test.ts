@@ -118,7 +118,7 @@ describe('backups', () => {
     for (const block of packedBlocks(join(first.directory, 'ipfs')).slice(0, 1)) rot(block)
 
     expect(await second.must('verify', '--content', 'film.bin')).toMatch(
-      /^peer-1: checked \d+ blocks, 1 damaged block came again from other peers\npeer-2: checked \d+ blocks, none is damaged\n$/u,
+      /^peer-1: checked \d+ blocks, 1 damaged or lost block came again from other peers\npeer-2: checked \d+ blocks, none is damaged\n$/u,
     )
     await second.kill()
     const { stdout } = await first.cli('verify', '--content')

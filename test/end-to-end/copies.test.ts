@@ -117,7 +117,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       const damaged = await metric(peer, 'pinset_damaged_blocks_total')
       flipBit(peer, file)
       expect(await peer.must('verify', file.cid)).toContain(
-        `${peer.name}: checked 4 blocks, 1 damaged block came again`,
+        `${peer.name}: checked 4 blocks, 1 damaged or lost block came again`,
       )
       expect(stores(peer, file)).toBe(true)
       await becomes(peer, file, 'complete')
@@ -126,7 +126,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
         'the metric counts the block',
         async () => (await metric(peer, 'pinset_damaged_blocks_total')) > damaged,
       )
-      expect(peer.log).toContain('Damaged blocks were repaired; check the disk')
+      expect(peer.log).toContain('Damaged or lost blocks were repaired; check the disk')
     })
 
     it('recover reads a copy that seems complete', async () => {
@@ -260,7 +260,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       if (file.leaves[2]?.equals(readFileSync(path))) rmSync(path)
     }
     expect(await cluster.peer(1).must('verify', file.cid)).toContain(
-      'peer-3: checked 4 blocks, 1 damaged block came again',
+      'peer-3: checked 4 blocks, 1 damaged or lost block came again',
     )
     expect(stores(cluster.peer(3), file)).toBe(true)
   })

@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, rm } from 'node:fs/promises'
+import { mkdir, rm, truncate } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -12,6 +12,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 
 import { dagCbor } from '../../packages/dag/src/codecs/ipld-codecs.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { packedBlocks } from '../pack-files.ts'
 import { blocksToCar, cidText, OTHER_PEER_IDS, startPeer, type TestPeer } from '../peers/index.ts'
 
 const warnings: string[] = []
@@ -67,6 +68,25 @@ describe('the word "damaged"', () => {
     const { stderr } = await peer.run(['cat', await cidText('absent'), '--block-timeout', '1s'])
     expect(stderr).toContain('did not arrive')
     expect(stderr).not.toContain('damaged')
+  })
+
+  it('is not the only word for a block that the disk has lost @long', async () => {
+    await using own = await startPeer()
+    await own.untilPinned((await own.add('root', 'name=photos', { cat: 'cat' }))[''])
+    for (const { file, start } of packedBlocks(join(own.directory, 'ipfs')).slice(-1)) await truncate(file, start)
+    expect((await own.run(['verify', '--content'])).stdout).toContain('1 damaged or lost block cannot be found')
+
+    for (const [command, text] of [
+      ['status photos', 'needs repair'],
+      ['peers ls', '1 to repair'],
+      ['cluster status', '1 copy to repair'],
+    ] as const) {
+      const show = async (): Promise<string> => {
+        const { stdout, stderr } = await own.run(command.split(' '), { isOutputTerminal: true })
+        return (stdout + stderr).replaceAll('damaged or lost', '')
+      }
+      await expect.poll(show, SOON).toSatisfy((shown: string) => shown.includes(text) && !shown.includes('damaged'))
+    }
   })
 
   it('is not used for a signature over JSON', async () => {

@@ -39,7 +39,7 @@ describe('verify', () => {
     expect(ran.code).toBe(2)
     expect(ran.stdout.split('\n').slice(0, 2)).toEqual([
       'p0: checked 1,200 blocks, none is damaged',
-      `p1: checked 1,200 blocks, 2 damaged blocks came again from other peers, 1 damaged block cannot be found: ${lost.toString()}`,
+      `p1: checked 1,200 blocks, 2 damaged or lost blocks came again from other peers, 1 damaged or lost block cannot be found: ${lost.toString()}`,
     ])
   })
 })

@@ -287,7 +287,8 @@ export const CONFIG = z.strictObject({
   }),
   scrub: group({
     every: setting(durationOrOff('1s'), {
-      about: 'Read all content this often, compare it with its hashes, and get damaged blocks from other peers.',
+      about:
+        'Read all content this often, compare it with its hashes, and get damaged or lost blocks from other peers.',
       default: '30d',
       example: '7d',
     }),

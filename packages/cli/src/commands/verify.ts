@@ -10,9 +10,9 @@ import { OWNER_OPTION } from '../options/arguments.ts'
 import { resultsText, visible } from '../output/format.ts'
 
 export const VERIFY: Command = {
-  summary: 'Check that all peers have the same pins, and that no content is damaged',
+  summary: 'Check that all peers have the same pins, and that no content is damaged or lost',
   description:
-    'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged parts from the other peers. That may take hours.',
+    'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged or lost parts from the other peers. That may take hours.',
   arguments: { '[pins...]': 'NAME, NAME@VERSION or CID; check only their content' },
   options: { '--content': 'check the content, too', ...OWNER_OPTION },
   examples: ['pinset verify', 'pinset verify --content photos'],
@@ -55,7 +55,7 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
 
   if (peers.some(({ lost }) => lost.length > 0)) {
     throw refusal(
-      'some content is damaged and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins',
+      'some content is damaged or lost, and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins',
     )
   }
   if (peers.some(({ missing }) => missing > 0)) {
@@ -69,8 +69,8 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
 function contentText({ blocks, repaired, lost, missing }: PeerVerification): string {
   const problems = [
     missing > 0 && `its IPFS node has lost ${countText(missing, 'pin')}`,
-    repaired > 0 && `${countText(repaired, 'damaged block')} came again from other peers`,
-    lost.length > 0 && `${countText(lost.length, 'damaged block')} cannot be found: ${lost.join(', ')}`,
+    repaired > 0 && `${countText(repaired, 'damaged or lost block')} came again from other peers`,
+    lost.length > 0 && `${countText(lost.length, 'damaged or lost block')} cannot be found: ${lost.join(', ')}`,
   ]
   return `checked ${countText(blocks, 'block')}, ${problems.filter(Boolean).join(', ') || 'none is damaged'}`
 }

@@ -264,7 +264,7 @@ export function pinCountsText(counts: PinCounts): string {
     [pinning, `fetching${soFar}`],
     [queued, 'waiting'],
     [failed - damaged - missing, 'failed'],
-    [damaged, 'damaged'],
+    [damaged, 'to repair'],
     [missing, 'missing'],
     [unpinning + leaving + stuck, 'to be removed'],
   ]

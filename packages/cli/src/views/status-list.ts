@@ -147,7 +147,8 @@ function copyText(peer: PinInfo): string {
 }
 
 function stateText({ status, copy }: PinInfo): string {
-  if (copy?.state === 'damaged' || copy?.state === 'missing') return copy.state
+  if (copy?.state === 'damaged') return 'needs repair'
+  if (copy?.state === 'missing') return 'missing'
   if (status === 'cluster_error') return 'does not answer'
   return FAILED_STATUSES.includes(status) ? 'failed' : status.replaceAll('_', ' ')
 }

@@ -105,7 +105,10 @@ function describeError(
   attempt: Attempt | undefined,
   { silentMs, disconnection }: StatusContext,
 ): { readonly error: string; readonly errorCode?: PinErrorCode } {
-  if (queue === 'hand-over' && damage !== 'none') return { error: `the copy is ${damage}; check the disk of this peer` }
+  if (queue === 'hand-over' && damage !== 'none') {
+    const problem = damage === 'damaged' ? 'has damaged or lost blocks' : 'is missing'
+    return { error: `the copy ${problem}; check the disk of this peer` }
+  }
 
   let { error, errorCode } = row
   if (attempt !== undefined && attempt.progress === undefined) {

@@ -135,9 +135,14 @@ export class Verifier {
       if (this.#passed.size > MAX_CHECKS) this.#passed.delete(this.#passed.keys().next().value as string)
     }
 
-    if (repaired > 0) logger.warn('Damaged blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
+    if (repaired > 0) {
+      logger.warn('Damaged or lost blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
+    }
     if (lost.length > 0) {
-      logger.error('No peer has sent the damaged blocks of a pin', { cid: pin.cid.toString(), lost: lost.length })
+      logger.error('No peer has sent the damaged or lost blocks of a pin', {
+        cid: pin.cid.toString(),
+        lost: lost.length,
+      })
     }
     await this.#record(pin, copy)
     return result

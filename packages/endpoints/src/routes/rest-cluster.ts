@@ -177,7 +177,7 @@ export const HEALTH = {
   }),
   alerts: get('/health/alerts', {
     summary:
-      'When other peers stopped answering, could not exchange content, or had a broken IPFS node or damaged copies',
+      'When other peers stopped answering, could not exchange content, or had a broken IPFS node or copies to repair',
     scope: 'list',
     response: json(format(z.array(ALERT.schema))),
   }),

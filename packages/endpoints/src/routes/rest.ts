@@ -308,7 +308,7 @@ export const CONTENT = {
     response: lines(GARBAGE),
   }),
   verifyContent: post('/ipfs/verify', {
-    summary: 'Compare the content on all disks with its hashes, and fetch damaged blocks from other peers',
+    summary: 'Compare the content on all disks with its hashes, and fetch damaged or lost blocks from other peers',
     scope: 'admin',
     deadline: 'none',
     query: { cids: about('Only these pins', values(CID_TEXT, 100)) },

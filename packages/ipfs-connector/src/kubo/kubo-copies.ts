@@ -90,7 +90,7 @@ export class KuboCopies {
     if (wasPinned && verified !== undefined && !this.#damaged.has(cid.toString())) return verified
 
     const { copy, lost } = await this.#verify(pin, { sinceMs: 0, repairTimeoutMs: REPAIR_MS, signal, onProgress })
-    if (copy === undefined) throw new IpfsError(`No other IPFS node has sent the damaged block ${String(lost[0])}.`)
+    if (copy === undefined) throw new IpfsError(`No other IPFS node has sent block ${String(lost[0])}.`)
     return copy
   }
 

@@ -219,7 +219,11 @@ export class BlockStore {
     this.damagedBlocks += 1
     const count = this.damagedBlocks
     if (Number.isInteger(Math.log2(count))) {
-      this.#logger.error('A block is damaged; check the disk', { cid: cid.toString(), file: `${pack}.car`, count })
+      this.#logger.error('A block is damaged or lost; check the disk', {
+        cid: cid.toString(),
+        file: `${pack}.car`,
+        count,
+      })
     }
   }
 }

@@ -118,7 +118,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     ({ pins }) => pins && LOCAL_STATUSES.map((status) => [{ status }, pins.here.byStatus[status] ?? 0]),
   ],
   pinset_copies: [
-    'Number of copies that this peer has to keep, by their state. The peer repairs damaged and missing copies from other peers.',
+    'Number of copies that this peer has to keep, by their state. "damaged" covers wrong hashes and lost blocks. The peer repairs damaged and missing copies from other peers.',
     ({ pins }) => pins && Object.entries(countByState(pins.here)).map(([state, count]) => [{ state }, count]),
   ],
   pinset_oldest_check_time_seconds: [
