@@ -234,6 +234,7 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
 
     await open('root', '#removed')
     for (const cid of cids) await button(`Bring back moved (${cid.slice(0, 6)}…${cid.slice(-6)})`).waitFor()
+    expect(await page.getByRole('button', { name: /^Bring back moved /u }).count()).toBe(cids.length)
     await checkLooks()
   })
 
