@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
-import type { Browser, Locator, Page } from 'playwright-core'
+import type { Browser, Locator, Page, Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
@@ -154,8 +154,12 @@ describe.skipIf(!hasBrowser)('signing in on the machine of a peer', () => {
     await page.getByRole('button', { name: /^Remove/u }).click()
     await link('letter').waitFor()
 
+    // As on a slow network, the removal reaches the peer only after the sign-out.
+    const removal = Promise.withResolvers<Route>()
+    await page.route('**/requests/*', (route) => removal.resolve(route))
     await button('Sign out local').click()
     await page.getByLabel('Token').waitFor()
+    await (await removal.promise).continue()
     expect(await page.content()).not.toMatch(/letter|draft|Connected to/u)
     await expect.poll(() => peer.must('ls'), { timeout: 20_000 }).not.toContain('draft')
 

@@ -150,18 +150,15 @@ class Session {
     }
   }
 
+  /** Sends the credentials too. The sign-out aborts the request, unless it has `keepalive`. */
   async fetch(input: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {
     const sentToken = this.token.value
-    // A pin is also removed when the person signs out or closes the page at once. A removal with a signal ends
-    // with its dialog instead.
-    const keepalive = init.method === 'DELETE' && !init.signal
-    const signals = [init.signal ?? [], keepalive ? [] : this.#requests.signal].flat()
+    const signals = [init.signal ?? [], init.keepalive === true ? [] : this.#requests.signal].flat()
     const response = await fetch(input, {
       ...init,
       headers: { ...(init.headers as Record<string, string>), ...this.authorization() },
       // Otherwise, some browsers open a login window of their own.
       credentials: 'omit',
-      keepalive,
       signal: AbortSignal.any(signals),
     })
 
@@ -195,4 +192,9 @@ export const session: Part<Session> = new Session()
 export const client = createClient({
   url: new URL('.', location.href).href,
   fetch: (url, init) => session.fetch(url, init),
+})
+/** Its requests go on when the person signs out or closes the page. */
+export const keepaliveClient = createClient({
+  url: client.url,
+  fetch: (url, init) => session.fetch(url, { ...init, keepalive: true }),
 })

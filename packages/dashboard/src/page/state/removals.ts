@@ -7,7 +7,7 @@ import type { ClusterEvent } from '@pinset/interface'
 import { signal } from '@preact/signals'
 
 import { notices } from '../notices.ts'
-import { client } from '../session.ts'
+import { keepaliveClient } from '../session.ts'
 import { reasonOf } from '../text.ts'
 
 interface Removal {
@@ -69,7 +69,7 @@ export class Removals {
         await Promise.resolve()
         throw new Error('its pin has changed in the meantime; remove it again if you do not need it')
       }
-      removal.revision = (await client.rmRequest(id)).revision
+      removal.revision = (await keepaliveClient.rmRequest(id)).revision
     } catch (error) {
       // After a sign-out, the next person must not see the title.
       if (!this.has(id)) return
