@@ -11,7 +11,7 @@ import { STRANGER } from './stranger.ts'
 import { clock, type World } from './world.ts'
 
 /** The longest pause before a new version of the public list. */
-const LIST_PAUSE_MS = 120_000
+export const LIST_PAUSE_MS = 120_000
 
 interface FollowLine {
   readonly name: string

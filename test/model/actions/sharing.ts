@@ -4,12 +4,12 @@ import { generateKeyPairSync } from 'node:crypto'
 
 import { json, type RawResponse } from '../../peers/index.ts'
 import { BYTES, cidOf } from '../contents.ts'
-import { checkFollower, checkStranger, sendFollow } from '../follower-checks.ts'
+import { checkFollower, checkStranger, LIST_PAUSE_MS, sendFollow } from '../follower-checks.ts'
 import { DAY_MS, ownerOf } from '../model.ts'
 import { RealCluster } from '../real-cluster.ts'
 import { nameOf } from '../steps.ts'
 import { startStranger, STRANGER } from '../stranger.ts'
-import { DOMAIN, type World } from '../world.ts'
+import { clock, DOMAIN, type World } from '../world.ts'
 import type { Action } from './action.ts'
 
 /** The keys stay the same, so a follow goes on after `unpublish` and `publish`. */
@@ -111,6 +111,7 @@ export const follow: Action = (world, { role, maxPins }) => {
     mustRefuse: { 'the source is on hold': model.isOnHold },
     mayRefuse: { 'the name may have no record, or no content': !isDue },
     async send() {
+      if (role === 'volunteer') clock.hurry(LIST_PAUSE_MS)
       if (isDue && role !== 'box') await world.eventually(() => checkSigned(world, role))
 
       world.friend ??= await RealCluster.start(1)
@@ -153,10 +154,13 @@ export const denyAtFriend: Action = ({ friend, follower }, { content }) =>
   }
 
 async function checkSigned({ home, model }: World, role: 'mirror' | 'volunteer'): Promise<void> {
-  const all = await home.read<{ is_list: boolean; value: string }>('root', 'GET /publications')
-  const value = all.find((each) => each.is_list === (role === 'volunteer'))?.value
+  const all = await home.read<{ is_list: boolean; value: string; problem: string }>('root', 'GET /publications')
+  const { value, problem } = all.find((each) => each.is_list === (role === 'volunteer')) ?? {}
   const content = role === 'mirror' ? model.promisedAt('ipns') : undefined
-  assert(value?.startsWith(`/ipfs/${content ? cidOf(content) : ''}`), `a name is not signed: that of the ${role}`)
+  assert(
+    value?.startsWith(`/ipfs/${content ? cidOf(content) : ''}`),
+    `a name is not signed: that of the ${role}; ${problem || 'no problem is reported'}`,
+  )
 }
 
 function notePublication({ ipnsNames, model }: World, key: 'ipns' | 'list', response: RawResponse | void): void {
