@@ -118,9 +118,17 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-removes-foreign-pins',
     file: `${node}/calls/pin-calls.ts`,
+    find: ': pin.owner === owner) pins.remove(cid)',
+    replace: ': true) pins.remove(cid)',
+    harm: 'A data directory that joins another cluster loses the content of its old one.',
+    test: { file: builtIn, name: 'pins of another cluster' },
+  },
+  {
+    id: 'content-reconcile-counts-foreign-pins',
+    file: `${node}/calls/pin-calls.ts`,
     find: 'pin?.owner === owner ? pin : undefined',
     replace: 'pin',
-    harm: 'A data directory that joins another cluster loses the content of its old one.',
+    harm: 'A peer takes the pin of its old cluster for its own, and can never remove it.',
     test: { file: builtIn, name: 'pins of another cluster' },
   },
   {

@@ -103,6 +103,7 @@ export function describeKeeping(kind: NodeKind): void {
       const { cid } = await storeAndPin(ipfs, block)
       const neighbour = await node.connect({ clusterId: () => 'fedcba98' })
       expect((await collect(neighbour.ownPins())).flat()).toEqual([])
+      expect(await neighbour.findPins([cid])).not.toMatchObject([{ isOwn: true }])
       await neighbour.unpin([cid])
       await neighbour.collectGarbage()
       expect(await ipfs.findPins([cid])).toMatchObject([{ mode: 'recursive', isOwn: true }])
