@@ -163,3 +163,14 @@ describe('messages', () => {
     expect(stderr).not.toContain('vote')
   })
 })
+
+describe('a wait for a pin', () => {
+  it('ends when somebody removes the pin', async () => {
+    const cid = await cidText('removed during the wait')
+    const waiting = peer.run(['pin', 'add', cid, '--wait', '--wait-timeout', '20s'])
+    await expect.poll(() => peer.must(['pin', 'ls']), SOON).toContain(cid)
+    await peer.admin.unpin(cid)
+
+    expect(await waiting).toMatchObject({ code: 1, stderr: expect.stringContaining(`${cid} was removed`) })
+  })
+})

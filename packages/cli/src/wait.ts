@@ -5,7 +5,7 @@
  * shows the error and waits on, because that peer tries again.
  */
 import type { AddedRoot } from '@pinset/client'
-import { type GlobalPinInfo, type PeerInfo, type Pin } from '@pinset/interface'
+import { type GlobalPinInfo, NotFoundError, type PeerInfo, type Pin } from '@pinset/interface'
 import {
   countCopies,
   countNodes,
@@ -77,7 +77,8 @@ const MOST_MISSING = 5
  * Polls the status of a pin until enough peers have reached the target, and shows the progress.
  *
  * @returns the final status, and a sentence about it.
- * @throws {CommandError} with exit code 62 when `timeoutMs` is over, or when only full peers lack the pin.
+ * @throws {CommandError} with exit code 62 when `timeoutMs` is over, or when only full peers lack the pin. With exit
+ *   code 1 when the target is `pinned`, but the pin was removed.
  */
 export async function waitForStatus(
   context: Context,
@@ -111,6 +112,12 @@ export async function waitForStatus(
       progress = progressOf(info, options)
       if (progress.done >= progress.wanted) return { info, summary: `${label}: ${progress.text}` }
 
+      if (options.target === 'pinned' && (await wasRemoved(context, info, signal))) {
+        throw new CommandError(
+          `${label} was removed from the pinset during the wait; keep your own files, and add or pin it again if you need it`,
+        )
+      }
+
       if (retries && info.peers.some(({ status, error }) => status !== 'cluster_error' && error !== '')) {
         retries = false
         await retryFailed(context, info, signal)
@@ -139,6 +146,19 @@ export async function waitForStatus(
     throw context.signal.reason as Error
   } finally {
     context.progress.remove()
+  }
+}
+
+/** Peers that are behind also report `unpinned`, so the leader must confirm the removal. */
+async function wasRemoved({ client }: Context, { cid, peers }: GlobalPinInfo, signal: AbortSignal): Promise<boolean> {
+  const responding = peers.filter(({ status }) => status !== 'cluster_error')
+  if (responding.length === 0 || responding.some(({ status }) => status !== 'unpinned')) return false
+
+  try {
+    await client.get(cid, { consistency: 'linearizable', signal })
+    return false
+  } catch (error) {
+    return error instanceof NotFoundError
   }
 }
 
