@@ -36,7 +36,7 @@ export const differentStateMutants: readonly Mutant[] = [
     id: 'c-states-differing-learner-is-promoted',
     ...promoteUncompared,
     harm: 'Peers with a wrong state can become the majority.',
-    test: { file, name: 'gets no vote' },
+    test: { file, name: 'only after the repair' },
   },
   {
     id: 'c-states-no-checkpoints-by-time',
@@ -84,7 +84,7 @@ export const differentStateMutants: readonly Mutant[] = [
     find: 'if (this.#components.consensus.isDiverged()) throw notUpToDate()',
     replace: '',
     harm: 'The gateway serves content that the other voters have denied.',
-    test: { file: 'test/end-to-end/different-states.test.ts', name: 'two voters' },
+    test: { file: 'packages/cluster/test/public-content.test.ts', name: 'differs' },
   },
   {
     id: 'c-states-node-publishes',

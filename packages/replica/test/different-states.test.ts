@@ -74,6 +74,19 @@ describe('a new member', { timeout: 60_000 }, () => {
   })
 })
 
+describe('a learner that has not noticed its difference yet @long', { timeout: 60_000 }, () => {
+  it('gets its vote only after the repair', async () => {
+    const a = await TestReplica.found()
+    const b = await addVoter(a, 'b', faulty)
+    await a.replica.changeMember(b.peerId, { vote: 'off' })
+    await a.replica.propose({ key: 'x', value: 'right' })
+
+    await a.replica.changeMember(b.peerId, { vote: 'auto' })
+    await expect.poll(() => recordOf(b, a)?.suffrage, POLL).toBe('voter')
+    expect(await read(b)).toBe('right')
+  })
+})
+
 describe('a voter that differs from the majority @long', { timeout: 60_000 }, () => {
   it('hands over the leadership, gets a snapshot, and stays a voter', async () => {
     const a = await TestReplica.found(faulty)
