@@ -26,6 +26,13 @@ export const backupMutants: readonly Mutant[] = [
     file: 'packages/sharing/src/ipns/publisher.ts',
     find: 'BigInt(this.#findEpoch())',
     replace: '0n',
+    and: [
+      {
+        file: 'packages/sharing/src/ipns/publication-table.ts',
+        find: 'present?.epoch === change.epoch ? present : UNSIGNED',
+        replace: 'present ?? UNSIGNED',
+      },
+    ],
     harm: 'A restored cluster serves a lower sequence number than its followers have seen.',
     test: allLost,
   },
