@@ -7,6 +7,8 @@
  * 2. After a scrub, each peer that reports `pinned` has all files. For a sharded pin, each block has the reported number
  *    of copies.
  * 3. The cluster repairs every pin to two good copies.
+ *
+ * Within a round, `add` must leave two copies. An old version may go only when the new one has two copies without rot.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,6 +16,7 @@ import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { must } from '../../../packages/ipfs-connector/test/samples.ts'
+import type { PackedBlock } from '../../pack-files.ts'
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
 import { damage, killDuring, nodeDirectory, PoolCluster, SETTINGS } from './content-faults.ts'
@@ -87,6 +90,8 @@ class Campaign {
   /** By name. */
   readonly #folders = new Map<string, Folder>()
   #added = 0
+  /** The blocks that have rotted in this round, with their bytes from before. */
+  #beforeRot: PackedBlock[] = []
 
   constructor(cluster: TestCluster, print: (line: string) => void) {
     this.#cluster = cluster
@@ -127,7 +132,8 @@ class Campaign {
     )
 
     const isLimit = round.fault === 'reach the storage limit'
-    await damage(round, isLimit ? [target] : holders)
+    this.#beforeRot = []
+    await damage(round, isLimit ? [target] : holders, (block) => this.#beforeRot.push(block))
     if (operation === 'replace') await this.#remove(source, folder)
     await this.#collect()
     let isDone = false
@@ -150,7 +156,22 @@ class Campaign {
       this.#print(`  repeating, after: ${String(error).trim()}`)
       await repeat(operation, () => operate(source))
     }
+    if (operation === 'add a version') await this.#checkRelease(folder)
     await this.#collect()
+  }
+
+  /** No scrub has run since the fault. So the release itself has to find the rot in shared blocks. */
+  async #checkRelease({ name, cid }: Folder): Promise<void> {
+    const successor = must(this.#folders.get(name))
+    const isReleased = async (): Promise<boolean> => {
+      const pins = await this.#cluster.peer(1).pins()
+      return pins.has(successor.cid) && !pins.has(cid)
+    }
+    await until(`the release of the old ${name}`, isReleased, STEP)
+
+    if (!this.#hasCopies(successor, FACTOR)) {
+      throw new Violation(`the old version of ${name} is gone, but the new one has too few good copies`)
+    }
   }
 
   /** @returns a function that may run again after a failure. */
@@ -213,8 +234,12 @@ class Campaign {
       const cid = (await peer.must('add', '--quieter', ...flags, path)).trim()
       const folder = { name, files, cid, poolBytes, isSharded: poolBytes === POOL.shardedBytes }
       this.#folders.set(name, folder)
-      // `add` promises two copies on disk.
-      if (!this.#hasCopies(folder, FACTOR)) throw new Violation(`add has succeeded with too few good copies of ${name}`)
+
+      // `add` promises two copies on disk. It does not read the blocks of the old version again.
+      // The judge cannot tell here whether a peer knows of its rot. It checks known damage after the scrub.
+      if (!this.#hasCopies(folder, FACTOR, old.cid === undefined ? [] : this.#beforeRot)) {
+        throw new Violation(`add has succeeded with too few good copies of ${name}`)
+      }
     }
   }
 
@@ -301,16 +326,21 @@ class Campaign {
   }
 
   /** Outside of a pool, each copy must be whole on one peer. */
-  #hasCopies(folder: Folder, copies: number): boolean {
+  #hasCopies(folder: Folder, copies: number, beforeRot: readonly PackedBlock[] = []): boolean {
     const { peers } = this.#cluster
-    if (folder.poolBytes !== undefined) return this.#missing(folder, peers, copies).length === 0
-    return peers.filter((peer) => this.#missing(folder, [peer]).length === 0).length >= copies
+    if (folder.poolBytes !== undefined) return this.#missing(folder, peers, copies, beforeRot).length === 0
+    return peers.filter((peer) => this.#missing(folder, [peer], 1, beforeRot).length === 0).length >= copies
   }
 
-  #missing({ cid, files }: Folder, peers: readonly TestPeer[], copies = 1): string[] {
+  #missing(
+    { cid, files }: Folder,
+    peers: readonly TestPeer[],
+    copies = 1,
+    beforeRot: readonly PackedBlock[] = [],
+  ): string[] {
     let missing = [...files.keys()]
     for (let reads = 0; reads < READS && missing.length > 0; reads += 1) {
-      const now = new Set(new StoredFiles(peers.map(nodeDirectory), copies).missing(cid, files))
+      const now = new Set(new StoredFiles(peers.map(nodeDirectory), copies, beforeRot).missing(cid, files))
       missing = missing.filter((path) => now.has(path))
     }
     return missing
