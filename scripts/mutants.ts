@@ -146,17 +146,14 @@ try {
 async function main(): Promise<number> {
   const began = performance.now()
   for (let worker = 0; worker < workers; worker++) copies.push(await WorkingCopy.make(root))
-  if (!values['skip-check']) {
-    console.log('first a test run without a mutant, which takes some minutes; --skip-check skips it')
-    const needed = new Map(chosen.flatMap(catchersFor).map((catcher) => [catcher.name, catcher]))
-    await selfCheck(copies, [...needed.values()], options, (line) => console.log(line))
-    console.log(`all tests pass without a mutant: ${seconds(began)} s\n`)
-  }
+  const failing = values['skip-check'] ? new Set<string>() : await findFailingCatchers(began)
+
   const rows: Row[] = []
   const queue = [...chosen]
   const work = async (copy: WorkingCopy): Promise<void> => {
     for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
-      const row = await judge(copy, mutant)
+      const broken = catchersFor(mutant).find(({ name }) => failing.has(name))
+      const row = broken === undefined ? await judge(copy, mutant) : brokenRow(mutant, broken)
       rows.push(row)
       console.log(`${String(rows.length).padStart(3)}/${chosen.length}  ${rowText(row)}`)
     }
@@ -171,6 +168,20 @@ async function main(): Promise<number> {
   const failed = ends.find((end) => end.status === 'rejected')
   if (failed !== undefined) throw failed.reason
   return exitCode
+}
+
+async function findFailingCatchers(began: number): Promise<ReadonlySet<string>> {
+  console.log('first a test run without a mutant, which takes some minutes; --skip-check skips it')
+  const needed = new Map(chosen.flatMap(catchersFor).map((catcher) => [catcher.name, catcher]))
+  const failing = await selfCheck(copies, [...needed.values()], options, (line) => console.log(line))
+  console.log(`${needed.size - failing.size} of ${needed.size} tests pass without a mutant: ${seconds(began)} s\n`)
+  return failing
+}
+
+/** A test that always fails would seem to catch every mutant. */
+function brokenRow(mutant: Mutant, { name }: Catcher): Row {
+  const verdict: Verdict = { kind: 'broken', what: 'it fails without a mutant' }
+  return { mutant, verdicts: [{ catcher: name, verdict, counts: true }], seconds: 0 }
 }
 
 async function judge(copy: WorkingCopy, mutant: Mutant): Promise<Row> {

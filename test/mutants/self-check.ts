@@ -10,31 +10,39 @@ const POISON = 'this source runs'
 /** These seeds run before the first mutant. */
 const FIRST_SEEDS = 10
 
-/** @throws {Error} a test does not work. */
+/**
+ * @returns the names of the catchers that fail without a mutant.
+ * @throws {Error} when a catcher does not run the sources of the copy.
+ */
 export async function selfCheck(
   copies: readonly WorkingCopy[],
   catchers: readonly Catcher[],
   options: CatcherOptions,
   say: (line: string) => void,
-): Promise<void> {
+): Promise<ReadonlySet<string>> {
   for (const copy of copies) {
     for (const catcher of catchers) {
       for (const name of catcher.packages) await mustNotice(copy, catcher, name, options)
     }
   }
+
+  const failing = new Set<string>()
   const queue = catchers.toReversed()
   const work = async (copy: WorkingCopy): Promise<void> => {
     for (let catcher = queue.shift(); catcher !== undefined; catcher = queue.shift()) {
       const began = performance.now()
       const verdict = await catcher.run(copy.directory, { ...options, seeds: { first: 1, last: FIRST_SEEDS } })
       const seconds = ((performance.now() - began) / 1000).toFixed(1)
-      if (verdict.kind !== 'missed') {
-        throw new Error(`${catcher.name} fails without a mutant: ${JSON.stringify(verdict)}`)
+      if (verdict.kind === 'missed') {
+        say(`${catcher.name}: green without a mutant, ${seconds} s`)
+      } else {
+        failing.add(catcher.name)
+        say(`${catcher.name}: FAILS without a mutant: ${verdict.what}`)
       }
-      say(`${catcher.name}: green without a mutant, ${seconds} s`)
     }
   }
   await Promise.all(copies.map(work))
+  return failing
 }
 
 /** Seeds that pass without a mutant. */
