@@ -13,7 +13,7 @@ export type Verdict =
   | { readonly kind: 'missed' }
   /** The test did not end in time. */
   | { readonly kind: 'hang'; readonly what: string }
-  /** The code with the mutant does not run. */
+  /** The code with the mutant does not run, or the test fails without the mutant. */
   | { readonly kind: 'broken'; readonly what: string }
 
 export interface CatcherOptions {

@@ -37,7 +37,7 @@ export async function selfCheck(
         say(`${catcher.name}: green without a mutant, ${seconds} s`)
       } else {
         failing.add(catcher.name)
-        say(`${catcher.name}: FAILS without a mutant: ${verdict.what}`)
+        say(`${catcher.name}: FAILS without a mutant: ${JSON.stringify(verdict)}`)
       }
     }
   }

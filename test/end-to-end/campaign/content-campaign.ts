@@ -236,7 +236,7 @@ class Campaign {
       this.#folders.set(name, folder)
 
       // `add` promises two copies on disk. It does not read the blocks of the old version again.
-      // The judge cannot tell here whether a peer knows of its rot. It checks known damage after the scrub.
+      // The judge cannot tell whether a peer has noticed its rot, so this also accepts known damage.
       if (!this.#hasCopies(folder, FACTOR, old.cid === undefined ? [] : this.#beforeRot)) {
         throw new Violation(`add has succeeded with too few good copies of ${name}`)
       }
