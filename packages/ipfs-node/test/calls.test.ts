@@ -266,6 +266,26 @@ describe('blocks', () => {
     await until(async () => (await node.collectGarbage(), storedBlocks(node) === 0))
   })
 
+  it('are not reported as stored after the peer has allowed their deletion', async () => {
+    const [node, block] = [await nodes.start(), leaf()]
+    await store(node.ipfs, block)
+    const socket = new FrameSocket((onread) => connect({ path: node.api, onread }))
+    onTestFinished(() => socket.close(null))
+    const receive = async (id: number): Promise<unknown> => {
+      const message = await socket.next()
+      return !Buffer.isBuffer(message) && message.id === id && message.kind !== 'progress' ? message : await receive(id)
+    }
+
+    socket.send({ kind: 'call', id: 1, name: 'collectGarbage', request: {} })
+    expect(await receive(1)).toMatchObject({ kind: 'find-wanted' })
+
+    // A busy node gets both messages with one read.
+    socket.send({ kind: 'wanted', id: 1, modes: [] })
+    socket.send({ kind: 'call', id: 2, name: 'has', request: { cids: [block.cid] } })
+    expect(await receive(2)).toMatchObject({ result: [false] })
+    expect(storedBlocks(node)).toBe(0)
+  })
+
   it('end many leases with one call', async () => {
     const node = await nodes.start()
     const leases: Lease[] = []

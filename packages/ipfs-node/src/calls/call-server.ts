@@ -14,6 +14,7 @@ import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { chmod, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
 export interface Call {
@@ -105,7 +106,7 @@ class Connection {
         const frame = await socket.next()
         if (Buffer.isBuffer(frame)) throw malformedFrame('it is data without an upload')
         if (frame.kind === 'cancel') this.#running.get(frame.id)?.abort(CANCELLED)
-        else if (frame.kind === 'wanted') this.#onWanted.get(frame.id)?.(frame.modes)
+        else if (frame.kind === 'wanted') await this.#resumeCollection(frame.id, frame.modes)
         else if (frame.kind !== 'call') throw malformedFrame('it is no call')
         else if (frame.name !== 'importBlocks') void this.#run(frame)
         // An upload reads the socket by itself. After its failure, the socket may still have the rest of its data.
@@ -119,6 +120,15 @@ class Connection {
     }
 
     await socket.discard().catch(() => {})
+  }
+
+  /**
+   * Passes the response to the collection, and waits for the next turn of the event loop. The collection deletes the
+   * unwanted blocks before that turn. So the next call cannot report them as stored.
+   */
+  async #resumeCollection(id: number, modes: readonly (PinMode | undefined)[]): Promise<void> {
+    this.#onWanted.get(id)?.(modes)
+    await setImmediate()
   }
 
   /**
