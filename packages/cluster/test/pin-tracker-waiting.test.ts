@@ -66,6 +66,23 @@ describe('PinTracker', () => {
       await eventually(() => expect(ipfs.calls.length).toBeGreaterThan(5))
     })
 
+    it('frees the slot of a long search whose data has come late and has stopped, if another pin waits', async () => {
+      ipfs.immediate = false
+      ipfs.isAlone = true
+      const fetch = vi.spyOn(ipfs, 'fetch')
+      await startTracker({ concurrency: 1, firstSliceMs: 10, retryDelayMs: 1 })
+      await eventually(() => expect(tracker.isBehind).toBe(false))
+      await consensus.put(pinOf('damaged'))
+      await eventually(() => expect(ipfs.fetching.size).toBe(1))
+      const waiting = pinOf('waiting')
+      await consensus.put(waiting)
+      await becomes(waiting, 'pin_queued')
+
+      fetch.mock.calls[0]?.[1]?.onProgress?.({ blocks: 1, bytes: 10 })
+
+      await becomes(waiting, 'pinning')
+    })
+
     it('fetches no more pins at the same time than configured', async () => {
       ipfs.immediate = false
       await startTracker({ concurrency: 3 })

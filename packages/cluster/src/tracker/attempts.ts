@@ -166,9 +166,9 @@ export class Attempts {
    * From this time on, the attempt gives way to a waiting row. A long turn ends early if the data stops, as at a lost
    * block. The allowed pause grows with each turn, because one block may take long on a slow line.
    */
-  #giveWayMs({ queue, row, untilMs, lastDataMs }: Running): number {
+  #giveWayMs({ queue, row, untilMs, lastDataMs, progress }: Running): number {
     const pauseMs = this.#context.settings.firstSliceMs * 2 ** Math.max(2, row.turns)
-    return queue === 'arriving' ? Math.min(untilMs, lastDataMs + pauseMs) : untilMs
+    return queue === 'arriving' || hasData(progress) ? Math.min(untilMs, lastDataMs + pauseMs) : untilMs
   }
 
   async #makeRoom(queue: FetchQueue): Promise<void> {
@@ -253,8 +253,7 @@ export class Attempts {
       attempt.progress = progress
       attempt.lastDataMs = performance.now()
       if (progress.bytes > 0) this.#noteDelivery(row)
-      // An IPFS node may count the first block before it has come.
-      if (search !== 'unknown' && (progress.bytes > 0 || progress.blocks > 1)) {
+      if (search !== 'unknown' && hasData(progress)) {
         search = 'unknown'
         void table.change([[row, { search }]])
       }
@@ -354,4 +353,9 @@ export class Attempts {
     if (queue !== 'silent' && row.turns === 0) return { ...next, turns: 1 }
     return { ...jobs.fail(row, nothingCame(searched), 'ERR_NOT_ARRIVED'), ...next }
   }
+}
+
+/** An IPFS node may count the first block before it has come. */
+function hasData(progress: PinProgress | undefined): boolean {
+  return progress !== undefined && (progress.bytes > 0 || progress.blocks > 1)
 }
