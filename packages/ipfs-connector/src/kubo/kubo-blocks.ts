@@ -119,15 +119,23 @@ export class KuboBlocks {
       await raceSignal(this.#purging, signal)
     }
 
+    const block = await this.fetch(cid, timeoutMs, signal)
+    if (block === 'corrupt') this.#pausedUntilMs = performance.now() + this.#purgeMs * PURGE_PAUSE
+    return typeof block === 'string' ? undefined : block
+  }
+
+  /** Like `read`, but Kubo asks other nodes for a missing block. Undefined if the block has not come in time. */
+  async fetch(cid: CID, timeoutMs: number, signal: AbortSignal | undefined): Promise<BlockRead | undefined> {
     const timeout = AbortSignal.timeout(timeoutMs)
     try {
-      const block = await this.read(cid, AbortSignal.any([timeout, ...(signal ? [signal] : [])]), { offline: false })
-      if (block === 'corrupt') this.#pausedUntilMs = performance.now() + this.#purgeMs * PURGE_PAUSE
-      return typeof block === 'string' ? undefined : block
+      return await this.read(cid, AbortSignal.any([timeout, ...(signal ? [signal] : [])]), { offline: false })
     } catch (err) {
-      if (timeout.aborted) return undefined
-      throw err
+      if (!timeout.aborted) throw err
     }
+
+    // A read of Kubo 0.43 sometimes keeps waiting although its block has arrived.
+    const stored = await this.read(cid, signal)
+    return stored === 'missing' ? undefined : stored
   }
 
   /** The blocks that a block links to. Kubo decodes the codecs that Pinset does not know. */

@@ -1,6 +1,6 @@
 /** Brings verified blocks from the gateways of a pin into a Kubo, which cannot be told to use a gateway. */
 import { type Block, carSection, CidSet, RAW } from '@pinset/dag'
-import { type FetchedPin, SourceError } from '@pinset/interface'
+import { type FetchedPin, NotArrivedError, SourceError } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 import { type GatewayAddress, type GatewayClient, parseGateway } from '@pinset/sources'
 
@@ -9,7 +9,7 @@ import type { KuboPinOptions } from './kubo-pins.ts'
 import { importToKubo } from './kubo-uploads.ts'
 
 const READ_MS = 2_000
-const SHARD_LIST_MS = 10_000
+const SHARD_LIST_MS = 5_000
 
 /** The gateways that may be asked for a pin. */
 export function findGateways({
@@ -45,6 +45,7 @@ export async function readAnywhere(
  * Asks one gateway after another. The caller pins the blocks.
  *
  * @returns why the gateways have failed; empty after a success.
+ * @throws {NotArrivedError} when the list of a shard does not come within `stallMs`.
  */
 export async function importFromGateways(
   components: KuboCopiesComponents,
@@ -93,7 +94,7 @@ export async function importFromGateways(
   const failures: string[] = []
   for (const gateway of findGateways(pin)) {
     if (pin.shardOf !== undefined && !(await fetchShardList(components, pin, signal))) {
-      return ['no member has sent the list of the shard']
+      return ['Kubo cannot read the list of the shard']
     }
 
     // A CAR response cannot resume, and some gateways send none.
@@ -107,17 +108,21 @@ export async function importFromGateways(
   return failures
 }
 
-/** Only members have the list of a shard, so no gateway is asked. */
+/**
+ * Only members have the list of a shard, so no gateway is asked. Without the list, the caller cannot ask for the other
+ * blocks. So this function tries again until `stallMs` is over.
+ *
+ * @returns false if the list is damaged, or Kubo refuses it.
+ */
 async function fetchShardList(
-  { blocks }: KuboCopiesComponents,
+  { blocks, stallMs }: KuboCopiesComponents,
   { cid }: FetchedPin,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const limit = AbortSignal.timeout(SHARD_LIST_MS)
-  try {
-    return typeof (await blocks.read(cid, AbortSignal.any([signal, limit]), { offline: false })) !== 'string'
-  } catch (err) {
-    if (limit.aborted) return false
-    throw err
+  for (let leftMs = stallMs; leftMs > 0; leftMs -= SHARD_LIST_MS) {
+    const list = await blocks.fetch(cid, Math.min(leftMs, SHARD_LIST_MS), signal)
+    if (list !== undefined) return typeof list !== 'string'
   }
+
+  throw new NotArrivedError(`No member has sent the list of the shard ${cid.toString()} within ${stallMs / 1000} s.`)
 }
