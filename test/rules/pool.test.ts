@@ -43,6 +43,16 @@ describe('an upload with a replication factor @long', { timeout: 180_000 }, () =
     }
   })
 
+  it('counts at once in the space that its peer reports, so that an import can plan with it', async () => {
+    await using peer = await startPeer()
+
+    for (const count of [1, 2, 3]) {
+      await peer.add('root', 'replication=1', randomFiles(1, MB))
+      await peer.cluster.id() // This may share a health check that began before the upload.
+      expect((await peer.cluster.id()).storage?.usedBytes).toBeGreaterThan(count * MB)
+    }
+  })
+
   it('is refused before its first byte if all disks together are too small', async () => {
     await using pool = await startPool([6, 6, 6])
     const [peer] = pool.peers

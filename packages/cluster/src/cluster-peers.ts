@@ -12,6 +12,7 @@ import {
 } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
 import { CONSENSUS_METHODS } from '@pinset/replica/internal'
+import { waitBriefly } from '@pinset/resources'
 import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -21,15 +22,20 @@ import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
 import { REBALANCE, TRANSFER } from './rpc/methods.ts'
 
+const FRESH_SPACE_WAIT_MS = 1_000
 const NEWCOMER_WAIT_MS = 5_000
 const NEWCOMER_PAUSE_MS = 100
 
 export function clusterPeers(components: ClusterComponents, init: ClusterInit): ClusterPeers {
-  const { consensus, reports, rpc } = components
+  const { consensus, ipfs, reports, rpc, watch } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
 
   return {
-    id: async (options) => infoOf(consensus, init.peerId, await describePeer(components, init, options)),
+    async id(options) {
+      // An import plans with the free space, so this must be fresh. A Kubo may need long to measure its repository.
+      if (ipfs.hasIndex && watch.error === null) await waitBriefly(watch.check(), FRESH_SPACE_WAIT_MS)
+      return infoOf(consensus, init.peerId, await describePeer(components, init, options))
+    },
     async *peers(options = {}) {
       const responses = members().map((member) => ask(components, member, options))
       for (const response of responses) yield await response
