@@ -38,4 +38,15 @@ describe('IpfsWatch', () => {
     }
     await vi.waitFor(() => expect([failures > 1, watch.storage]).toEqual([true, expected]))
   })
+
+  it('still knows the storage right after its process was suspended for an hour', async () => {
+    ipfs.measure = async () => ({ usedBytes: 1, freeBytes: 2 })
+    await start({})
+    await watch.check()
+
+    const laterMs = performance.now() + 3_600_000
+    using _ = vi.spyOn(performance, 'now').mockReturnValue(laterMs)
+
+    expect(watch.storage).toEqual({ usedBytes: 1, freeBytes: 2 })
+  })
 })

@@ -107,10 +107,9 @@ export class IpfsWatch implements Startable {
     return this.#earlierDamage + (this.#store?.damagedBlocks ?? 0)
   }
 
-  /** The used and free space of the node. Null if the node has not reported it within `storageMs`. */
+  /** The used and free space of the node. Null if, at the last check, the node had not reported it for `storageMs`. */
   get storage(): IpfsStorage | null {
-    const last = this.#storage
-    return last === null || performance.now() - last.atMs > this.#init.storageMs ? null : last.value
+    return this.#storage?.value ?? null
   }
 
   /** See `Space.roomBytes`. Undefined while `storage` is null. */
@@ -150,6 +149,7 @@ export class IpfsWatch implements Startable {
   async #checkAndNotify(): Promise<IpfsHealth> {
     const before = this.error
     this.#health = await this.#readState()
+    this.#forgetOldStorage()
     const { error } = this
     for (const listener of this.#checkListeners) listener()
 
@@ -160,6 +160,15 @@ export class IpfsWatch implements Startable {
     else this.#components.logger.warn('The IPFS node does not answer; its pins wait', { error })
     for (const listener of this.#listeners) listener()
     return this.#health
+  }
+
+  /**
+   * Only a check calls this. If time alone were enough, a peer that was suspended would report no storage, and the
+   * leader would give it pins that do not fit.
+   */
+  #forgetOldStorage(): void {
+    const last = this.#storage
+    if (last !== null && performance.now() - last.atMs > this.#init.storageMs) this.#storage = null
   }
 
   async #readState(): Promise<IpfsHealth> {
