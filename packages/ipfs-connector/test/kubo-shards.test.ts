@@ -31,7 +31,7 @@ describe.skipIf(!hasKubo)('a shard on a Kubo @long', () => {
   it('comes from its gateway, although the first read of its list gets no response', async () => {
     const piece = leaf()
     const list = parent(piece)
-    const ipfs = await node.connect({ stallMs: 8_000 })
+    const ipfs = await node.connect({ stallMs: 5_000 }) // This is too short for a second attempt.
     await store(ipfs, list)
     const origins = [await serve(piece.bytes)]
     using read = vi.spyOn(KuboBlocks.prototype, 'read')
@@ -43,6 +43,22 @@ describe.skipIf(!hasKubo)('a shard on a Kubo @long', () => {
     await fetchPin(ipfs, list.cid, { origins, visibility: 'public', shardOf: leaf().cid })
 
     expect(read.mock.calls[0]?.[2]).toEqual({ offline: false })
+    expect(await readable(ipfs, piece)).toEqual([true])
+  })
+
+  it('comes from its gateway, although its list arrives only after the first attempt', async () => {
+    const piece = leaf()
+    const list = parent(piece)
+    const ipfs = await node.connect({ stallMs: 30_000 })
+    const origins = [await serve(piece.bytes)]
+    using attempts = vi.spyOn(KuboBlocks.prototype, 'fetch')
+    const storeLate = async (): Promise<void> => {
+      await vi.waitFor(() => expect(attempts).toHaveResolvedWith(undefined), { timeout: 15_000 })
+      await store(ipfs, list)
+    }
+
+    await Promise.all([fetchPin(ipfs, list.cid, { origins, visibility: 'public', shardOf: leaf().cid }), storeLate()])
+
     expect(await readable(ipfs, piece)).toEqual([true])
   })
 
