@@ -32,7 +32,7 @@ export function clusterPeers(components: ClusterComponents, init: ClusterInit): 
 
   return {
     async id(options) {
-      // An import plans with the free space, so this must be fresh. A Kubo may need long to measure its repository.
+      // An import plans with the free space, so ask the built-in node now. A Kubo may need long to measure its space.
       if (ipfs.hasIndex && watch.error === null) await waitBriefly(watch.check(), FRESH_SPACE_WAIT_MS)
       return infoOf(consensus, init.peerId, await describePeer(components, init, options))
     },
