@@ -70,9 +70,9 @@ export function describeFailure(result: SeedResult): string {
   })
 
   return [
-    `Seed ${result.seed} fails after ${result.taken.length} steps (peers: ${result.peers}): ${failure}`,
     ...steps,
     `Pins, the newest version first: ${pins.join(', ')}`,
+    `Seed ${result.seed} fails after ${result.taken.length} steps (peers: ${result.peers}): ${failure}`,
     `Repeat it with: npm run model -- --seed ${result.seed} --steps 1`,
   ].join('\n')
 }
