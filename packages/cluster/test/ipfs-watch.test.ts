@@ -26,10 +26,10 @@ describe('IpfsWatch', () => {
 
   it.each([
     ['keeps the last known storage', 60_000, { usedBytes: 1, freeBytes: 2 }],
-    ['forgets the storage after a while', 20, null],
-  ])('%s when the node does not tell it any more', async (_, storageMs, expected) => {
+    ['forgets the storage after a while', 3, null],
+  ])('%s when the node does not tell it any more', async (_, storageChecks, expected) => {
     ipfs.measure = async () => ({ usedBytes: 1, freeBytes: 2 })
-    await start({ storageMs })
+    await start({ storageChecks })
     await vi.waitFor(() => expect(watch.storage).not.toBeNull())
     let failures = 0
     ipfs.measure = () => {
@@ -41,12 +41,15 @@ describe('IpfsWatch', () => {
 
   it('still knows the storage right after its process was suspended for an hour', async () => {
     ipfs.measure = async () => ({ usedBytes: 1, freeBytes: 2 })
-    await start({})
+    await start({ intervalMs: 60_000 })
     await watch.check()
 
     const laterMs = performance.now() + 3_600_000
     using _ = vi.spyOn(performance, 'now').mockReturnValue(laterMs)
+    expect(watch.storage).toEqual({ usedBytes: 1, freeBytes: 2 })
 
+    ipfs.measure = () => Promise.reject(new Error('busy'))
+    await watch.check()
     expect(watch.storage).toEqual({ usedBytes: 1, freeBytes: 2 })
   })
 })

@@ -29,11 +29,12 @@ export interface IpfsWatchInit {
    */
   readonly responseTimeoutMs?: number
   /**
-   * How long the last known storage counts when the node does not tell it any more.
+   * The last known storage expires after this many checks without a new one. With a time limit, a peer that was
+   * suspended would report no storage, and the leader would give it pins that do not fit.
    *
-   * @default 30000
+   * @default 15
    */
-  readonly storageMs?: number
+  readonly storageChecks?: number
 }
 
 export interface IpfsWatchComponents {
@@ -66,13 +67,14 @@ export class IpfsWatch implements Startable {
   #store: IpfsStoreHealth | null = null
   /** Damaged blocks that earlier instances of the node have found. */
   #earlierDamage = 0
-  #storage: { readonly value: IpfsStorage; readonly atMs: number } | null = null
+  #storage: IpfsStorage | null = null
+  #checksSinceStorage = 0
   #checking: Promise<IpfsHealth> | null = null
   #soon: NodeJS.Timeout | undefined
 
   constructor(components: IpfsWatchComponents, init: IpfsWatchInit = {}) {
     this.#components = components
-    this.#init = { intervalMs: 5_000, responseTimeoutMs: 5_000, storageMs: 30_000, ...init }
+    this.#init = { intervalMs: 5_000, responseTimeoutMs: 5_000, storageChecks: 15, ...init }
     const task = { task: 'check the IPFS node', logger: components.logger }
     this.#worker = new Worker(task, () => this.check().then(() => this.#init.intervalMs))
   }
@@ -107,9 +109,9 @@ export class IpfsWatch implements Startable {
     return this.#earlierDamage + (this.#store?.damagedBlocks ?? 0)
   }
 
-  /** The used and free space of the node. Null if, at the last check, the node had not reported it for `storageMs`. */
+  /** The used and free space of the node. Null if the node has not reported it within `storageChecks`. */
   get storage(): IpfsStorage | null {
-    return this.#storage?.value ?? null
+    return this.#checksSinceStorage > this.#init.storageChecks ? null : this.#storage
   }
 
   /** See `Space.roomBytes`. Undefined while `storage` is null. */
@@ -149,7 +151,6 @@ export class IpfsWatch implements Startable {
   async #checkAndNotify(): Promise<IpfsHealth> {
     const before = this.error
     this.#health = await this.#readState()
-    this.#forgetOldStorage()
     const { error } = this
     for (const listener of this.#checkListeners) listener()
 
@@ -162,22 +163,17 @@ export class IpfsWatch implements Startable {
     return this.#health
   }
 
-  /**
-   * Only a check calls this. If time alone were enough, a peer that was suspended would report no storage, and the
-   * leader would give it pins that do not fit.
-   */
-  #forgetOldStorage(): void {
-    const last = this.#storage
-    if (last !== null && performance.now() - last.atMs > this.#init.storageMs) this.#storage = null
-  }
-
   async #readState(): Promise<IpfsHealth> {
     const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
 
+    this.#checksSinceStorage += 1
     try {
       const { identity, store, storage, routingError, isAlone = false } = await this.#components.ipfs.state(options)
-      if (storage !== undefined) this.#storage = { value: storage, atMs: performance.now() }
+      if (storage !== undefined) {
+        this.#storage = storage
+        this.#checksSinceStorage = 0
+      }
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
       this.routingError = routingError
