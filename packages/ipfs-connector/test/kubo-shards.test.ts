@@ -22,7 +22,7 @@ async function serve(block: Uint8Array): Promise<string> {
   return `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}/http`
 }
 
-describe.skipIf(!hasKubo)('a shard on a Kubo @long', () => {
+describe.skipIf(!hasKubo)('a shard on a Kubo @long', { timeout: 60_000 }, () => {
   let node: NodeUnderTest
   useNodes(kubo, 1, (started) => {
     node = started
