@@ -214,7 +214,7 @@ export const progressMutants: readonly Mutant[] = [
     find: ' || count === MAX_ENTRY_COMMANDS',
     replace: '',
     harm: 'One entry blocks a slow state machine for longer than an election timeout.',
-    test: { file: 'test/end-to-end/library-load.test.ts', name: 'keeps its leader' },
+    test: { file: 'packages/replica/test/replica.test.ts', name: 'at most 128 commands' },
   },
   {
     id: 'progress-stuck-voter-is-tolerated',

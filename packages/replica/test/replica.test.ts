@@ -242,6 +242,16 @@ describe('before the log', () => {
     }
   })
 
+  it('puts at most 128 commands into one entry, so that applying it cannot cause an election', async () => {
+    const { replica } = await TestReplica.found()
+    const burst = Array.from({ length: 400 }, (_, at) => ({ key: String(at), value: '' }))
+
+    const results = await Promise.all(burst.map((command) => replica.propose(command)))
+
+    const entries = [...Map.groupBy(results, ({ revision }) => revision).values()]
+    expect(Math.max(...entries.map(({ length }) => length))).toBe(128)
+  })
+
   it('commands share an entry, unless they have a common key', async () => {
     const { replica } = await TestReplica.found()
     const results = await Promise.all(['a', 'b', 'a'].map((key) => replica.propose({ key, value: '' })))
