@@ -134,6 +134,20 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     await until(() => former.node.pins.table.get(cid) === undefined)
   })
 
+  it.each(['any peer', 'the full peer'])('pass on an upload for %s right after they were filled', async (holder) => {
+    await using pool = await startPool([2.5, 100])
+    const [small, large] = pool.peers as [TestPeer, TestPeer]
+    const files = randomFiles(1, MB)
+    const allocations = holder === 'any peer' ? '' : `&user-allocations=${small.peerId}`
+
+    // The leader reserves no space for a pin on all peers.
+    const filling = await small.add('root', '', randomFiles(2, MB))
+    await small.untilPinned(filling[''])
+    const { '': root } = await small.add('root', `replication=1${allocations}`, files)
+
+    expect(await findWrongFiles(large, root, files)).toEqual([])
+  })
+
   it('make a restore ask for more machines, and continue it with them', async () => {
     await using old = await startPeer()
     const files = randomFiles(6, MB)

@@ -12,7 +12,6 @@ import {
 } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
 import { CONSENSUS_METHODS } from '@pinset/replica/internal'
-import { waitBriefly } from '@pinset/resources'
 import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -22,18 +21,17 @@ import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
 import { REBALANCE, TRANSFER } from './rpc/methods.ts'
 
-const FRESH_SPACE_WAIT_MS = 1_000
 const NEWCOMER_WAIT_MS = 5_000
 const NEWCOMER_PAUSE_MS = 100
 
 export function clusterPeers(components: ClusterComponents, init: ClusterInit): ClusterPeers {
-  const { consensus, ipfs, reports, rpc, watch } = components
+  const { consensus, reports, rpc, watch } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
 
   return {
     async id(options) {
-      // An import plans with the free space, so ask the built-in node now. A Kubo may need long to measure its space.
-      if (ipfs.hasIndex && watch.error === null) await waitBriefly(watch.check(), FRESH_SPACE_WAIT_MS)
+      // An import plans with the free space.
+      await watch.refreshStorage()
       return infoOf(consensus, init.peerId, await describePeer(components, init, options))
     },
     async *peers(options = {}) {

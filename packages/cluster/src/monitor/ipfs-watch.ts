@@ -13,7 +13,7 @@ import {
   type Startable,
 } from '@pinset/interface'
 import { spaceOf } from '@pinset/model'
-import { Worker } from '@pinset/resources'
+import { waitBriefly, Worker } from '@pinset/resources'
 
 export interface IpfsWatchInit {
   /**
@@ -38,7 +38,7 @@ export interface IpfsWatchInit {
 }
 
 export interface IpfsWatchComponents {
-  readonly ipfs: Pick<IpfsConnector, 'state'>
+  readonly ipfs: Pick<IpfsConnector, 'hasIndex' | 'state'>
   /** The process of the built-in node. It knows why the node cannot start. */
   readonly node?: { readonly startError: string | undefined } | undefined
   readonly logger: Logger
@@ -50,6 +50,7 @@ export type IpfsHealth =
   | { readonly identity: null; readonly error: string }
 
 const SOON_MS = 1_000
+const REFRESH_WAIT_MS = 1_000
 
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
@@ -118,6 +119,14 @@ export class IpfsWatch implements Startable {
   get roomBytes(): number | undefined {
     const { storage } = this
     return storage === null ? undefined : spaceOf(storage).roomBytes
+  }
+
+  /**
+   * Updates `storage`, and waits for this at most a second. Does nothing for a failed node, or for a Kubo, which may
+   * need long to measure its repository.
+   */
+  async refreshStorage(): Promise<void> {
+    if (this.#components.ipfs.hasIndex && this.error === null) await waitBriefly(this.check(), REFRESH_WAIT_MS)
   }
 
   /** Checks the node within a second. Call this when its pins have changed. */

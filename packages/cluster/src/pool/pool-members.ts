@@ -38,7 +38,7 @@ export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus
   readonly allocator: Pick<Allocator, 'plan'>
   readonly reports: Pick<MemberReports, 'get'>
-  readonly watch: Pick<IpfsWatch, 'health' | 'storage'>
+  readonly watch: Pick<IpfsWatch, 'health' | 'refreshStorage' | 'roomBytes' | 'storage'>
   readonly content: PoolContent
   readonly rpc: Rpc
   readonly bulk: BulkRpc

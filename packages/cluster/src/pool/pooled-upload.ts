@@ -23,6 +23,9 @@ import { findNewestVersion, placeContent, type PoolContext, wantsShards, type Wi
 import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
 import { SectionReader } from './section-reader.ts'
 
+/** Other writes may have used about this much space since the last health check. */
+const UNCERTAIN_BYTES = 1e9
+
 export class PooledUpload implements UploadRoute {
   /** True once other members may have blocks of this upload. */
   isSpread = false
@@ -135,6 +138,9 @@ export class PooledUpload implements UploadRoute {
   async *#listRuns(expectedBytes: number): AsyncGenerator<Run, never> {
     const { members, watch } = this.#context
     const { self } = members
+    const mayBeFull = (watch.storage?.freeBytes ?? Infinity) < expectedBytes + UNCERTAIN_BYTES
+    if (mayBeFull && (await this.#findWish()) !== undefined) await watch.refreshStorage()
+
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
     if (beginsHere) yield { peerId: self, maxBytes: smallBytes }
@@ -155,20 +161,26 @@ export class PooledUpload implements UploadRoute {
 
   /** Undefined if too few members report room. Then this peer stores the blocks, and the leader judges the pin. */
   async #planRuns(wish: Wish, bytes: number): Promise<Iterable<Run> | undefined> {
-    const { members } = this.#context
+    const { members, watch } = this.#context
     const { copies, previous, userAllocations } = wish
     const { pin = {}, signal } = this.#options
     // The root is not known yet. Each request of a name must still get the same holders.
     const cid = cidOf(Buffer.from(pin.name || this.#uploadId), 'raw', 'sha2-256', 1)
     const related = previous?.allocations ?? []
 
-    const { holders, rooms } = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
+    const plan = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
+    // The leader's figures can be some seconds old. This peer knows its own room better.
+    const rooms = plan.rooms.map((room) =>
+      room.peerId === members.self
+        ? { ...room, roomBytes: Math.min(room.roomBytes, watch.roomBytes ?? Infinity) }
+        : room,
+    )
     if (rooms.length < copies) return undefined
     checkTotalRoom(rooms, { bytes, copies })
 
     // A named peer is among the holders also without room, for example if it got the pin before the size was known.
     const roomy = rooms.flatMap(({ peerId, roomBytes }) => (roomBytes >= bytes ? peerId : []))
-    const chosen = holders.filter((peerId) => roomy.includes(peerId))
+    const chosen = plan.holders.filter((peerId) => roomy.includes(peerId))
     const fitting = chosen.length === 0 && roomy.length >= copies ? roomy : chosen
     const holder = fitting.includes(members.self) ? members.self : fitting[0]
     return planRuns(rooms, { bytes, copies }, wantsShards(wish) ? undefined : holder)
