@@ -146,6 +146,7 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     const { '': root } = await small.add('root', `replication=1${allocations}`, files)
 
     expect(await findWrongFiles(large, root, files)).toEqual([])
+    if (holder === 'any peer') await large.untilPinned(root)
   })
 
   it('make a restore ask for more machines, and continue it with them', async () => {

@@ -29,8 +29,8 @@ export interface IpfsWatchInit {
    */
   readonly responseTimeoutMs?: number
   /**
-   * The last known storage expires after this many checks without a new one. With a time limit, a peer that was
-   * suspended would report no storage, and the leader would give it pins that do not fit.
+   * The last known storage expires after this many checks that report no storage. Time does not count, so a peer that
+   * was suspended keeps its figure. Without one, the leader would give it pins that do not fit.
    *
    * @default 15
    */

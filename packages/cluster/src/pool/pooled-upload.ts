@@ -1,7 +1,7 @@
 /**
  * Sends the blocks of one request to the members that have room for them.
  *
- * A small upload stays on this peer and asks nobody. So does an upload that all peers will keep.
+ * A small upload stays on this peer and asks no other member. So does an upload that all peers will keep.
  */
 import { cidOf } from '@pinset/dag'
 import {
@@ -23,8 +23,8 @@ import { findNewestVersion, placeContent, type PoolContext, wantsShards, type Wi
 import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
 import { SectionReader } from './section-reader.ts'
 
-/** Other writes may have used about this much space since the last health check. */
-const UNCERTAIN_BYTES = 1e9
+/** An upload above this share of the last known free space checks the space first. Smaller ones save that call. */
+const CHECKED_SHARE = 0.001
 
 export class PooledUpload implements UploadRoute {
   /** True once other members may have blocks of this upload. */
@@ -138,8 +138,9 @@ export class PooledUpload implements UploadRoute {
   async *#listRuns(expectedBytes: number): AsyncGenerator<Run, never> {
     const { members, watch } = this.#context
     const { self } = members
-    const mayBeFull = (watch.storage?.freeBytes ?? Infinity) < expectedBytes + UNCERTAIN_BYTES
-    if (mayBeFull && (await this.#findWish()) !== undefined) await watch.refreshStorage()
+    const mayNotFit = expectedBytes > (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE
+    // Without a wish, the upload stays on this peer in any case.
+    if (mayNotFit && (await this.#findWish()) !== undefined) await watch.refreshStorage()
 
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
@@ -169,7 +170,7 @@ export class PooledUpload implements UploadRoute {
     const related = previous?.allocations ?? []
 
     const plan = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
-    // The leader's figures can be some seconds old. This peer knows its own room better.
+    // Only the leader knows the reserved space, but its figure for this peer can be some seconds old.
     const rooms = plan.rooms.map((room) =>
       room.peerId === members.self
         ? { ...room, roomBytes: Math.min(room.roomBytes, watch.roomBytes ?? Infinity) }
