@@ -27,9 +27,9 @@ describe('IpfsWatch', () => {
   it.each([
     ['keeps the last known storage', 60_000, { usedBytes: 1, freeBytes: 2 }],
     ['forgets the storage after a while', 3, null],
-  ])('%s when the node does not tell it any more', async (_, storageChecks, expected) => {
+  ])('%s when the node does not tell it any more', async (_, storageIntervals, expected) => {
     ipfs.measure = async () => ({ usedBytes: 1, freeBytes: 2 })
-    await start({ storageChecks })
+    await start({ storageIntervals })
     await vi.waitFor(() => expect(watch.storage).not.toBeNull())
     let failures = 0
     ipfs.measure = () => {
@@ -37,6 +37,17 @@ describe('IpfsWatch', () => {
       return Promise.reject(new Error('busy'))
     }
     await vi.waitFor(() => expect([failures > 1, watch.storage]).toEqual([true, expected]))
+  })
+
+  it('keeps the storage during a burst of checks that report none', async () => {
+    ipfs.measure = async () => ({ usedBytes: 1, freeBytes: 2 })
+    await start({ intervalMs: 60_000 })
+    await watch.check()
+
+    ipfs.measure = () => Promise.reject(new Error('busy'))
+    for (let checks = 0; checks < 100; checks += 1) await watch.check()
+
+    expect(watch.storage).toEqual({ usedBytes: 1, freeBytes: 2 })
   })
 
   it('still knows the storage right after its process was suspended for an hour', async () => {

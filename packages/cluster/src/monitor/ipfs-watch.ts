@@ -29,12 +29,11 @@ export interface IpfsWatchInit {
    */
   readonly responseTimeoutMs?: number
   /**
-   * The last known storage expires after this many checks that report no storage. Time does not count, so a peer that
-   * was suspended keeps its figure. Without one, the leader would give it pins that do not fit.
+   * The last known storage expires when the node has reported none for this many times `intervalMs`.
    *
    * @default 15
    */
-  readonly storageChecks?: number
+  readonly storageIntervals?: number
 }
 
 export interface IpfsWatchComponents {
@@ -69,13 +68,14 @@ export class IpfsWatch implements Startable {
   /** Damaged blocks that earlier instances of the node have found. */
   #earlierDamage = 0
   #storage: IpfsStorage | null = null
-  #checksSinceStorage = 0
+  #storageAgeMs = 0
+  #lastCheckMs = performance.now()
   #checking: Promise<IpfsHealth> | null = null
   #soon: NodeJS.Timeout | undefined
 
   constructor(components: IpfsWatchComponents, init: IpfsWatchInit = {}) {
     this.#components = components
-    this.#init = { intervalMs: 5_000, responseTimeoutMs: 5_000, storageChecks: 15, ...init }
+    this.#init = { intervalMs: 5_000, responseTimeoutMs: 5_000, storageIntervals: 15, ...init }
     const task = { task: 'check the IPFS node', logger: components.logger }
     this.#worker = new Worker(task, () => this.check().then(() => this.#init.intervalMs))
   }
@@ -110,9 +110,10 @@ export class IpfsWatch implements Startable {
     return this.#earlierDamage + (this.#store?.damagedBlocks ?? 0)
   }
 
-  /** The used and free space of the node. Null if the node has not reported it within `storageChecks`. */
+  /** The used and free space of the node. Null if the node has not reported it within `storageIntervals`. */
   get storage(): IpfsStorage | null {
-    return this.#checksSinceStorage > this.#init.storageChecks ? null : this.#storage
+    const { intervalMs, storageIntervals } = this.#init
+    return this.#storageAgeMs > storageIntervals * intervalMs ? null : this.#storage
   }
 
   /** See `Space.roomBytes`. Undefined while `storage` is null. */
@@ -122,8 +123,8 @@ export class IpfsWatch implements Startable {
   }
 
   /**
-   * Updates `storage`, and waits for this at most a second. Does nothing for a failed node, or for a Kubo, which may
-   * need long to measure its repository.
+   * Checks the node to update `storage`. Waits at most a second, so `storage` may still be old afterwards. Does nothing
+   * for a failed node, or for a Kubo, which can be slow to measure its repository.
    */
   async refreshStorage(): Promise<void> {
     if (this.#components.ipfs.hasIndex && this.error === null) await waitBriefly(this.check(), REFRESH_WAIT_MS)
@@ -172,16 +173,26 @@ export class IpfsWatch implements Startable {
     return this.#health
   }
 
+  /**
+   * A long pause between two checks counts as one interval, so a suspended peer still knows its storage when it
+   * resumes. Otherwise the leader would give that peer pins that do not fit.
+   */
+  #ageStorage(): void {
+    const nowMs = performance.now()
+    this.#storageAgeMs += Math.min(nowMs - this.#lastCheckMs, this.#init.intervalMs)
+    this.#lastCheckMs = nowMs
+  }
+
   async #readState(): Promise<IpfsHealth> {
     const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
 
-    this.#checksSinceStorage += 1
+    this.#ageStorage()
     try {
       const { identity, store, storage, routingError, isAlone = false } = await this.#components.ipfs.state(options)
       if (storage !== undefined) {
         this.#storage = storage
-        this.#checksSinceStorage = 0
+        this.#storageAgeMs = 0
       }
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
