@@ -146,7 +146,10 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     const { '': root } = await small.add('root', `replication=1${allocations}`, files)
 
     expect(await findWrongFiles(large, root, files)).toEqual([])
-    if (holder === 'any peer') await large.untilPinned(root)
+
+    await large.cluster.collectGarbage()
+    await large.untilPinned(root)
+    expect(await findWrongFiles(large, root, files)).toEqual([])
   })
 
   it('make a restore ask for more machines, and continue it with them', async () => {
