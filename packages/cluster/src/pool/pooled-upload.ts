@@ -23,7 +23,7 @@ import { findNewestVersion, placeContent, type PoolContext, wantsShards, type Wi
 import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
 import { SectionReader } from './section-reader.ts'
 
-/** An upload above this share of the last known free space checks the space first. Smaller ones save that call. */
+/** The peer measures its free space again before it routes an upload above this share of the last known figure. */
 const CHECKED_SHARE = 0.001
 
 export class PooledUpload implements UploadRoute {
