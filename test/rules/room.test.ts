@@ -135,7 +135,7 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
   })
 
   it.each(['any peer', 'the full peer'])('pass on an upload for %s right after they were filled', async (holder) => {
-    await using pool = await startPool([2.5, 100])
+    await using pool = await startPool([2.5, 100], { 'cluster.repinAfter': '30s' })
     const [small, large] = pool.peers as [TestPeer, TestPeer]
     const files = randomFiles(1, MB)
     const allocations = holder === 'any peer' ? '' : `&user-allocations=${small.peerId}`
@@ -147,6 +147,7 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
 
     expect(await findWrongFiles(large, root, files)).toEqual([])
 
+    // Until the leader moves the pin off the full peer, `large` stores blocks that are not allocated to it.
     await large.cluster.collectGarbage()
     await large.untilPinned(root)
     expect(await findWrongFiles(large, root, files)).toEqual([])

@@ -29,7 +29,7 @@ export interface IpfsWatchInit {
    */
   readonly responseTimeoutMs?: number
   /**
-   * The last known storage expires when the node has reported none for this many times `intervalMs`.
+   * The last known storage expires when the node has reported none for at least this many intervals.
    *
    * @default 15
    */
@@ -110,7 +110,7 @@ export class IpfsWatch implements Startable {
     return this.#earlierDamage + (this.#store?.damagedBlocks ?? 0)
   }
 
-  /** The used and free space of the node. Null if the node has not reported it within `storageIntervals`. */
+  /** The used and free space of the node. Null if unknown or expired; see `storageIntervals`. */
   get storage(): IpfsStorage | null {
     const { intervalMs, storageIntervals } = this.#init
     return this.#storageAgeMs > storageIntervals * intervalMs ? null : this.#storage
@@ -174,7 +174,7 @@ export class IpfsWatch implements Startable {
   }
 
   /**
-   * A long pause between two checks counts as one interval, so a suspended peer still knows its storage when it
+   * The time between two checks counts as at most one interval, so a suspended peer still knows its storage when it
    * resumes. Otherwise the leader would give that peer pins that do not fit.
    */
   #ageStorage(): void {

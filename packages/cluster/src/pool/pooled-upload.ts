@@ -23,7 +23,7 @@ import { findNewestVersion, placeContent, type PoolContext, wantsShards, type Wi
 import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
 import { SectionReader } from './section-reader.ts'
 
-/** The peer measures its free space again before it routes an upload above this share of the last known figure. */
+/** An upload up to this share of the last known free space skips `refreshStorage`. */
 const CHECKED_SHARE = 0.001
 
 export class PooledUpload implements UploadRoute {
