@@ -10,7 +10,7 @@ import protobuf from 'protobufjs'
 export type Records = readonly (readonly string[])[]
 
 /** The newest version that a release has. Its record and all older records never change. */
-export const RELEASED_VERSION = 1
+export const RELEASED_VERSION = 0
 
 const HEADING = '# What this version has added. `npm run formats` writes this file; see docs/decisions/formats.md.'
 

@@ -82,7 +82,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-trusts-an-earlier-check',
     file: `${cluster}/tracker/verifier.ts`,
-    find: 'Math.max(recordedMs <= nowMs ? recordedMs : 0, asked.get(pin) ?? 0)',
+    find: 'askedMs - check.maxAgeMs',
     replace: '0',
     harm: 'A copy that was damaged after its last check becomes the only copy.',
     test: { file: 'test/end-to-end/release.test.ts', name: 'repair a rotten copy' },
@@ -110,6 +110,22 @@ export const releaseMutants: readonly Mutant[] = [
     replace: "verdicts[at]?.kind !== 'lacking'",
     harm: 'A new version replaces the old versions before its bytes were read.',
     test: oldVersions,
+  },
+  {
+    id: 'content-release-skips-blocks-that-lose-a-copy',
+    file: `${cluster}/release/bases.ts`,
+    find: '.every(keepsPart)',
+    replace: '.some(keepsPart)',
+    harm: 'The last sound copy of a shared block goes with the old version.',
+    test: { file: 'test/rules/release.test.ts', name: 'before another peer loses its copy' },
+  },
+  {
+    id: 'content-release-skips-new-blocks',
+    file: 'packages/dag/src/shared-dags.ts',
+    find: 'return inBases',
+    replace: 'return inRoot',
+    harm: 'A damaged new version replaces a sound old version.',
+    test: { file: 'test/rules/release.test.ts', name: 'only the new version has' },
   },
   {
     id: 'content-release-for-a-partial-version',

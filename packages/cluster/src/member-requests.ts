@@ -10,6 +10,7 @@ import { measureForMember } from './pins/stored-sizes.ts'
 import { findStoredCids } from './pins/visible-pins.ts'
 import {
   CHECK,
+  type CheckRequest,
   COLLECT_GARBAGE,
   COMPLETE,
   HAS_BLOCKS,
@@ -52,8 +53,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
     rpc.handle(CHECK, (items, { signal }) => {
       const cids = items.map(({ cid }) => cid)
-      const sinceMs = items.map(({ maxAgeMs }) => Date.now() - maxAgeMs)
-      return statusesOf(components, cids, sinceMs, signal)
+      return statusesOf(components, cids, items, signal)
     }),
     rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null),
     rpc.handle(PUBLIC_PINS, ({ cids, minRevision }, { signal }) => publicContent.search(cids, { minRevision, signal })),
@@ -123,6 +123,7 @@ export async function describePeer(
     pins,
     addedPins: tracker.uploads.roots,
     queuedBytes: tracker.queuedBytes,
+    checkedBytes: tracker.checkedBytes,
     backlog: tracker.backlog,
     revision,
     logFreeBytes,
@@ -133,17 +134,17 @@ export async function describePeer(
   }
 }
 
-/** @param checkedSinceMs - verify the copies. See `PinTracker.check`. */
+/** @param checks - verify the copies. See `PinTracker.check`. */
 async function statusesOf(
   { consensus, ipfs, tracker, watch }: ClusterComponents,
   cids: readonly CID[],
-  checkedSinceMs: readonly number[] | null,
+  checks: readonly CheckRequest[] | null,
   signal: AbortSignal,
 ): Promise<readonly PinInfoResponse[]> {
   const { identity } = await watch.health()
   const { records } = await consensus.find(cids, { signal })
-  const subjects = cids.map((cid, at) => ({ cid, record: records[at], checkedSinceMs: checkedSinceMs?.[at] }))
-  const responses = await (checkedSinceMs !== null ? tracker.check(subjects, signal) : tracker.statuses(subjects))
+  const subjects = cids.map((cid, at) => ({ cid, record: records[at] }))
+  const responses = await (checks !== null ? tracker.check(subjects, checks, signal) : tracker.statuses(subjects))
 
   // Tell whether Kubo keeps the CID for another pin. Lists leave this out, because each CID costs a request.
   const single = cids.length === 1 && identity !== null && responses[0]?.status === 'unpinned' ? cids[0] : undefined

@@ -136,7 +136,11 @@ describe('PinTracker: hand-over', () => {
     const { cid } = pin
     const { records } = await consensus.find([cid])
     const { signal } = new AbortController()
-    const responses = await tracker.check([{ cid, record: records[0] }], signal)
+    const responses = await tracker.check(
+      [{ cid, record: records[0] }],
+      [{ cid, releaseId: 1, maxAgeMs: 600_000, bases: [] }],
+      signal,
+    )
     expect(responses).toMatchObject([{ status: 'pin_error', copy: { state: 'missing' } }])
     await eventually(() => expect(ipfs.pinned.size).toBe(1))
   })

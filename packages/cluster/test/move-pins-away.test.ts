@@ -23,10 +23,10 @@ describe('movePinsAway', () => {
     rpc.respond(leader.peerId, CHECK, () => statusOf('pinned'))
   })
 
-  async function move(): Promise<readonly RemovalProgress[]> {
+  async function move(): Promise<readonly Partial<RemovalProgress>[]> {
     const progress: RemovalProgress[] = []
     for await (const left of movePinsAway(withReports({ consensus, rpc }), leaving.peerId, {})) progress.push(left)
-    return progress
+    return progress.map(({ checkedBytes: _checked, queuedBytes: _queued, ...counts }) => counts)
   }
 
   it('waits for the next leader when there is none, or when the leader fails', async () => {
@@ -169,7 +169,7 @@ describe('movePinsAway', () => {
     rpc.respond(leader.peerId, CHECK, () => checked.shift() ?? statusOf('pinned'))
     expect(await move()).toEqual([
       { pins: 0, copies: 1 },
-      { pins: 0, copies: 1 },
+      { pins: 0, copies: 0 },
     ])
   })
 })

@@ -58,7 +58,8 @@ describe('PinTracker: reports', () => {
       return { blocks: 1, repaired: 0, lost: [], copy: { ...copy, checkedMs: Date.now() } }
     })
     const [record] = (await consensus.find([pin.cid])).records
-    const check = () => tracker.check([{ cid: pin.cid, record }], new AbortController().signal)
+    const request = { cid: pin.cid, releaseId: 1, maxAgeMs: 600_000, bases: [] }
+    const check = () => tracker.check([{ cid: pin.cid, record }], [request], new AbortController().signal)
     expect(await check()).toMatchObject([{ status: 'pinning' }])
     reading.resolve()
     expect(await check()).toMatchObject([{ status: 'pinned' }])

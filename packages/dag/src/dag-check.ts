@@ -28,6 +28,8 @@ export interface CheckedStore {
   /** Gets a block from other nodes, and stores it. Undefined if none has sent it in time. */
   repair(cid: CID, timeoutMs: number): Promise<Uint8Array | undefined>
   links(cid: CID, bytes: Uint8Array): readonly CID[] | Promise<readonly CID[]>
+  /** By `dagKey`: the blocks that checks of this store are reading, each with the end of its batch. */
+  readonly reading: Map<string, Promise<void>>
   /** The last check of a DAG. Undefined if there was none, or if damage was found since. */
   recall(cid: CID): CheckedDag | undefined
   /** @returns for each DAG, false if the store has found new damage in it meanwhile. */
@@ -37,6 +39,11 @@ export interface CheckedStore {
 export interface DagCheckInit {
   /** Skip the DAGs that were checked after this time, in Unix milliseconds. */
   readonly sinceMs: number
+  /**
+   * Also skip these DAGs, by `dagKey`. They keep the time of their last check, which is 0 if the store knows none. So
+   * the result never claims a check that did not happen.
+   */
+  readonly skipped?: ReadonlySet<string> | undefined
   /** How long to search for a damaged block. With 0, the check repairs nothing, and ends at the first lost block. */
   readonly repairTimeoutMs: number
   /** The blocks that are read at a time. */
@@ -64,6 +71,7 @@ interface ReadBlock extends CheckedDag {
 const REPAIR_AFTER_LOSS_MS = 1_000
 const MAX_LOST_LISTED = 1_000
 const NOTHING: CheckedDag = { bytes: 0, checkedMs: Infinity }
+const NEVER_CHECKED: CheckedDag = { bytes: 0, checkedMs: 0 }
 
 /** One check. Call `run`, and then read the counts. */
 export class DagCheck {
@@ -77,6 +85,8 @@ export class DagCheck {
   readonly #sinceMs: number
   /** Visited DAGs that are incomplete. The store remembers only complete ones. */
   readonly #incomplete = new CidSet()
+  /** `DagCheckInit.skipped`, and the visited DAGs above them, whose time of check stays old. */
+  readonly #skipped: Set<string>
   /**
    * Blocks that were read, but whose links were not followed yet. If another path leads to such a block, it is not read
    * again.
@@ -89,6 +99,7 @@ export class DagCheck {
   constructor(store: CheckedStore, init: DagCheckInit) {
     this.#store = store
     this.#init = init
+    this.#skipped = new Set(init.skipped)
     this.#sinceMs = Math.floor(Math.min(init.sinceMs, Date.now()))
     this.#repairTimeoutMs = init.repairTimeoutMs
   }
@@ -108,8 +119,14 @@ export class DagCheck {
     for (let at = 0; at < distinct.length; at += batchBlocks) {
       if (this.#hasGivenUp) return undefined
 
+      // Without this wait, concurrent checks of two versions would both read all shared blocks.
+      const batch = distinct.slice(at, at + batchBlocks)
+      for (let other = this.#findOtherRead(batch); other !== undefined; other = this.#findOtherRead(batch)) {
+        await other
+      }
+
       const due: CID[] = []
-      for (const cid of distinct.slice(at, at + batchBlocks)) {
+      for (const cid of batch) {
         const known = this.#recall(cid)
         if (known === undefined && !this.#incomplete.has(cid.toV1())) due.push(cid)
         else sum = add(sum, known)
@@ -119,17 +136,17 @@ export class DagCheck {
     return sum
   }
 
+  #findOtherRead(cids: readonly CID[]): Promise<void> | undefined {
+    const { reading } = this.#store
+    if (reading.size === 0) return undefined
+    return cids.map((cid) => reading.get(dagKey(cid))).find((read) => read !== undefined)
+  }
+
   async #checkBatch(cids: readonly CID[], parent: CID | undefined): Promise<CheckedDag | undefined> {
-    const read = await Promise.all(
-      cids.map(async (cid) => this.#readAhead.get(dagKey(cid)) ?? (await this.#read(cid, parent))),
-    )
+    const { leaves, parents } = await this.#readBatch(cids, parent)
     await this.#throttle()
 
-    const blocks = read.filter((block) => block !== undefined)
-    const parents = blocks.filter(({ links }) => links.length > 0)
-    const leaves = this.#record(blocks.filter(({ links }) => links.length === 0))
-    let sum = blocks.length === read.length ? leaves : undefined
-
+    let sum = leaves
     for (const block of parents) this.#readAhead.set(dagKey(block.cid), block)
     for (const block of parents) {
       // The walk below an earlier sibling may have followed the links of this block already.
@@ -139,11 +156,41 @@ export class DagCheck {
     return sum
   }
 
+  /** Reads the blocks, and records the leaves. Their sum is undefined if any block is lost. */
+  async #readBatch(
+    cids: readonly CID[],
+    parent: CID | undefined,
+  ): Promise<{ readonly leaves: CheckedDag | undefined; readonly parents: readonly ReadBlock[] }> {
+    const { reading } = this.#store
+    const keys = cids.map(dagKey)
+    const ended = Promise.withResolvers<void>()
+    for (const key of keys) reading.set(key, ended.promise)
+
+    try {
+      const read = await Promise.all(
+        cids.map(async (cid) => this.#readAhead.get(dagKey(cid)) ?? (await this.#read(cid, parent))),
+      )
+      const blocks = read.filter((block) => block !== undefined)
+      const leaves = this.#record(blocks.filter(({ links }) => links.length === 0))
+      return {
+        leaves: blocks.length === read.length ? leaves : undefined,
+        parents: blocks.filter(({ links }) => links.length > 0),
+      }
+    } finally {
+      for (const key of keys) reading.delete(key)
+      ended.resolve()
+    }
+  }
+
   async #checkChildren(block: ReadBlock): Promise<CheckedDag | undefined> {
     const dag = add(block, await this.run(block.links, block.cid))
-    if (dag !== undefined) return this.#record([{ ...block, ...dag }])
-    this.#incomplete.add(block.cid.toV1())
-    return undefined
+    if (dag === undefined) {
+      this.#incomplete.add(block.cid.toV1())
+      return undefined
+    }
+
+    if (dag.checkedMs <= this.#sinceMs) this.#skipped.add(dagKey(block.cid))
+    return this.#record([{ ...block, ...dag }])
   }
 
   /**
@@ -162,6 +209,7 @@ export class DagCheck {
   /** The last check, if it is recent enough. A time in the future comes from a wrong clock, and does not count. */
   #recall(cid: CID): CheckedDag | undefined {
     const known = this.#store.recall(cid)
+    if (this.#skipped.size > 0 && this.#skipped.has(dagKey(cid))) return known ?? NEVER_CHECKED
     return known && known.checkedMs > this.#sinceMs && known.checkedMs <= this.#nowMs() ? known : undefined
   }
 

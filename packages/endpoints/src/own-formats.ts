@@ -188,7 +188,13 @@ export const PIN_LIST_PROGRESS: Json<PinListProgress> = message('PinListProgress
 
 /** What other peers must still fetch before a peer is removed. */
 export const REMOVAL_PROGRESS = format<RemovalProgress>(
-  z.object({ pins: integer, copies: integer, problem: optional(z.string()) }),
+  z.object({
+    pins: integer,
+    copies: integer,
+    queuedBytes: integer,
+    checkedBytes: integer,
+    problem: optional(z.string()),
+  }),
   'RemovalProgress',
 )
 

@@ -10,7 +10,7 @@ import {
   VOTE_SETTINGS,
   type VoteSetting,
 } from '@pinset/interface'
-import { countText, bytesText } from '@pinset/model'
+import { bytesText, removalText } from '@pinset/model'
 
 import type { Command } from '../command.ts'
 import { checkMember } from '../connection/target.ts'
@@ -30,6 +30,9 @@ import {
 } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { lineReporter } from '../views/progress.ts'
+
+/** The pause between two lines of a removal that differ only in their bytes. */
+const BYTES_LINE_MS = 10_000
 
 export const ID: Command = {
   summary: 'Show this peer, or who answers at an address',
@@ -152,16 +155,21 @@ export async function removeWithReport(
 ): Promise<void> {
   const report = lineReporter(context)
   const noted = new Set<string>()
+  let last = { counts: '', timeMs: 0 }
   try {
-    for await (const { pins, copies, problem } of client.rmPeer(peer, { force })) {
+    for await (const progress of client.rmPeer(peer, { force })) {
+      const { pins, copies, problem } = progress
       if (problem !== undefined && !noted.has(problem)) {
         noted.add(problem)
         context.note(problem)
       }
 
-      const copiesLeft = copies > 0 ? `${countText(copies, 'copy', 'copies')} to make` : 'checking the copies'
-      const left = pins > 0 ? `${countText(pins, 'pin')} to move` : copiesLeft
-      report(`${what} stays until other peers have its pins: ${left}`)
+      // Without a terminal, each report is a new line, and the bytes change all the time.
+      const now = { counts: `${pins} ${copies}`, timeMs: performance.now() }
+      if (context.progress.isShown || now.counts !== last.counts || now.timeMs - last.timeMs >= BYTES_LINE_MS) {
+        last = now
+        report(`${what} stays until other peers have its pins: ${removalText(progress)}`)
+      }
     }
   } catch (error) {
     if (context.signal.aborted && !context.json && !force) {

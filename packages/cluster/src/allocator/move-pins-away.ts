@@ -26,6 +26,7 @@ import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { askLastSeen } from '../monitor/last-seen.ts'
+import { CheckProgress } from '../release/check-progress.ts'
 import { RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
@@ -61,6 +62,9 @@ export async function* movePinsAway(
   let failures = 0
   let problem: string | undefined
   let nextSearchMs = performance.now() + SEARCH_MS
+  const progress = new CheckProgress(components, peerId)
+  await progress.measure({ signal })
+
   const running = new RemovalCheck(components, peerId, { isDead: false })
   for (; ; await sleep(PAUSE_MS, undefined, { signal })) {
     await consensus.find([], { consistency: 'linearizable', signal })
@@ -69,7 +73,7 @@ export async function* movePinsAway(
     // The leader gives its pins to others after the removal.
     if (failures === MAX_FAILURES) break
     if (response === null) {
-      yield { pins: 0, copies: 0 }
+      yield { pins: 0, copies: 0, ...(await progress.measure({ signal })) }
       continue
     }
 
@@ -84,22 +88,26 @@ export async function* movePinsAway(
 
     let copies = 0
     if (left.pins === 0) {
-      copies = waitingCopies(response) || (await running.advance(signal))
-      if (copies === 0 && response.revision >= left.revision) return
+      const lacking = waitingCopies(response) || (await running.advance(signal))
+      if (lacking === 'safe' && response.revision >= left.revision) return
+      copies = lacking === 'safe' ? 0 : lacking
     }
 
     if (copies > 0 && performance.now() >= nextSearchMs) {
       problem = await findFailedCopy(components, peerId)
       nextSearchMs = performance.now() + SEARCH_MS
     }
-    yield { pins: left.pins, copies, ...(problem !== undefined && { problem }) }
+    yield {
+      pins: left.pins,
+      copies,
+      ...(await progress.measure({ signal })),
+      ...(problem !== undefined && { problem }),
+    }
   }
 
   const dead = new RemovalCheck(components, peerId, { isDead: true })
-  for (;;) {
-    const copies = await dead.advance(signal)
-    if (copies <= 0) break
-    yield { pins: 0, copies }
+  while ((await dead.advance(signal)) !== 'safe') {
+    yield { pins: 0, copies: 0, ...(await progress.measure({ signal })) }
     await sleep(PAUSE_MS, undefined, { signal })
   }
 

@@ -8,16 +8,25 @@
 import type { Consensus, IndexedRequest, LeaderTask, Logger, PinRequestId, StoredRequest } from '@pinset/interface'
 import { type FoundRequest, isRemovalOutdated, requestIdOf, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
+import type { CID } from 'multiformats/cid'
 
 import { splitList } from '../rpc/methods.ts'
 import { findRequest, setSuccessor } from '../versions/request-store.ts'
-import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
+import {
+  beginRelease,
+  type Dependency,
+  type Release,
+  verifyCopies,
+  type VerifyCopiesComponents,
+} from './verify-copies.ts'
 
 /** The pause between two rounds doubles, and is short again when a request gets a successor. */
 const MIN_PAUSE_MS = 100
 const MAX_PAUSE_MS = 10_000
 /** Further requests wait until some of these are removed. */
 const MAX_REQUESTS_PER_ROUND = 100_000
+/** A successor of more old versions is read whole, instead of being compared with each. */
+const MAX_COMPARED_VERSIONS = 32
 
 export interface OldVersionsComponents extends VerifyCopiesComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'logPin' | 'logUnpin' | 'peers' | 'state'>
@@ -50,8 +59,9 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
   }
 }
 
-/** When this leader first saw each successor, in Unix milliseconds. */
-type Seen = ReadonlyMap<PinRequestId, number>
+/** The release of each successor. It begins when this leader first sees the successor. */
+type Seen = ReadonlyMap<PinRequestId, Release>
+type Successor = FoundRequest & { readonly id: PinRequestId; readonly release: Release }
 /** The requests that wait, by their successor. */
 type Waiting = ReadonlyMap<PinRequestId, readonly IndexedRequest[]>
 
@@ -65,20 +75,17 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
   const waiting = await waitingRequests(consensus, signal)
   await keepOutdated(components, waiting, signal)
 
-  const seen = new Map([...waiting.keys()].map((id) => [id, before.get(id) ?? Date.now()]))
-  for (const ids of splitList([...waiting.keys()])) {
-    const successors: (FoundRequest & { readonly id: PinRequestId })[] = []
-    for (const id of ids) {
+  const newRelease = beginRelease()
+  const seen = new Map([...waiting.keys()].map((id) => [id, before.get(id) ?? newRelease]))
+  for (const page of splitList([...seen])) {
+    const successors: Successor[] = []
+    for (const [id, release] of page) {
       const found = await findRequest({ consensus }, id, { signal }, 'local')
       if (found === undefined) await keepAll(components, id, waiting, signal)
-      else successors.push({ ...found, id })
+      else successors.push({ ...found, id, release })
     }
 
-    const pins = successors.map(({ record }) => ({ ...record.pin }))
-    const since = new Map(pins.map((pin, at) => [pin, seen.get(successors[at]?.id ?? '') ?? Date.now()]))
-    const verdicts = await verifyCopies(components, pins, { sinceMs: (pin) => since.get(pin) ?? Date.now(), signal })
-
-    for (const successor of successors.filter((_, at) => verdicts[at]?.kind === 'verified')) {
+    for (const successor of await selectVerified(components, successors, waiting, signal)) {
       const removed = await removeReplaced(consensus, successor, waiting, signal)
       if (removed === 0) continue
 
@@ -88,6 +95,41 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
     }
   }
   return seen
+}
+
+/** The successors that are verified for each of their old versions. */
+async function selectVerified(
+  components: OldVersionsComponents,
+  successors: readonly Successor[],
+  waiting: Waiting,
+  signal: AbortSignal,
+): Promise<readonly Successor[]> {
+  const dependencies: (Dependency & { readonly id: PinRequestId })[] = []
+  for (const { id, record, release } of successors) {
+    const dependency = { id, pin: record.pin, release }
+    const { records } = await components.consensus.find(listOldVersions(id, waiting), { signal })
+    if (records.length === 0) dependencies.push(dependency)
+    for (const old of records) dependencies.push({ ...dependency, oldVersion: old?.pin })
+  }
+
+  const verdicts = await verifyCopies(components, dependencies, { signal })
+  const unverified = new Set(dependencies.flatMap(({ id }, at) => (verdicts[at]?.kind === 'verified' ? [] : id)))
+  return successors.filter(({ id }) => !unverified.has(id))
+}
+
+/** The CIDs of the requests whose chain of successors leads to `newest`. Empty if they are too many to compare. */
+function listOldVersions(newest: PinRequestId, waiting: Waiting): readonly CID[] {
+  const cids: CID[] = []
+  // The loop also visits the ids that it adds.
+  const ids = new Set([newest])
+  for (const successor of ids) {
+    for (const request of waiting.get(successor) ?? []) {
+      if (cids.length === MAX_COMPARED_VERSIONS) return []
+      cids.push(request.cid)
+      ids.add(requestIdOf(request))
+    }
+  }
+  return cids
 }
 
 async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: AbortSignal): Promise<Waiting> {
@@ -145,7 +187,7 @@ async function cancelRemoval(
  */
 async function removeReplaced(
   consensus: OldVersionsComponents['consensus'],
-  verified: FoundRequest & { readonly id: PinRequestId },
+  verified: Successor,
   waiting: Waiting,
   signal: AbortSignal,
 ): Promise<number> {

@@ -9,7 +9,7 @@ import type { CID } from 'multiformats/cid'
 
 import { MAX_CIDS_PER_REQUEST, STATUS, UNFINISHED } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
-import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
+import { beginRelease, verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
 
 /** The caller reports progress, and repeats its request to the leader, at least this often. */
 const SLICE_MS = 10_000
@@ -20,12 +20,14 @@ export class RemovalCheck {
   readonly #components: RemovalCheckComponents
   readonly #peerId: PeerId
   readonly #isDead: boolean
-  readonly #sinceMs = Date.now()
+  readonly #release = beginRelease()
   /** All pins up to this CID are safe in the present round. */
   #after: CID | undefined
   /** Earlier rounds have covered the pins up to this revision. */
   #coveredRevision = 0
   #roundRevision = 0
+  /** Pins may have changed while the present round waited for copies. The first round always reads them. */
+  #hasWaited = true
 
   /** @param isDead - nobody can copy from this peer, so wait only for the check of one existing copy. */
   constructor(components: RemovalCheckComponents, peerId: PeerId, { isDead }: { readonly isDead: boolean }) {
@@ -37,9 +39,10 @@ export class RemovalCheck {
   /**
    * Continues the walk. After a walk that had to wait, it looks at the pins that have changed in the meantime.
    *
-   * @returns the number of pins that it waits for now, at most one page. 0: all pins are safe.
+   * @returns `safe` when all pins are safe. Otherwise, the number of pins that lack copies on the present page; with 0,
+   *   the peers are checking their copies.
    */
-  async advance(signal: AbortSignal | undefined): Promise<number> {
+  async advance(signal: AbortSignal | undefined): Promise<number | 'safe'> {
     const untilMs = performance.now() + SLICE_MS
     const first = this.#after
     const lacking = new UnfinishedPins((after) =>
@@ -57,18 +60,25 @@ export class RemovalCheck {
       )
       const held = this.#isDead ? pins : await this.#selectHeld(pins, await lacking.upTo(last), signal)
 
-      const options = { sinceMs: () => this.#sinceMs, without: this.#peerId, needsOneCopy: () => this.#isDead }
-      const verdicts = await verifyCopies(this.#components, held, { ...options, signal })
+      const dependencies = held.map((pin) => ({ pin, release: this.#release, needsOneCopy: this.#isDead }))
+      const verdicts = await verifyCopies(this.#components, dependencies, { without: this.#peerId, signal })
       const waiting = verdicts.filter(({ kind }) => kind === 'checking' || (kind === 'lacking' && !this.#isDead))
-      if (waiting.length > 0) return waiting.length
+      if (waiting.length > 0) {
+        this.#hasWaited = true
+        return waiting.filter(({ kind }) => kind === 'lacking').length
+      }
 
       this.#after = last
-      if (performance.now() > untilMs) return Math.max(1, held.length)
+      if (performance.now() > untilMs) return 0
     }
 
     this.#coveredRevision = this.#roundRevision
     this.#after = undefined
-    return first === undefined ? 0 : await this.advance(signal)
+    // A round through a large pinset always takes several calls. This alone must not cause the next round.
+    if (first === undefined || !this.#hasWaited) return 'safe'
+
+    this.#hasWaited = false
+    return await this.advance(signal)
   }
 
   /**

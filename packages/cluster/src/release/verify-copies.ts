@@ -6,31 +6,60 @@
  */
 import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
 import { countNodes, SAFE_COPIES } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
-import { CHECK, type PinInfoResponse, splitList, STATUS } from '../rpc/methods.ts'
+import { CHECK, MAX_CIDS_PER_REQUEST, type PinInfoResponse, splitList, STATUS } from '../rpc/methods.ts'
+import { findBases, findHolders } from './bases.ts'
+
+/** So many CIDs fit into one message. */
+const MAX_BASES_PER_REQUEST = 2048
 
 export interface VerifyCopiesComponents {
   readonly consensus: Pick<Consensus, 'find' | 'peers'>
   readonly rpc: Pick<Rpc, 'call'>
 }
 
+/** One wish to give something up. A check counts if it began after this wish, however long the other checks take. */
+export interface Release {
+  /** Stays the same while the release waits. */
+  readonly id: number
+  readonly ageMs: () => number
+}
+
+/** A pin that must be verified for a release. */
+export interface Dependency {
+  readonly pin: Pin
+  readonly release: Release
+  /** The version that is released. The blocks that it shares with `pin` may need no check. */
+  readonly oldVersion?: Pin | undefined
+  /** By default, the pin needs its minimum number of copies. */
+  readonly needsOneCopy?: boolean
+}
+
 export interface VerifyCopiesOptions extends AbortOptions {
-  /** When the release was asked for, in Unix milliseconds. An earlier check does not count. */
-  readonly sinceMs: (pin: Pin) => number
   /** The copies of this peer do not count. */
   readonly without?: PeerId
-  /** By default, each pin needs its minimum number of copies. */
-  readonly needsOneCopy?: (pin: Pin) => boolean
 }
 
 export interface Verdict {
   /**
-   * `verified`: enough peers have hashed all bytes recently. `checking`: they are doing this now. `lacking`: too few
+   * `verified`: enough peers have hashed the bytes. `checking`: they are doing this now. `lacking`: too few
    * have a copy.
    */
   readonly kind: 'verified' | 'checking' | 'lacking'
   /** The IPFS nodes that report a complete copy. Peers that share a node have one copy together. */
   readonly nodes: ReadonlySet<string>
+}
+
+/** A shard, or a pin without shards. */
+interface Part extends Dependency {
+  readonly bases: readonly CID[]
+}
+
+/** A release that is asked for now. Its age ignores jumps of the clock. */
+export function beginRelease(): Release {
+  const startMs = performance.now()
+  return { id: Date.now(), ageMs: () => Math.floor(performance.now() - startMs) }
 }
 
 /**
@@ -39,74 +68,104 @@ export interface Verdict {
  */
 export async function verifyCopies(
   components: VerifyCopiesComponents,
-  pins: readonly Pin[],
+  dependencies: readonly Dependency[],
   options: VerifyCopiesOptions,
 ): Promise<readonly Verdict[]> {
-  const whole = pins.filter(({ shards }) => shards === undefined)
-  const verdicts = new Map((await verifyWhole(components, whole, options)).map((verdict, at) => [whole[at], verdict]))
+  const groups = await divideIntoParts(components, dependencies, options)
+  const judge = await verifyParts(components, groups.flat(), options)
 
-  const all: Verdict[] = []
-  for (const pin of pins) all.push(verdicts.get(pin) ?? (await verifyShards(components, pin, options)))
-  return all
+  return dependencies.map(({ pin }, at) => {
+    const verdicts = groups[at]?.map(judge) ?? []
+    const [first] = verdicts
+    if (first === undefined) return { kind: 'lacking', nodes: new Set() }
+    if (pin.shards === undefined) return first
+
+    const worst = (['lacking', 'checking'] as const).find((bad) => verdicts.some(({ kind }) => kind === bad))
+    return { kind: worst ?? 'verified', nodes: new Set() }
+  })
 }
 
-async function verifyShards(
+async function divideIntoParts(
   components: VerifyCopiesComponents,
-  root: Pin,
-  options: VerifyCopiesOptions,
-): Promise<Verdict> {
-  const { records } = await components.consensus.find(root.shards ?? [], { signal: options.signal })
-  const shards = records.flatMap((record) => record?.pin ?? [])
-  // The root was removed meanwhile.
-  if (shards.length < records.length) return { kind: 'lacking', nodes: new Set() }
+  dependencies: readonly Dependency[],
+  options: AbortOptions,
+): Promise<readonly (readonly Part[])[]> {
+  const divided = []
+  for (const dependency of dependencies) {
+    const { pin, oldVersion } = dependency
+    const pins = await findStoredPins(components, pin, options)
+    const oldPins = oldVersion === undefined ? [] : await findStoredPins(components, oldVersion, options)
+    divided.push({ dependency, pins, oldPins })
+  }
 
-  const verdicts = await verifyWhole(components, shards, { ...options, sinceMs: () => options.sinceMs(root) })
-  const worst = (['lacking', 'checking'] as const).find((bad) => verdicts.some(({ kind }) => kind === bad))
-  return { kind: worst ?? 'verified', nodes: new Set() }
+  const holders = await findHolders(
+    components,
+    divided.flatMap(({ oldPins }) => oldPins),
+    options,
+  )
+  return divided.map(({ dependency, pins, oldPins }) => {
+    const basesOf = findBases(pins, oldPins, holders)
+    return pins.map((pin) => ({ ...dependency, pin, bases: basesOf(pin) }))
+  })
 }
 
-async function verifyWhole(
+/** The shards of a pin, or the pin itself. Empty if a sharded pin was removed meanwhile. */
+async function findStoredPins(
+  { consensus }: VerifyCopiesComponents,
+  pin: Pin,
+  { signal }: AbortOptions,
+): Promise<readonly Pin[]> {
+  if (pin.shards === undefined) return [pin]
+
+  const { records } = await consensus.find(pin.shards, { signal })
+  const shards = records.flatMap((record) => record?.pin ?? [])
+  return shards.length < records.length ? [] : shards
+}
+
+/** @returns a function that gives the verdict of each part. */
+async function verifyParts(
   { consensus, rpc }: VerifyCopiesComponents,
-  pins: readonly Pin[],
-  { sinceMs, without, needsOneCopy, signal }: VerifyCopiesOptions,
-): Promise<readonly Verdict[]> {
+  parts: readonly Part[],
+  { without, signal }: VerifyCopiesOptions,
+): Promise<(part: Part) => Verdict> {
   const members = consensus.peers().membership.members.filter(({ peerId }) => peerId !== without)
   // A pin for all peers does not need them all. Otherwise, one peer that is off or full would block every release.
   const forAll = Math.min(SAFE_COPIES, members.filter((member) => !member.mayBeAway).length)
   const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
     allocations.length === 0 ? members.map(({ peerId }) => peerId) : allocations.filter((id) => id !== without)
-  const isEnough = (pin: Pin, copies: readonly Copy[] = []): boolean => {
+  const isEnough = ({ pin, needsOneCopy }: Part, copies: readonly Copy[] = []): boolean => {
     const wanted = pin.allocations.length === 0 ? forAll : pin.replicationFactorMin
-    return countNodes(copies) >= (needsOneCopy?.(pin) === true ? 1 : Math.max(1, wanted))
+    return countNodes(copies) >= (needsOneCopy === true ? 1 : Math.max(1, wanted))
   }
 
   // A check reads all bytes, so it begins only when it can succeed.
-  const asked = pins.flatMap((pin) => peersOf(pin).map((peerId) => ({ pin, peerId })))
+  const asked = parts.flatMap((part) => peersOf(part.pin).map((peerId) => ({ part, peerId })))
   const reported = await copiesOf(asked, (peerId, page) => {
     const cids = page.map(({ pin }) => pin.cid)
     return rpc.call(peerId, STATUS, cids, { signal })
   })
 
-  const promising = [...reported].flatMap(([pin, copies]) => (isEnough(pin, copies) ? copies : []))
+  const promising = [...reported].flatMap(([part, copies]) => (isEnough(part, copies) ? copies : []))
   const checked = await copiesOf(promising, (peerId, page) => {
-    // The clocks of peers may differ, so the request has an age.
-    const items = page.map(({ pin }) => ({ cid: pin.cid, maxAgeMs: Math.max(0, Date.now() - sinceMs(pin)) }))
+    const items = page.map(({ pin, release, bases }) => ({
+      cid: pin.cid,
+      releaseId: release.id,
+      maxAgeMs: release.ageMs(),
+      bases,
+    }))
     return rpc.call(peerId, CHECK, items, { signal })
   })
   signal?.throwIfAborted()
 
-  const judge = (pin: Pin): Verdict['kind'] => {
-    if (isEnough(pin, checked.get(pin))) return 'verified'
-    return isEnough(pin, reported.get(pin)) ? 'checking' : 'lacking'
+  return (part) => {
+    const nodes = new Set(reported.get(part)?.map(({ ipfsPeerId }) => ipfsPeerId))
+    if (isEnough(part, checked.get(part))) return { kind: 'verified', nodes }
+    return { kind: isEnough(part, reported.get(part)) ? 'checking' : 'lacking', nodes }
   }
-  return pins.map((pin) => ({
-    kind: judge(pin),
-    nodes: new Set(reported.get(pin)?.map(({ ipfsPeerId }) => ipfsPeerId)),
-  }))
 }
 
 interface Copy {
-  readonly pin: Pin
+  readonly part: Part
   readonly peerId: PeerId
   /** Peers that cannot name their nodes may share one, so they count as one. */
   readonly ipfsPeerId: string
@@ -115,20 +174,25 @@ interface Copy {
 /** Returns the copies that their peers report as pinned. A peer that fails is not asked about its further pages. */
 async function copiesOf(
   asked: readonly Omit<Copy, 'ipfsPeerId'>[],
-  ask: (peerId: PeerId, page: typeof asked) => Promise<readonly PinInfoResponse[]>,
-): Promise<ReadonlyMap<Pin, readonly Copy[]>> {
+  ask: (peerId: PeerId, page: readonly Part[]) => Promise<readonly PinInfoResponse[]>,
+): Promise<ReadonlyMap<Part, readonly Copy[]>> {
   const copies: Copy[] = []
   await Promise.allSettled(
     [...Map.groupBy(asked, ({ peerId }) => peerId)].map(async ([peerId, share]) => {
-      for (const page of splitList(share)) {
+      for (const page of toPages(share.map(({ part }) => part))) {
         const responses = await ask(peerId, page)
-        for (const [row, { pin }] of page.entries()) {
+        for (const [row, part] of page.entries()) {
           if (responses[row]?.status === 'pinned') {
-            copies.push({ pin, peerId, ipfsPeerId: responses[row].ipfsPeerId || 'unknown' })
+            copies.push({ part, peerId, ipfsPeerId: responses[row].ipfsPeerId || 'unknown' })
           }
         }
       }
     }),
   )
-  return Map.groupBy(copies, ({ pin }) => pin)
+  return Map.groupBy(copies, ({ part }) => part)
+}
+
+function toPages(parts: readonly Part[]): readonly (readonly Part[])[] {
+  const mostBases = parts.reduce((most, { bases }) => Math.max(most, bases.length), 1)
+  return splitList(parts, Math.min(MAX_CIDS_PER_REQUEST, Math.floor(MAX_BASES_PER_REQUEST / mostBases)))
 }

@@ -7,6 +7,7 @@ import {
   MAX_DAMAGED_LISTED,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
+  MAX_SHARDS,
   PIN_MANY_LIMITS,
   PIN_STATUSES,
 } from '@pinset/interface'
@@ -118,6 +119,8 @@ const peerResponse = z.object({
   addedPins: count,
   /** Bytes that this peer still has to fetch for pins of known size. */
   queuedBytes: count,
+  /** Bytes that this peer has read for `CHECK` since its start. */
+  checkedBytes: optional(count),
   /** New pins that a member has, and that wait to be fetched. See `WriteThrottle`. */
   backlog: count,
   /** `pins` contains all changes of the pinset up to this revision. 0: not known. */
@@ -162,13 +165,22 @@ const infos = batch(pinInfo)
 /** One response for each CID of the request, in the same order. */
 export const STATUS = declareCall('tracker.status', cids, infos)
 
+const checkRequest = z.object({
+  cid,
+  /** The same in all requests for one release. A check that has passed for this id counts, however old it becomes. */
+  releaseId: count,
+  /** How long ago the release was asked for. It is an age, because the clocks of peers may differ. */
+  maxAgeMs: count,
+  /** Old pins whose blocks need no check, if the member has them. See `findBases`. */
+  bases: list(cid, MAX_SHARDS),
+})
+export type CheckRequest = ValueOf<typeof checkRequest>
+
 /**
- * Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed within `maxAgeMs`. See
+ * Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed after a release was asked for. See
  * `PinTracker.check`.
  */
-export const CHECK = declareCall('tracker.check', batch(z.object({ cid, maxAgeMs: count })), infos, {
-  timeoutMs: 15_000,
-})
+export const CHECK = declareCall('tracker.check', batch(checkRequest), infos, { timeoutMs: 15_000 })
 
 /** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
 export const NEVER_FOUND = declareCall('tracker.never-found', cids, cids)

@@ -58,8 +58,6 @@ export const TRACKER_DEFAULTS = {
   firstSliceMs: 2_000,
   /** After this time without data, the status of a pin says so. */
   silentMs: 10_000,
-  /** How long a check of the bytes counts for `check`. */
-  freshMs: 600_000,
   /** How long each holder of a pin waits for the one before it to record the size. */
   sizeTurnMs: 2_000,
   /** The pause between two looks at the quotas of stopped pins. */

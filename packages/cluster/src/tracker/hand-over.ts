@@ -33,20 +33,17 @@ export async function handOver(context: JobContext, signal: AbortSignal): Promis
 async function decide(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<RowChange[]> {
   const { consensus, jobs, watch } = context
   const held = await keepStored(context, batch, signal)
-  const begun = new Map([...held.keys()].map(({ pin, row }) => [pin, row.changedMs]))
-  const downloads = new Set(
-    [...held].flatMap(([{ pin, row }, copy]) => (copy === null && wasNeverComplete(row) ? pin : [])),
-  )
-  const verdicts = await verifyCopies(context, [...begun.keys()], {
-    sinceMs: (pin) => begun.get(pin) ?? 0,
-    needsOneCopy: (pin) => downloads.has(pin),
-    signal,
-  })
+  const dependencies = [...held].map(([{ pin, row }, copy]) => ({
+    pin,
+    release: { id: row.changedMs, ageMs: () => Math.max(0, Date.now() - row.changedMs) },
+    needsOneCopy: copy === null && wasNeverComplete(row),
+  }))
+  const verdicts = await verifyCopies(context, dependencies, { signal })
 
   const { identity, error } = await watch.health()
   if (identity === null) throw new IpfsError(error)
   const { records } = await consensus.find(
-    [...begun.keys()].map(({ cid }) => cid),
+    dependencies.map(({ pin }) => pin.cid),
     { signal },
   )
 

@@ -16,7 +16,7 @@ import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { WritePace } from '../monitor/write-pace.ts'
-import type { Changes, PinInfoResponse } from '../rpc/methods.ts'
+import type { Changes, PinInfoResponse, CheckRequest } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { ChangedPins } from './changed-pins.ts'
 import { type PinTrackerComponents, type PinTrackerInit, TRACKER_DEFAULTS } from './context.ts'
@@ -39,8 +39,6 @@ import { PinsetRoots, pinWaiting, waitForUnpins } from './wanted-roots.ts'
 interface Subject {
   readonly cid: CID
   readonly record: PinRecord | undefined
-  /** For `check`: an earlier check does not count, in Unix milliseconds. */
-  readonly checkedSinceMs?: number | undefined
 }
 
 /**
@@ -170,23 +168,36 @@ export class PinTracker implements Startable {
   }
 
   /**
-   * Does the same as `statuses`, but a pin is `pinned` only if its bytes were read and hashed lately. For other
-   * complete copies, it starts such a check and waits two seconds. Their status is `pinning` until the check has
-   * passed.
+   * Does the same as `statuses`, but a pin is `pinned` only if it has passed the check that its request asks for. For
+   * other complete copies, it starts this check and waits two seconds. Their status is `pinning` until it has passed.
+   *
+   * @param requests - one for each subject.
    */
-  async check(subjects: readonly Subject[], signal: AbortSignal): Promise<readonly PinInfoResponse[]> {
+  async check(
+    subjects: readonly Subject[],
+    requests: readonly CheckRequest[],
+    signal: AbortSignal,
+  ): Promise<readonly PinInfoResponse[]> {
     await this.#parts.watch.health()
     const before = await this.#recorded(subjects)
-    const pins = subjects.flatMap(({ record, checkedSinceMs = 0 }, at) =>
-      before[at]?.status === 'pinned' && record ? [[record.pin, checkedSinceMs] as const] : [],
-    )
+    const checks = requests.map((request, at) => {
+      const pin = subjects[at]?.record?.pin
+      return pin !== undefined && before[at]?.status === 'pinned' ? { ...request, pin } : undefined
+    })
 
-    const verified = await this.#parts.verifier.check(new Map(pins), signal)
-    return (await this.#recorded(subjects)).map((response, at) =>
-      response.status !== 'pinned' || verified.has(subjects[at]?.record?.pin as Pin)
-        ? response
-        : { ...response, status: 'pinning' },
+    const passed = await this.#parts.verifier.check(
+      checks.filter((check) => check !== undefined),
+      signal,
     )
+    return (await this.#recorded(subjects)).map((response, at) => {
+      const hasPassed = checks[at] !== undefined && passed.has(checks[at])
+      return response.status !== 'pinned' || hasPassed ? response : { ...response, status: 'pinning' }
+    })
+  }
+
+  /** The bytes that `check` has read since the start. */
+  get checkedBytes(): number {
+    return this.#parts.verifier.checkedBytes
   }
 
   /**

@@ -4,6 +4,7 @@
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import {
+  type CompleteCopy,
   type FoundPins,
   type IpfsConnector,
   type IpfsCopy,
@@ -14,15 +15,21 @@ import {
 } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
+import { hash } from 'node:crypto'
 import pLimit from 'p-limit'
 
+import type { CheckRequest } from '../rpc/methods.ts'
 import type { Damage, Row } from './copy-row.ts'
 import type { RowContext } from './cursor.ts'
 import { beganIn } from './jobs.ts'
 
 /** The sum of the checks on one peer. `missing` counts the pins that the node has lost. */
 export type PeerContentCheck = IpfsVerification & { readonly missing: number }
+
+/** The check of one copy for a release. */
+type ReleaseCheck = CheckRequest & { readonly pin: Pin }
 
 interface Loss {
   readonly cid: CID
@@ -38,13 +45,17 @@ const PAGE_PINS = 256
 const CONCURRENT_CHECKS = 4
 /** Limit of waiting checks, and of results in memory. Callers ask again. */
 const MAX_CHECKS = 10_000
+const PROGRESS_LOG_MS = 60_000
 
 export class Verifier {
   readonly #context: RowContext
   readonly #limit = pLimit(CONCURRENT_CHECKS)
   readonly #background = new Map<string, Promise<unknown>>()
-  /** The last check of a copy, and until when it counts, as in `performance.now()`. */
-  readonly #passed = new Map<string, { readonly checkedMs: number; readonly untilMs: number }>()
+  /** The checks that have passed, by `checkKey`. They do not expire, because the others of a release may take days. */
+  readonly #passed = new LRUCache<string, true>({ max: MAX_CHECKS })
+  #checkedBytes = 0
+  /** For the log: `#checkedBytes` when the present run of checks began, and the time of the last line. */
+  #run = { startBytes: 0, loggedMs: 0 }
 
   constructor(context: RowContext) {
     this.#context = context
@@ -55,45 +66,50 @@ export class Verifier {
     await Promise.all(this.#background.values())
   }
 
-  /**
-   * Those of the pins whose bytes were read and hashed lately, and after the last change of the pin. So a move never
-   * trusts a copy that was there before. Starts checks of the others, and waits briefly for them.
-   *
-   * @param asked - for each pin, a further time before which a check does not count, in Unix milliseconds.
-   */
-  async check(asked: ReadonlyMap<Pin, number>, signal: AbortSignal): Promise<ReadonlySet<Pin>> {
-    const pins = [...asked.keys()]
-    const { ipfs, table } = this.#context
-    const { freshMs } = this.#context.settings
-    const [copies, rows] = await Promise.all([ipfs.copies(pins, { signal }), table.find(pins.map(({ cid }) => cid))])
+  /** The bytes that `check` has read since the start. */
+  get checkedBytes(): number {
+    return this.#checkedBytes
+  }
 
-    const nowMs = Date.now()
-    const fresh: Pin[] = []
-    const stale: { readonly pin: Pin; readonly changedMs: number }[] = []
+  /**
+   * Returns the checks that have passed: the bytes were read and hashed after the release was asked for. Starts the
+   * other checks, and waits briefly for them.
+   */
+  async check(checks: readonly ReleaseCheck[], signal: AbortSignal): Promise<ReadonlySet<ReleaseCheck>> {
+    const askedMs = Date.now()
+    const copies = await this.#context.ipfs.copies(
+      checks.map(({ pin }) => pin),
+      { signal },
+    )
+
+    const passed = new Set<ReleaseCheck>()
+    const running = new Map<ReleaseCheck, Promise<void>>()
     const losses: Loss[] = []
-    for (const [at, pin] of pins.entries()) {
+    for (const [at, check] of checks.entries()) {
       const copy = copies[at] ?? { state: 'missing' }
-      // A time in the future comes from a clock that was wrong.
-      const recordedMs = rows[at]?.changedMs ?? 0
-      const changedMs = Math.max(recordedMs <= nowMs ? recordedMs : 0, asked.get(pin) ?? 0)
-      if (copy.state !== 'complete' || copy.checkedMs === 0) this.#passed.delete(keyOf(pin))
-      if (copy.state !== 'complete') losses.push({ cid: pin.cid, state: copy.state })
-      else if (copy.checkedMs >= Math.max(changedMs, nowMs - freshMs) && copy.checkedMs <= nowMs) fresh.push(pin)
-      else stale.push({ pin, changedMs })
+      const sinceMs = askedMs - check.maxAgeMs
+      if (copy.state !== 'complete') {
+        losses.push({ cid: check.cid, state: copy.state })
+      } else if (isCheckedSince(copy, sinceMs) || this.#passed.get(checkKey(check)) === true) {
+        passed.add(check)
+      } else {
+        running.set(
+          check,
+          this.#start(checkKey(check), check.pin, () => this.#checkForRelease(check, sinceMs)),
+        )
+      }
     }
     await this.lost(losses)
 
-    const due = stale.filter((each) => !this.#hasPassed(each))
-    const checks = due.map(({ pin, changedMs }) =>
-      this.#start(pin, () => Math.max(changedMs, Date.now() - freshMs / 10)),
-    )
-    await waitBriefly(Promise.all(checks), WAIT_MS)
-    return new Set([...fresh, ...stale.filter((each) => this.#hasPassed(each)).map(({ pin }) => pin)])
+    await waitBriefly(Promise.all(running.values()), WAIT_MS)
+    return new Set([...passed, ...[...running.keys()].filter((check) => this.#passed.has(checkKey(check)))])
   }
 
   /** Starts a check that reads every block, and waits briefly for it. */
   async checkNow(pin: Pin): Promise<void> {
-    await waitBriefly(this.#start(pin, Date.now), WAIT_MS)
+    const options = { repairTimeoutMs: REPAIR_MS, signal: this.#context.stopping }
+    const check = this.#start(keyOf(pin), pin, () => this.verify(pin, { ...options, sinceMs: Date.now() }))
+    await waitBriefly(check, WAIT_MS)
   }
 
   /** Checks these pins, or all copies of this peer. Reads shared blocks once. */
@@ -118,22 +134,9 @@ export class Verifier {
 
   /** Checks one copy, and records the result. */
   async verify(pin: Pin, options: VerifyOptions): ReturnType<IpfsConnector['verify']> {
-    const { ipfs, logger, settings } = this.#context
-    const startMs = performance.now()
+    const { ipfs, logger } = this.#context
     const result = await ipfs.verify(pin, options)
     const { copy, repaired, lost } = result
-    const nowMs = performance.now()
-
-    this.#passed.delete(keyOf(pin))
-    if (copy.state === 'complete') {
-      // The check of a huge copy takes longer than `freshMs`. It counts for as long as it took, unless it was slow on
-      // purpose.
-      const isFull = options.maxBytesPerSecond === undefined
-      const leftMs = Math.max(copy.checkedMs + settings.freshMs - Date.now(), isFull ? nowMs - startMs : 0)
-      const untilMs = nowMs + Math.min(leftMs, settings.freshMs + nowMs - startMs)
-      this.#passed.set(keyOf(pin), { checkedMs: copy.checkedMs, untilMs })
-      if (this.#passed.size > MAX_CHECKS) this.#passed.delete(this.#passed.keys().next().value as string)
-    }
 
     if (repaired > 0) {
       logger.warn('Damaged or lost blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
@@ -173,6 +176,8 @@ export class Verifier {
         : { cid, queue: row?.queue === 'hand-over' ? row.queue : ('new' as const), damage, isUrgent: true }
     })
 
+    // Other pins may share the damaged blocks, and a Kubo cannot tell which.
+    if (works.length > 0) this.#passed.clear()
     await table.begin(works)
     for (const { cid } of works) changed.add(cid)
     return works.length
@@ -182,6 +187,9 @@ export class Verifier {
     const { table } = this.#context
     if (copy.state !== 'complete') return void (await this.lost([{ cid, state: copy.state }]))
 
+    // After a check that has skipped blocks, a Kubo may know neither the size nor the time.
+    if (copy.checkedMs === 0) return
+
     const [row] = await table.find([cid])
     // The mode may have changed during the check.
     if (row === undefined || (row.mode ?? mode) !== mode) return
@@ -190,17 +198,39 @@ export class Verifier {
     if (row.damage !== 'none') await table.begin([{ cid, queue: beganIn(row), damage: 'none' }])
   }
 
-  #hasPassed({ pin, changedMs }: { readonly pin: Pin; readonly changedMs: number }): boolean {
-    const passed = this.#passed.get(keyOf(pin))
-    return passed !== undefined && passed.checkedMs >= changedMs && performance.now() < passed.untilMs
+  async #checkForRelease(check: ReleaseCheck, sinceMs: number): Promise<void> {
+    const { ipfs, stopping: signal } = this.#context
+    const basePins = check.bases.map((cid) => ({ cid, mode: 'recursive' as const, name: '' }))
+    const baseCopies = basePins.length === 0 ? [] : await ipfs.copies(basePins, { signal })
+    const bases = check.bases.filter((_, at) => baseCopies[at]?.state === 'complete')
+
+    let countedBytes = 0
+    const onProgress = ({ bytes }: { readonly bytes: number }): void => {
+      this.#countChecked(bytes - countedBytes)
+      countedBytes = bytes
+    }
+
+    const { copy } = await this.verify(check.pin, { sinceMs, bases, onProgress, repairTimeoutMs: REPAIR_MS, signal })
+    if (copy.state === 'complete') this.#passed.set(checkKey(check), true)
   }
 
-  /** Never rejects. */
-  async #start(pin: Pin, sinceMs: () => number): Promise<void> {
-    const key = keyOf(pin)
-    const { stopping: signal } = this.#context
-    if (!this.#background.has(key) && this.#background.size < MAX_CHECKS && !signal.aborted) {
-      const check = this.#limit(() => this.verify(pin, { sinceMs: sinceMs(), repairTimeoutMs: REPAIR_MS, signal }))
+  #countChecked(bytes: number): void {
+    this.#checkedBytes += bytes
+    if (performance.now() - this.#run.loggedMs < PROGRESS_LOG_MS) return
+
+    this.#run.loggedMs = performance.now()
+    this.#context.logger.info('Checking copies, so that an old version, a moved copy or a peer can be removed', {
+      checkedBytes: this.#checkedBytes - this.#run.startBytes,
+      waitingChecks: this.#background.size,
+    })
+  }
+
+  /** Runs a check in the background, unless a check with this key is running. Never rejects. */
+  async #start(key: string, pin: Pin, run: () => Promise<unknown>): Promise<void> {
+    if (this.#background.size === 0) this.#run = { startBytes: this.#checkedBytes, loggedMs: performance.now() }
+
+    if (!this.#background.has(key) && this.#background.size < MAX_CHECKS && !this.#context.stopping.aborted) {
+      const check = this.#limit(run)
         .catch((err: unknown) => this.#context.logger.debug(`Cannot check ${pin.cid.toString()}`, { err }))
         .finally(() => this.#background.delete(key))
       this.#background.set(key, check)
@@ -239,6 +269,15 @@ export function hadCopy(row: Row | undefined): boolean {
  */
 export function wasNeverComplete(row: Row | undefined): boolean {
   return !hadCopy(row) && (row === undefined || row.attempts === 0 || row.errorCode !== null)
+}
+
+/** A time in the future comes from a clock that was wrong, so it does not count. */
+function isCheckedSince({ checkedMs }: CompleteCopy, sinceMs: number): boolean {
+  return checkedMs >= Math.max(1, sinceMs) && checkedMs <= Date.now()
+}
+
+function checkKey({ pin, releaseId, bases }: ReleaseCheck): string {
+  return `${keyOf(pin)}/${releaseId}/${hash('sha256', bases.map(cidKey).join())}`
 }
 
 function keyOf({ cid, mode }: Pin): string {

@@ -98,8 +98,12 @@ export interface Alert {
 export interface RemovalProgress {
   /** Pins that must still be reallocated. */
   readonly pins: number
-  /** Pins whose content the new peers do not have yet. */
+  /** Pins that the peer still has to hand over. With 0 pins and 0 copies, the other peers are checking their copies. */
   readonly copies: number
+  /** The size of the pins that the other peers still have to fetch, as far as it is known. */
+  readonly queuedBytes: number
+  /** The bytes that the other peers together have read and hashed since the removal began. */
+  readonly checkedBytes: number
   /** Why one of these copies has failed, for people. The peers keep trying. */
   readonly problem?: string | undefined
 }

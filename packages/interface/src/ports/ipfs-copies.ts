@@ -107,6 +107,13 @@ export interface VerifyOptions extends AbortOptions {
   readonly maxBytesPerSecond?: number | undefined
   /** How long to search other nodes for a damaged block. */
   readonly repairTimeoutMs: number
+  /**
+   * The node may skip the blocks that the pin shares with these complete DAGs. Then the copy keeps the time of its last
+   * full check.
+   */
+  readonly bases?: readonly CID[] | undefined
+  /** Called while blocks are read, with the bytes of this call so far. */
+  readonly onProgress?: ((progress: { readonly bytes: number }) => void) | undefined
 }
 
 /** What a check of stored blocks has found. */
@@ -205,7 +212,10 @@ export interface IpfsCopies {
    * Reads and hashes many small DAGs with one call. Afterwards, `copies` shows the time of each check that has passed.
    * Repairs nothing, and may end at the first damage. Undefined without `hasIndex`.
    */
-  recheck?(roots: readonly CID[], options: Omit<VerifyOptions, 'repairTimeoutMs'>): Promise<void>
+  recheck?(
+    roots: readonly CID[],
+    options: Pick<VerifyOptions, 'maxBytesPerSecond' | 'signal' | 'sinceMs'>,
+  ): Promise<void>
   /**
    * Says that the node has all pins that it should have. Before this, the built-in node collects no garbage, and
    * abandoned leases stay.

@@ -167,8 +167,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
     this.#call('storedBytes', { pins: pins.map(toNodePin) }, options)
 
-  readonly verify: IpfsConnector['verify'] = ({ cid, mode }, { sinceMs, maxBytesPerSecond, repairTimeoutMs, signal }) =>
-    this.#call('verify', { owner: this.#owner, cid, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs }, { signal })
+  readonly verify: IpfsConnector['verify'] = ({ cid, mode }, { onProgress, signal, ...options }) =>
+    this.#call('verify', { ...options, owner: this.#owner, cid, mode }, { signal }, ({ bytes = 0 }) =>
+      onProgress?.({ bytes }),
+    )
 
   readonly recheck: NonNullable<IpfsConnector['recheck']> = (cids, { sinceMs, maxBytesPerSecond, signal }) =>
     this.#call('recheck', { cids, sinceMs, maxBytesPerSecond }, { signal })

@@ -80,8 +80,10 @@ export interface NodeCalls {
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
   sizes(request: Pins & { readonly maxBytes?: number | undefined }): readonly (number | undefined)[]
   storedBytes(request: Pins): readonly number[]
-  verify(request: Owned<NodePin & Omit<VerifyOptions, 'signal'>>): IpfsVerification & { readonly copy: IpfsCopy }
-  recheck(request: Cids & Omit<VerifyOptions, 'repairTimeoutMs' | 'signal'>): void
+  verify(
+    request: Owned<NodePin & Omit<VerifyOptions, 'onProgress' | 'signal'>>,
+  ): IpfsVerification & { readonly copy: IpfsCopy }
+  recheck(request: Cids & Pick<VerifyOptions, 'maxBytesPerSecond' | 'sinceMs'>): void
   reconciled(request: { readonly instance: string }): void
   nextCollection(request: object): void
   runCollection(request: object): void

@@ -226,6 +226,8 @@ export class KuboCopies {
     const onDamage = (block: CID): void => this.#foundDamage(cid, block)
     const result = await verifyOnKubo(this.#blocks, this.#checked, { cid, mode }, { ...options, onDamage })
     if (result.copy === undefined) return result
+    // Only a full check can show that known damage is gone.
+    if (options.bases?.length) return this.#damaged.has(cid.toString()) ? { ...result, copy: undefined } : result
 
     if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
     this.#offerCanary(cid, result.copy.bytes)

@@ -1,22 +1,36 @@
 /** Checks the blocks of a pin on a Kubo with `DagCheck`. Kubo has no index, so this process remembers the results. */
-import { type CheckedStore, DagCheck, type DagCheckInit } from '@pinset/dag'
-import type { CompleteCopy, IpfsVerification, PinMode, WantedPin } from '@pinset/interface'
+import {
+  type CheckedStore,
+  DAG_PB,
+  DagCheck,
+  type DagCheckInit,
+  dagKey,
+  declaredSizes,
+  findSharedDags,
+  type ListLinks,
+  RAW,
+} from '@pinset/dag'
+import type { CompleteCopy, IpfsVerification, PinMode, VerifyOptions, WantedPin } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 
-export interface VerificationInit extends Omit<DagCheckInit, 'batchBlocks'> {
+export interface VerificationInit extends Omit<DagCheckInit, 'batchBlocks' | 'skipped'>, Pick<VerifyOptions, 'bases'> {
   /** Called for each damaged or missing block, before its repair. */
   readonly onDamage: (block: CID) => void
 }
 
 /** Single blocks and DAGs have their own limit, so that the leaves of one large file do not evict all DAGs. */
 const LIMIT = { maxSize: 50_000, sizeCalculation: () => 1 }
+/** A chunk of 1 MiB with its headers. */
+const MAX_LEAF_BYTES = (1 << 20) + 1024
 
 /** The results of the latest checks, in memory. They let a check resume, and skip the blocks that pins share. */
 export class CheckedDags {
+  /** See `CheckedStore.reading`. */
+  readonly reading = new Map<string, Promise<void>>()
   readonly #blocks = new LRUCache<string, CompleteCopy>(LIMIT)
   readonly #dags = new LRUCache<string, CompleteCopy>(LIMIT)
 
@@ -43,9 +57,10 @@ export async function verifyOnKubo(
   { cid: root, mode }: Omit<WantedPin, 'name'>,
   init: VerificationInit,
 ): Promise<IpfsVerification & { readonly copy: CompleteCopy | undefined }> {
-  const { onDamage, signal } = init
+  const { bases = [], onDamage, signal } = init
   const corrupt = new WeakSet<CID>()
   const store: CheckedStore = {
+    reading: checked.reading,
     async read(cid) {
       const block = await blocks.read(cid, signal)
       if (typeof block !== 'string') return block
@@ -57,12 +72,42 @@ export async function verifyOnKubo(
     links: (cid, bytes) => (mode === 'direct' ? [] : blocks.links(cid, bytes, signal)),
     recall: (cid) => checked.get(cid, mode),
     remember(dags) {
-      for (const { cid, hasLinks, ...copy } of dags) checked.set(cid, mode, copy, hasLinks)
+      for (const { cid, hasLinks, ...copy } of dags) {
+        // The size of a DAG is unknown if a skipped part of it was never checked.
+        if (copy.checkedMs > 0) checked.set(cid, mode, copy, hasLinks)
+      }
       return dags.map(() => true)
     },
   }
 
-  const check = new DagCheck(store, { ...init, batchBlocks: PARALLEL_CALLS })
+  const skipped = await findSharedDags(root, bases, createLinkReader(blocks, signal), { signal })
+  const check = new DagCheck(store, { ...init, skipped, batchBlocks: PARALLEL_CALLS })
   const copy = await check.run([root])
   return { blocks: check.blocks, repaired: check.repaired, lost: check.lost, copy }
+}
+
+/** Kubo has to read a block to tell its links. So this leaves out the links of each block that may be a leaf. */
+function createLinkReader(blocks: KuboBlocks, signal: AbortSignal | undefined): ListLinks {
+  const possibleLeaves = new WeakSet<CID>()
+  return async (cid) => {
+    if (cid.code === RAW || possibleLeaves.has(cid)) return []
+    const bytes = await blocks.read(cid, signal)
+    if (typeof bytes === 'string') return []
+
+    const links = await blocks.links(cid, bytes, signal)
+    const sizes = readSizes(cid, bytes)
+    for (const link of links) {
+      if (link.code === DAG_PB && (sizes?.get(dagKey(link)) ?? 0) <= MAX_LEAF_BYTES) possibleLeaves.add(link)
+    }
+    return links
+  }
+}
+
+function readSizes(cid: CID, bytes: Uint8Array): ReadonlyMap<string, number> | undefined {
+  try {
+    return cid.code === DAG_PB ? declaredSizes(bytes) : undefined
+  } catch {
+    // Kubo accepts some blocks that this peer cannot decode.
+    return undefined
+  }
 }

@@ -82,6 +82,32 @@ export function describeDamage(kind: NodeKind): void {
       expect(await ipfs.verify(pinOf(first), options)).toMatchObject({ blocks: 0 })
     })
 
+    it('verify() reads shared blocks once if two checks run at the same time', async () => {
+      const shared = [leaf(), leaf(), leaf()]
+      const [one, two] = [leaf(), leaf()]
+      const first = await storeAndPin(ipfs, parent(...shared, one), ...shared, one)
+      const second = await storeAndPin(ipfs, parent(...shared, two), two)
+      const options = { sinceMs: Date.now() + 1, repairTimeoutMs: 100 }
+      await expect.poll(Date.now, { interval: 1 }).toBeGreaterThan(options.sinceMs)
+
+      const results = await Promise.all([ipfs.verify(first, options), ipfs.verify(second, options)])
+      expect(results[0].blocks + results[1].blocks).toBe(7)
+    })
+
+    it('verify() skips the blocks of its bases, and does not count them as checked', async () => {
+      const shared = [leaf(), leaf(), leaf()]
+      const added = leaf()
+      const old = await storeAndPin(ipfs, parent(...shared), ...shared)
+      const pin = await storeAndPin(ipfs, parent(...shared, added), added)
+      const options = { sinceMs: Date.now() + 1, repairTimeoutMs: 100 }
+      await expect.poll(Date.now, { interval: 1 }).toBeGreaterThan(options.sinceMs)
+
+      const { blocks, copy } = await ipfs.verify(pin, { ...options, bases: [old.cid] })
+      expect(blocks).toBe(2)
+      expect(copy.state === 'complete' && copy.checkedMs).toBeLessThanOrEqual(options.sinceMs)
+      expect(await ipfs.verify(pin, options)).toMatchObject({ blocks: 4 })
+    })
+
     it('fails to read a damaged file in every format, and reports its pin', async () => {
       const film = bytesOf(900_000, 1)
       const root = await addAndPin(['d/film', film], ['d/good', 'good'])

@@ -246,6 +246,11 @@ export class BlockIndex {
 
   // ---- DAGs ----
 
+  /** The distinct links of a block. Empty if the block is unknown. */
+  links(cid: CID): CID[] {
+    return cid.code === RAW ? [] : this.#roots([cid]).flatMap(({ id }) => this.#children(id).map(cidOfRow))
+  }
+
   /** Blocks of a DAG that are missing, damaged or not decoded. */
   missing(root: CID, limit: number): CID[] {
     const count = this.pending(root)

@@ -68,6 +68,8 @@ export class BlockStore {
   readonly space: StoreSpace
   readonly transfers: Transfers
   readonly writer: BatchWriter
+  /** See `CheckedStore.reading`. */
+  readonly blocksInCheck = new Map<string, Promise<void>>()
   /** Since the start. */
   damagedBlocks = 0
   readonly #logger: Logger

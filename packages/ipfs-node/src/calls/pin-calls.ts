@@ -123,16 +123,22 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
 }
 
 async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call): Promise<CallResult<'verify'>> {
-  const { owner, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs } = request
+  const { owner, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs, bases } = request
   await node.store.check()
   if (findCopy(node, request, owner).state === 'missing') {
     return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
   }
 
-  call.report()
+  const progress = { bytes: 0 }
+  const onProgress = ({ bytes }: typeof progress): void => {
+    progress.bytes = bytes
+  }
+  call.report(() => progress)
+
   const startMs = Date.now()
   const pin = toPin(request, owner)
-  const result = await verifyPin(node, pin, { sinceMs, maxBytesPerSecond, repairTimeoutMs, signal: call.signal })
+  const options = { sinceMs, maxBytesPerSecond, repairTimeoutMs, bases, onProgress, signal: call.signal }
+  const result = await verifyPin(node, pin, options)
 
   const copy = node.pins.copy(pin)
   // The index has the time of a check only for whole DAGs.

@@ -1,6 +1,6 @@
 /** Checks the blocks of a pin with `DagCheck`. The index remembers the times of the checks. */
-import { type CheckedStore, DagCheck, type DagCheckInit, storedLinks } from '@pinset/dag'
-import type { IpfsVerification } from '@pinset/interface'
+import { type CheckedStore, DagCheck, type DagCheckInit, findSharedDags, storedLinks } from '@pinset/dag'
+import type { IpfsVerification, VerifyOptions } from '@pinset/interface'
 import { allocate } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -15,7 +15,7 @@ const BATCH_BLOCKS = 32
 export async function verifyPin(
   { store, bitswap }: { readonly store: BlockStore; readonly bitswap: Pick<Bitswap, 'get'> },
   { cid: root, isRecursive }: Omit<Pin, 'owner'>,
-  init: Omit<DagCheckInit, 'batchBlocks'> & { readonly signal: AbortSignal },
+  { bases = [], ...init }: VerifyOptions & { readonly signal: AbortSignal },
 ): Promise<IpfsVerification> {
   using transfer = store.begin(root)
   const session = new Session(root)
@@ -31,7 +31,8 @@ export async function verifyPin(
   }
 
   const checked = { ...createReader(store, { isRecursive }), repair }
-  const check = new DagCheck(checked, { ...init, batchBlocks: BATCH_BLOCKS })
+  const skipped = await findSharedDags(root, bases, (cid) => store.index.links(cid), init)
+  const check = new DagCheck(checked, { ...init, skipped, batchBlocks: BATCH_BLOCKS })
   await check.run([root])
   await store.sync()
   return { blocks: check.blocks, repaired: check.repaired, lost: check.lost }
@@ -52,6 +53,7 @@ export async function recheckDags(
 function createReader(store: BlockStore, { isRecursive }: Pick<Pin, 'isRecursive'>): Omit<CheckedStore, 'repair'> {
   const { db, index } = store
   return {
+    reading: store.blocksInCheck,
     async read(cid, parent) {
       const bytes = await store.get(cid, allocate(store.size(cid) ?? 0))
       if (bytes === undefined && parent !== undefined && store.isComplete(parent) && !store.isComplete(cid)) {

@@ -1,6 +1,6 @@
 /** Removes a machine as `pinset peers rm` does: only after other machines have verified copies of its pins. */
-import { type MemberStatus, RefusedError, type RemovalProgress } from '@pinset/interface'
-import { countText, nameOf } from '@pinset/model'
+import { type MemberStatus, RefusedError } from '@pinset/interface'
+import { nameOf, removalText } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { client, cluster, notices } from '../app.ts'
@@ -26,8 +26,9 @@ export function RemoveMachine({ member }: Props): JSX.Element {
 
   const run: Action = async (_, { signal, report }) => {
     try {
-      report('Checking the copies')
-      for await (const left of client.rmPeer(member.peerId, { signal })) report(progressText(left))
+      report('Removing: checking the copies')
+      for await (const left of client.rmPeer(member.peerId, { signal }))
+        report(left.problem ?? `Removing: ${removalText(left)}`)
       notices.show(`${name} was removed`)
     } catch (error) {
       if (signal.aborted) {
@@ -92,10 +93,4 @@ function Refusal({
 async function isSilent({ peerId }: MemberStatus): Promise<boolean> {
   const { members } = await client.cluster()
   return members.some((member) => member.peerId === peerId && !member.reachable)
-}
-
-function progressText({ pins, copies, problem }: RemovalProgress): string {
-  if (problem !== undefined) return problem
-  if (pins > 0) return `${countText(pins, 'pin')} to move`
-  return copies > 0 ? `${countText(copies, 'copy', 'copies')} to make` : 'Checking the copies'
 }
