@@ -31,7 +31,6 @@ const clock = new TestClock()
 const logged: number[] = []
 const logger: Logger = {
   ...silentLogger,
-  child: () => logger,
   info(_message, fields) {
     if (typeof fields?.['checkedBytes'] === 'number') logged.push(fields['checkedBytes'])
   },

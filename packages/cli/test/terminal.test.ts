@@ -274,7 +274,7 @@ describe('a terminal window', () => {
       'rmPeer',
       () =>
         async function* () {
-          yield { pins: 3, copies: 0 }
+          yield { pins: 3, copies: 0, queuedBytes: 0, checkedBytes: 0 }
           await new Promise(() => {})
         },
     )

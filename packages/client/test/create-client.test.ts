@@ -243,11 +243,11 @@ describe('create-client.ts', () => {
       'rmPeer',
       (rmPeer) =>
         async function* (...removal) {
-          yield { pins: 3, copies: 0 }
+          yield { pins: 3, copies: 0, queuedBytes: 0, checkedBytes: 0 }
           yield* rmPeer(...removal)
         },
     )
-    expect(await all(client.rmPeer(other.peerId))).toContainEqual({ pins: 3, copies: 0 })
+    expect(await all(client.rmPeer(other.peerId))).toContainEqual({ pins: 3, copies: 0, queuedBytes: 0, checkedBytes: 0 })
     expect(findMember()).toBeUndefined()
   })
 })
