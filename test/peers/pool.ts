@@ -45,3 +45,9 @@ export async function findWrongFiles(peer: TestPeer, root: string, files: Files)
   }
   return wrong
 }
+
+/** The paths of the files that are in the packs of this peer. Each file must be one raw block. */
+export function filesOnDisk({ directory }: Pick<TestPeer, 'directory'>, files: Files): readonly string[] {
+  const stored = new Set(packedBlocks(join(directory, 'ipfs')).map(({ bytes }) => hash('sha256', bytes)))
+  return Object.entries(files).flatMap(([path, content]) => (stored.has(hash('sha256', content)) ? path : []))
+}

@@ -179,7 +179,9 @@ function createWrites(
           await throttle.admit(pins.length, options)
           await reserve.check(options)
           const { requests: sized, holder } = await sizes.completeList(pins, options)
-          return await counters.write(gate.logPins(sized, { ...writing, holder }))
+          // An adoption has found its holders already.
+          const log = options.adopt === true ? consensus : components.pool.storedPins
+          return await counters.write(gate.logPins(sized, { ...writing, holder }, log))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: async (...query) => withoutShards(await consensus.state(...query)),
@@ -217,7 +219,7 @@ async function logWholeOrSharded(
   options: PinWriteOptions,
 ): ReturnType<Consensus['logPin']> {
   try {
-    return await gate.logPin(request, options)
+    return await gate.logPin(request, options, pool.storedPins)
   } catch (refusal) {
     if (!(refusal instanceof RefusedError) || options.shards !== undefined) throw refusal
     if (!(await pool.needsShards(request, options).catch(() => false))) throw refusal

@@ -41,7 +41,7 @@ export interface ClusterComponents {
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
-  readonly pool: Pick<Pool, 'importEntries' | 'needsShards' | 'withPlacement'>
+  readonly pool: Pick<Pool, 'hasAllBlocks' | 'importEntries' | 'needsShards' | 'storedPins' | 'withPlacement'>
   readonly content: PoolContent
   readonly privateContent: Pick<PrivateContent, 'announcer' | 'check' | 'isOnNoMember'>
   readonly gate: VisibilityGate

@@ -1,5 +1,6 @@
 /** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
 import {
+  findRemovedSizes,
   IpfsConnections,
   IpfsWatch,
   type MemberReports,
@@ -76,7 +77,16 @@ export async function createContent(
 
   const { every, bytesPerSecond } = config.scrub
   const tracker = new PinTracker(
-    { consensus, rpc, ipfs, watch, ipfsConnections, reports, logger },
+    {
+      consensus,
+      rpc,
+      ipfs,
+      watch,
+      ipfsConnections,
+      reports,
+      logger,
+      findRemovedSizes: (cids, options) => findRemovedSizes(consensus, cids, options),
+    },
     {
       directory: join(directory.path, 'tracker'),
       concurrency: config.ipfs.concurrentPins,

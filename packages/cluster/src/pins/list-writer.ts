@@ -347,7 +347,16 @@ export class ListWriter<Request extends ListedPin> {
       if (changes.length === 1) return yield { changes, revision: 0, reasonOf: () => error.message }
 
       const middle = Math.ceil(changes.length / 2)
-      for (const half of [changes.slice(0, middle), changes.slice(middle)]) yield* this.#logPins(half, conditions)
+      const first = changes.slice(0, middle)
+      yield* this.#logPins(first, conditions)
+
+      // The first half has changed its names. Their other versions would be cut into shards only to get a conflict.
+      const changedNames = new Set(conditions.names && first.map(({ wanted }) => nameKey(wanted)))
+      const { outdated, current = [] } = Object.groupBy(changes.slice(middle), ({ wanted }) =>
+        changedNames.has(nameKey(wanted)) ? 'outdated' : 'current',
+      )
+      if (outdated !== undefined) yield { changes: outdated, revision: 0, reasonOf: () => NAME_CONFLICT }
+      yield* this.#logPins(current, conditions)
     }
   }
 

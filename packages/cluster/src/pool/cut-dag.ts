@@ -45,8 +45,11 @@ export interface CutOptions {
   /** A single block is never cut. */
   readonly maxPieceBytes: number
   readonly earlier: EarlierCut
-  /** The size of a sub-DAG that no member has. Without this function, the members must have each block. */
-  readonly measureOutside?: ((link: Link, maxBytes: number) => Promise<number>) | undefined
+  /**
+   * The size of a sub-DAG that no member has, or undefined to cut it. Without this function, the members must have each
+   * block.
+   */
+  readonly measureOutside?: ((link: Link, maxBytes: number) => Promise<number | undefined>) | undefined
 }
 
 export interface Link {
@@ -133,9 +136,8 @@ async function* findPieces(
         continue
       }
 
-      const piece =
-        located[at] ?? (measureOutside && { cid, bytes: await measureOutside(link, maxPieceBytes), holders: [] })
-      yield { cid, piece }
+      const bytes = located[at] === undefined ? await measureOutside?.(link, maxPieceBytes) : undefined
+      yield { cid, piece: bytes === undefined ? located[at] : { cid, bytes, holders: [] } }
     }
   }
 }

@@ -9,19 +9,23 @@ import {
   type PinRecord,
   type PinRequest,
   type Placement,
+  RefusedError,
   type StoredRequest,
 } from '@pinset/interface'
-import { findRequests, take } from '@pinset/model'
+import { findRequests, nameOf, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { findRemovedSizes } from '../removed/removed-list.ts'
 import type { Plan, Room } from './calls.ts'
 import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
 import { sum } from './plan-runs.ts'
 import type { PoolComponents, PoolMembers, UploadOptions } from './pool-members.ts'
 import { type EarlierShards, packShards, packTop, readShardList, sumBytes } from './shard-lists.ts'
+import { mayBeSpread, type Survey } from './survey.ts'
 
 export interface PoolContext extends PoolComponents {
   readonly members: PoolMembers
+  readonly survey: Survey
 }
 
 /** What decides where content goes. */
@@ -78,6 +82,13 @@ export async function placeContent(
   const isSharded = record?.pin.shards !== undefined
   // An existing pin keeps its form if it can, because it may have other owners.
   const needsShards = record === undefined ? wantsShards(wish) : isSharded
+  if (record === undefined && !needsShards) {
+    // Somebody may add the files of a removed pin again.
+    const [presence] = await context.survey.find([{ cid: root, mode: 'recursive' }], options)
+    const placement = presence && mayBeSpread(presence, copies) && (await shardInPlace(context, root, wish, options))
+    if (placement) return placement
+  }
+
   const [whole] = needsShards ? [] : await members.locate([root], options)
   const { holders, rooms } = await plan(whole?.bytes ?? 0, whole?.holders ?? [])
   if (whole !== undefined && holders.length > 0) return await keepWhole(context, root, whole.holders, options)
@@ -101,6 +112,97 @@ export async function placeContent(
     if (fitting.length > 0) return await keepWhole(context, root, fitting, options)
   }
   return await keepShards(context, cut, { maxPieceBytes, earlier, rooms }, options)
+}
+
+/**
+ * Like `placeContent`, but no block moves.
+ *
+ * @param wish.mayLackBlocks - also keep the rest of a removed pin that has lost blocks.
+ * @returns undefined if shards would save no move, or if blocks are missing.
+ * @throws {RefusedError} when a member that is off may have the missing blocks of a removed pin.
+ */
+export async function shardInPlace(
+  context: PoolContext,
+  root: CID,
+  { copies, previous, mayLackBlocks = false }: Pick<Wish, 'copies' | 'previous'> & { readonly mayLackBlocks?: boolean },
+  options: UploadOptions,
+): Promise<Placement | undefined> {
+  const { consensus, content, members, survey } = context
+  const { rooms } = await members.plan({ cid: root, copies, userAllocations: [], bytes: 0, related: [] }, options)
+  using reader = await content.openStored(root, options)
+  const packing = {
+    rooms,
+    maxPieceBytes: chooseShardBytes(rooms),
+    earlier: await readEarlierShards(previous, reader.getBlock),
+  }
+  const cut = await cutStored(context, root, { ...packing, copies }, options)
+  const stored = cut?.pieces.filter(({ holders }) => holders.length > 0) ?? []
+  if (cut === undefined || stored.length === 0) return undefined
+
+  if (stored.length === cut.pieces.length) {
+    const counts = stored.map(({ holders }) => holders.length)
+    const storedCopies = counts.reduce((least, count) => Math.min(least, count), copies)
+    const whole = stored[0]?.holders.filter((peerId) => stored.every(({ holders }) => holders.includes(peerId))) ?? []
+    return whole.length < storedCopies ? await keepShards(context, cut, packing, options) : undefined
+  }
+
+  // Nothing proves the sizes of the missing pieces, so only content with a known size gets shards.
+  const [bytes] = mayLackBlocks ? await findRemovedSizes(consensus, [root], options) : []
+  if (bytes === undefined) return undefined
+
+  const [presence] = await survey.find([{ cid: root, mode: 'direct' }], options)
+  const silent = consensus
+    .status()
+    .members.filter(({ peerId, mayBeAway }) => !mayBeAway && presence?.responders.includes(peerId) !== true)
+  if (silent.length > 0) {
+    throw new RefusedError(
+      `the running peers have only a part of the removed pin ${root.toString()}; start ${silent.map(nameOf).join(' and ')}, or remove a lost peer with \`pinset peers rm\`, and try again`,
+    )
+  }
+  return { ...(await keepShards(context, cut, packing, options)), bytes }
+}
+
+/** Whether the running members together have the whole DAG. */
+export async function hasAllBlocks(context: PoolContext, root: CID, options: AbortOptions): Promise<boolean> {
+  const earlier = { pieces: new Map(), top: new Set<string>() }
+  const cut = await cutStored(context, root, { copies: 1, maxPieceBytes: Number.MAX_SAFE_INTEGER, earlier }, options)
+  return cut?.pieces.every(({ holders }) => holders.length > 0) === true
+}
+
+/**
+ * Cuts a DAG into the parts that the members have. A missing part becomes a piece without holders.
+ *
+ * @returns undefined if the root is missing.
+ */
+async function cutStored(
+  { content, members, survey }: PoolContext,
+  root: CID,
+  { copies, maxPieceBytes, earlier }: Pick<Wish, 'copies'> & Pick<CutOptions, 'earlier' | 'maxPieceBytes'>,
+  options: AbortOptions,
+): Promise<Cut | undefined> {
+  // A part with too few whole copies is cut further if other members have its first block.
+  const divided = new Set<CID>()
+  const locate: CutOptions['locate'] = async (cids) => {
+    const pieces = await members.locate(cids, options)
+    const parts = cids.map((cid, at) => ({ cid, mode: 'recursive' as const, count: pieces[at]?.holders.length ?? 0 }))
+    const scarce = parts.filter(({ count }) => count < copies)
+    const presences = await survey.find(scarce, options)
+
+    for (const [at, { cid, count }] of scarce.entries()) {
+      if ((presences[at]?.withRoot.length ?? 0) > count) divided.add(cid)
+    }
+    return pieces.map((piece) => (piece && divided.has(piece.cid) ? undefined : piece))
+  }
+  const measureOutside: CutOptions['measureOutside'] = async ({ cid, declaredBytes = 0 }) =>
+    divided.has(cid) ? undefined : Math.min(declaredBytes, Math.floor(maxPieceBytes))
+
+  using reader = await content.openStored(root, options)
+  try {
+    return await cutDag(root, { locate, measureOutside, getBlock: reader.getBlock, maxPieceBytes, earlier })
+  } catch (err) {
+    if (err instanceof NotStoredError) return undefined
+    throw err
+  }
 }
 
 /**

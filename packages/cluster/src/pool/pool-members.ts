@@ -1,4 +1,5 @@
 /** Both sides of the calls in `calls.ts`. */
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import { type Block, carHeader, carSection } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -20,6 +21,7 @@ import type { Allocator } from '../allocator/allocator.ts'
 import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { type ImportComponents, importEntries } from '../pins/import-entries.ts'
+import type { PrivateContent } from '../privacy/private-content.ts'
 import {
   END_UPLOAD,
   MEASURE,
@@ -35,7 +37,8 @@ import type { Piece } from './cut-dag.ts'
 import type { PoolContent } from './pool-content.ts'
 
 export interface PoolComponents extends ImportComponents {
-  readonly consensus: Consensus
+  readonly consensus: Consensus & ExtensionHost
+  readonly privateContent: Pick<PrivateContent, 'announcer' | 'isOnNoMember'>
   readonly allocator: Pick<Allocator, 'plan'>
   readonly reports: Pick<MemberReports, 'get'>
   readonly watch: Pick<IpfsWatch, 'health' | 'refreshStorage' | 'roomBytes' | 'storage'>

@@ -9,23 +9,29 @@ import type {
   Placement,
   Startable,
 } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { importEntries } from '../pins/import-entries.ts'
 import { canBeSharded, OversizedPins } from './oversized-pins.ts'
-import { findNewestVersion, placeContent, type PoolContext } from './place-content.ts'
+import { findNewestVersion, hasAllBlocks, placeContent, type PoolContext } from './place-content.ts'
 import { hasTotalRoom } from './plan-runs.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
+import { type PinLog, StoredPins } from './stored-pins.ts'
+import { Survey } from './survey.ts'
 
 /** Passes uploads on to their holders, and shards pins. Start it after the pin tracker, and stop it before. */
 export class Pool implements Startable {
+  /** Writes the pins by CID. */
+  readonly storedPins: PinLog
   readonly #context: PoolContext
   readonly #oversized: OversizedPins
   #unsubscribe = (): void => {}
 
   constructor(components: PoolComponents, self: PeerId) {
-    this.#context = { ...components, members: new PoolMembers(components, self) }
+    this.#context = { ...components, members: new PoolMembers(components, self), survey: new Survey(components) }
+    this.storedPins = new StoredPins(this.#context)
     this.#oversized = new OversizedPins(this.#context)
   }
 
@@ -45,6 +51,11 @@ export class Pool implements Startable {
   importEntries(entries: AddSource, options: ImportOptions = {}): AsyncGenerator<AddedEntry> {
     const route = options.pin && new PooledUpload(this.#context, options)
     return importEntries(this.#context, entries, options, route)
+  }
+
+  /** Whether the running members together have the whole DAG. */
+  hasAllBlocks(root: CID, options: AbortOptions): Promise<boolean> {
+    return hasAllBlocks(this.#context, root, options)
   }
 
   /** Whether an owner wants further copies of a whole pin that fit as shards, but not whole. */

@@ -6,8 +6,13 @@ const RESPONSE_MS = 1_000
 /** Asks members while a write waits. A slow member is skipped until its call has ended, so it delays few writes. */
 export class QuickPoll {
   readonly #overdue = new Set<PeerId>()
+  readonly #responseMs: number
 
-  /** The responses that come within a second. Null counts as no response. */
+  constructor(responseMs = RESPONSE_MS) {
+    this.#responseMs = responseMs
+  }
+
+  /** The responses that come in time. Null counts as no response. */
   async ask<Reply>(
     peerIds: readonly PeerId[],
     call: (peerId: PeerId) => Promise<Reply | null>,
@@ -21,7 +26,7 @@ export class QuickPoll {
       this.#overdue.delete(peerId)
     }
 
-    await waitBriefly(Promise.all([...pending].map(ask)), RESPONSE_MS)
+    await waitBriefly(Promise.all([...pending].map(ask)), this.#responseMs)
     for (const peerId of pending) this.#overdue.add(peerId)
     return new Map(responses)
   }

@@ -48,21 +48,26 @@ export class VisibilityGate {
     this.#secretFiles = new SecretFiles(components)
   }
 
-  /** Like `Consensus.logPin`. Also throws the errors of `admit`. */
-  async logPin(given: PinRequest, options: PinWriteOptions = {}): ReturnType<Consensus['logPin']> {
+  /** Like `Consensus.logPin`. Also throws the errors of `admit`. `log` writes the pins by CID. */
+  async logPin(
+    given: PinRequest,
+    options: PinWriteOptions = {},
+    log: Pick<Consensus, 'logPin'> = this.#components.consensus,
+  ): ReturnType<Consensus['logPin']> {
     if (options.isUpload === true) return await this.#logUpload(given, options)
 
     const needsAdmission = options.onlyAdds === true || this.#needsDecision(given)
     const request = needsAdmission ? await this.admit(given, options) : given
     // A repeated call may get another decision.
     const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
-    return await this.#components.consensus.logPin(request, writing)
+    return await log.logPin(request, writing)
   }
 
   /** Like `Consensus.logPins`. Also throws the errors of `admit`, and then records no request. */
   async logPins(
     given: readonly ListedPin[],
     options: Parameters<Consensus['logPins']>[1] = {},
+    log: Pick<Consensus, 'logPins'> = this.#components.consensus,
   ): ReturnType<Consensus['logPins']> {
     const open = given.filter((request) => this.#needsDecision(request))
     const verdicts = await this.#findVerdicts(open, options)
@@ -74,7 +79,7 @@ export class VisibilityGate {
     }
 
     const requests = given.map((request) => admitted.get(request) ?? request)
-    return await this.#components.consensus.logPins(requests, options)
+    return await log.logPins(requests, options)
   }
 
   /**

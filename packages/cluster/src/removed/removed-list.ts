@@ -9,9 +9,10 @@ import type {
   RemovedFilter,
   RemovedRequest,
 } from '@pinset/interface'
-import { inBatches, keepsLess, requestIdOf } from '@pinset/model'
+import { cidKey, inBatches, keepsLess, requestIdOf } from '@pinset/model'
 import type { RangeOptions, RangeRow, Table } from '@pinset/replica'
 import { Worker } from '@pinset/resources'
+import type { CID } from 'multiformats/cid'
 import { setImmediate } from 'node:timers/promises'
 
 import { type Batch, BATCHES, batchKey, keyToBatchNumber, QUEUES, REMOVED_EXTENSION } from './removed-table.ts'
@@ -71,6 +72,22 @@ export async function findRemoved(
   const equals = batchKey(owner, Number(number))
   const { rows } = await consensus.range(BATCHES, { equals, consistency: 'linearizable', signal })
   return rows.flatMap(({ value }) => decodeIfRecent(consensus, value)).find((each) => requestIdOf(each) === requestId)
+}
+
+/** The size that each CID had when it was removed in the last 7 days. Reads all removals, so use it only in rare cases. */
+export async function findRemovedSizes(
+  consensus: Host,
+  cids: readonly CID[],
+  { signal }: AbortOptions,
+): Promise<readonly (number | undefined)[]> {
+  if (cids.length === 0) return []
+
+  const sizes = new Map<string, number | undefined>(cids.map((cid) => [cidKey(cid), undefined]))
+  for await (const { request } of readRemoved(consensus, { signal })) {
+    const key = cidKey(request.cid)
+    if (sizes.has(key) && request.mode === 'recursive') sizes.set(key, sizes.get(key) ?? request.bytes)
+  }
+  return cids.map((cid) => sizes.get(cidKey(cid)))
 }
 
 /** A leader task: deletes the old batches. */

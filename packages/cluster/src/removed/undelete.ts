@@ -8,16 +8,12 @@ import {
   type NameSettings,
   NotFoundError,
   type OwnedName,
-  type PeerId,
   type PinsetView,
-  type Placement,
-  IncompleteDagError,
   RefusedError,
   type RequestResult,
   type UndeleteOptions,
 } from '@pinset/interface'
 import { findRequests, isReservedOwner, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
-import { waitBriefly } from '@pinset/resources'
 
 import type { ClusterComponents } from '../components.ts'
 import { HAS_BLOCKS, HAS_DAGS } from '../rpc/methods.ts'
@@ -29,7 +25,6 @@ import { findRemoved } from './removed-list.ts'
 type Components = Pick<ClusterComponents, 'consensus' | 'pool' | 'rpc'> & { readonly versions: VersionComponents }
 type Options = NonNullable<Parameters<Cluster['undelete']>[1]>
 
-const OTHER_HOLDERS_MS = 1_000
 const OTHER_NAME = 'bring it back under another name, with --name'
 
 /** See `ClusterRemoved.undelete`. */
@@ -42,25 +37,11 @@ export async function undelete(
     throw new NotFoundError('this owner has no such removed pin; `pinset undelete` lists those of the last 7 days')
   }
 
-  let holders: readonly PeerId[]
-  try {
-    holders = await findHolders(components, removed, OTHER_HOLDERS_MS, options)
-  } catch (notWhole) {
-    if (removed.mode === 'direct') throw notWhole
-
-    // The pin may have had shards.
-    const request = renew(removed, target)
-    const write = ({ shards, ...placed }: Placement): Promise<RequestResult> =>
-      writeRequest(components, removed, { ...request, ...placed }, { ...options, shards })
-    return await components.pool.withPlacement(request, write, options).catch((err: unknown) => {
-      throw err instanceof IncompleteDagError ? notWhole : err
-    })
-  }
-
-  const result = await writeRequest(components, removed, { ...renew(removed, target), holders }, options)
+  await checkStored(components, removed, options)
+  const result = await writeRequest(components, removed, renew(removed, target), options)
 
   // A garbage collection may have been faster than the pin.
-  await findHolders(components, removed, 0, options).catch((cause: unknown) => {
+  await checkStored(components, removed, options).catch((cause: unknown) => {
     options.signal?.throwIfAborted()
     throw new NotFoundError(`the pin is back, but ${messageOf(cause)}`, { cause })
   })
@@ -87,7 +68,7 @@ async function writeRequest(
   { consensus, versions }: Components,
   old: OwnedName,
   request: SizedRequest,
-  options: Options & Pick<Placement, 'shards'>,
+  options: Options,
 ): Promise<RequestResult> {
   await using view = await consensus.state({ consistency: 'linearizable', signal: options.signal })
   const [[record], [settings]] = await Promise.all([view.find([request.cid]), view.settings([request])])
@@ -169,35 +150,29 @@ function nameIsTaken(name: string): RefusedError {
   return new RefusedError(`${name} is now the name of something else; ${OTHER_NAME}`)
 }
 
-/**
- * The first member that reports all blocks, and those that follow within `waitMs`.
- *
- * @throws {NotFoundError} when no member does.
- */
-async function findHolders(
-  { consensus, rpc }: Components,
+/** @throws {NotFoundError} unless the running members together have all blocks. */
+async function checkStored(
+  { consensus, pool, rpc }: Components,
   { cid, mode }: SizedRequest,
-  waitMs: number,
   options: AbortOptions,
-): Promise<readonly PeerId[]> {
+): Promise<void> {
   const found = new AbortController()
   const signal = options.signal ? AbortSignal.any([options.signal, found.signal]) : found.signal
   const { members } = consensus.peers().membership
   const silent = new Set(members)
-  const holders: PeerId[] = []
   const calls = members.map(async (member) => {
     const [hasAll] = await rpc.call(member.peerId, mode === 'direct' ? HAS_BLOCKS : HAS_DAGS, [cid], { signal })
     silent.delete(member)
     if (hasAll !== true) throw new NotFoundError('this member lacks blocks')
-    holders.push(member.peerId)
   })
 
   try {
     await Promise.any(calls)
-    await waitBriefly(Promise.allSettled(calls), waitMs)
-    return [...holders]
   } catch {
     signal.throwIfAborted()
+    // The pin may have had shards.
+    if (mode === 'recursive' && (await pool.hasAllBlocks(cid, options))) return
+
     const advice =
       silent.size === 0
         ? 'add the files again, or rescue the rest with `pinset pin add CID --private`'

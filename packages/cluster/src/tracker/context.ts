@@ -1,5 +1,6 @@
 /** The components and settings of the pin tracker. All its parts share them. */
-import type { Consensus, IpfsConnector, Logger, Pin, Rpc } from '@pinset/interface'
+import type { AbortOptions, Consensus, IpfsConnector, Logger, Pin, Rpc } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
 
 import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
@@ -15,6 +16,8 @@ export interface PinTrackerComponents {
   readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
   /** Without the reports, the tracker asks the members about every pin. */
   readonly reports?: Pick<MemberReports, 'current'>
+  /** See `findRemovedSizes`. Without it, no content counts as removed. */
+  readonly findRemovedSizes?: (cids: readonly CID[], options: AbortOptions) => Promise<readonly (number | undefined)[]>
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
   readonly logger: Logger
 }

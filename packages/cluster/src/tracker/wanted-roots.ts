@@ -6,7 +6,7 @@
  * - it has shards, which protect the blocks themselves,
  * - it is over its quota,
  * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
- * - its download has filled this node, and no peer has ever had all of it.
+ * - its download has filled this node, and the cluster has never had all of it.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import {
@@ -140,11 +140,18 @@ export class PinsetRoots implements WantedRoots {
     // A pin that was refused before its download keeps its blocks. Only the built-in node tells the difference.
     const hasFilled = (pin: Pin): boolean =>
       ipfs.ownCollections === undefined ? tooLarge.has(pin) : this.#tooLarge.has(cidKey(pin.cid.toV1()))
-    // A pin gets its size from its first complete copy.
-    const isFailedDownload = (pin: Pin): boolean => hasFilled(pin) && pin.bytes === undefined
+    const failedDownloads = await this.#selectNeverComplete(pins.filter(hasFilled))
 
-    const needed = records.filter(({ pin }) => !safeElsewhere.has(pin) && !isFailedDownload(pin))
+    const needed = records.filter(({ pin }) => !safeElsewhere.has(pin) && !failedDownloads.has(pin))
     return await quotas.admitStored(needed, this.#admittedParts, this.#signal)
+  }
+
+  /** A pin gets its size from its first complete copy. A pin that has come back may have it only in its removed row. */
+  async #selectNeverComplete(pins: readonly Pin[]): Promise<ReadonlySet<Pin>> {
+    const unsized = pins.filter(({ bytes }) => bytes === undefined)
+    const cids = unsized.map(({ cid }) => cid)
+    const sizes = await this.#context.findRemovedSizes?.(cids, { signal: this.#signal })
+    return new Set(unsized.filter((_, at) => sizes?.[at] === undefined))
   }
 
   /** The pins for which another allocated peer reports `pinned`. */

@@ -157,8 +157,7 @@ async function commit(
   }
   await checkSameContent(components, read, settings, options)
 
-  const hasSize = options.isUpload === true || request.bytes !== undefined
-  const earlier = hasSize ? (read.newestPin?.allocations ?? []) : []
+  const earlier = options.isUpload === true ? (read.newestPin?.allocations ?? []) : []
   const holders = [...new Set([...(request.holders ?? []), ...earlier])]
   const keepsExpiry = read.kind === 'change' && request.expireAtMs === read.same?.expireAtMs
   return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry })

@@ -49,7 +49,8 @@ export function toCommand(request: PinsetRequest, options: PinWriteOptions & Pin
 
   const { names = [], original, isAttempt = false, holder } = options
   const conditions = { ifModifiedIndex, ifNameUnchangedSince, names }
-  const shards = request.kind === 'pin' ? options.shards?.map(shardToRequest) : undefined
+  const isOnePin = request.kind === 'pin' || (request.kind === 'pin-many' && request.pins.length === 1)
+  const shards = isOnePin ? options.shards?.map(shardToRequest) : undefined
   if (shards !== undefined) checkMany([...listCids(request), ...shards.map(({ cid }) => cid)])
 
   const command = { request, idempotency: null, ...conditions, actor, isNew, isUpload, holder, shards }

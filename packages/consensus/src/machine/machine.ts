@@ -123,16 +123,20 @@ function prepareCommand(
   const checked = denied ? { ...command, denied } : command
   const allocateWhole: Allocate = (asked) => {
     if (command.shards !== undefined) return []
-    // Only an upload needs room here. A pin by CID may share its blocks with stored pins.
-    return allocate({ ...asked, holder: command.holder, needsRoom: command.isUpload ? asked.needsRoom : false })
+    if (command.isUpload) return allocate({ ...asked, holder: command.holder })
+
+    // A pin by CID stays on its holders. It needs no room, because it may share its blocks with stored pins.
+    const present = asked.present.length > 0 ? asked.present : (asked.related ?? [])
+    return allocate({ ...asked, present, holder: command.holder, needsRoom: false })
   }
 
   return completePins<PinsetCommand>(given, context, allocateWhole, (pins, find) => {
-    if (request.kind === 'pin-many') return { ...checked, request: { kind: 'pin-many', pins } }
+    const [pin] = pins
+    const list = { ...checked, request: { kind: 'pin-many', pins } } as const
+    if (pin === undefined || (request.kind === 'pin-many' && command.shards === undefined)) return list
 
-    const [pin = request.pin] = pins
     const record = find(pin.cid)
-    const completed = { ...checked, request: { kind: 'pin', pin } } as const
+    const completed = request.kind === 'pin' ? ({ ...checked, request: { kind: 'pin', pin } } as const) : list
     if ((command.shards ?? record?.pin.shards) === undefined) return completed
 
     const sharded = { request: pin, record, given: command.shards, isUpload: command.isUpload }

@@ -39,7 +39,7 @@ export interface PinRequest extends PinOptions {
   /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
   readonly bytes?: number | undefined
   /**
-   * Peers whose IPFS nodes have the content. Without `bytes`, they get the allocations of a new pin. With `bytes`, they
+   * Peers whose IPFS nodes have the content. They get the allocations of a new pin. For an upload with `bytes`, they
    * may have another version instead, and the allocator only prefers them. Unlike `userAllocations`, it is not stored.
    */
   readonly holders?: readonly PeerId[] | undefined

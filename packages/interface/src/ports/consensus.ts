@@ -230,7 +230,7 @@ export interface Consensus extends Replication {
    */
   logPins(
     pins: readonly PinRequest[],
-    options?: PinManyOptions & NameConditions & Pick<PinWriteOptions, 'holder'>,
+    options?: PinManyOptions & NameConditions & Pick<PinWriteOptions, 'holder' | 'shards'>,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /** Removes requests for a CID. The pin ends with its last request. Throws the same errors as `logPin`. */
   logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>

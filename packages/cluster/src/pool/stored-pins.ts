@@ -1,0 +1,111 @@
+/**
+ * Writes new pins so that stored blocks stay where they are. Removed content counts as room, so a peer that gathered
+ * one removed pin would delete another.
+ */
+import { IDENTITY } from '@pinset/dag'
+import { type AbortOptions, type Consensus, type PinRequest, type Placement, RefusedError } from '@pinset/interface'
+import { randomUUID } from 'node:crypto'
+
+import { catchUp } from '../catch-up.ts'
+import { findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
+import { mayBeSpread, type Presence } from './survey.ts'
+
+export type PinLog = Pick<Consensus, 'logPin' | 'logPins'>
+
+type Write<Result> = (requests: readonly PinRequest[], shards?: Placement['shards']) => Promise<Result>
+
+/** Like the methods of `Consensus`. Not for uploads, which have their places already. */
+export class StoredPins implements PinLog {
+  readonly #context: PoolContext
+
+  constructor(context: PoolContext) {
+    this.#context = context
+  }
+
+  logPin(...[given, options = {}]: Parameters<PinLog['logPin']>): ReturnType<PinLog['logPin']> {
+    const { consensus } = this.#context
+    if (!this.#mayHaveHolders(given)) return consensus.logPin(given, options)
+
+    return this.#place([given], options, ([request = given], shards) =>
+      consensus.logPin(request, shards ? { ...options, holder: undefined, shards } : options),
+    )
+  }
+
+  /** @throws {RefusedError} also when one of several pins may need shards. The caller then divides its list. */
+  logPins(...[given, options = {}]: Parameters<PinLog['logPins']>): ReturnType<PinLog['logPins']> {
+    return this.#place(given, options, (requests, shards) =>
+      this.#context.consensus.logPins(requests, shards ? { ...options, holder: undefined, shards } : options),
+    )
+  }
+
+  async #place<Result>(given: readonly PinRequest[], options: AbortOptions, write: Write<Result>): Promise<Result> {
+    const open = await this.#selectNew(given, options)
+    if (open.length === 0) return await write(given)
+
+    const found = await this.#context.survey.find(open, options)
+    const presences = new Map(open.map((request, at) => [request, found[at]]))
+    const requests = given.map((request) => withHolders(request, presences.get(request)))
+
+    const spread = requests[given.findIndex((request) => this.#mayNeedShards(request, presences.get(request)))]
+    if (spread === undefined) return await write(requests)
+    if (given.length > 1) throw new RefusedError('a pin with shards needs a write of its own')
+    return await this.#writeSharded(spread, options, write)
+  }
+
+  async #writeSharded<Result>(request: PinRequest, { signal }: AbortOptions, write: Write<Result>): Promise<Result> {
+    const { consensus, members } = this.#context
+    const newest = await findNewestVersion(consensus, request, { signal })
+    const wish = { copies: this.#countCopies(request), previous: newest?.record.pin, mayLackBlocks: true }
+    const uploadId = randomUUID()
+
+    try {
+      const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, isFeature: true, signal })
+      const sized = { ...request, bytes: placement?.bytes ?? request.bytes }
+      return await write([sized], placement?.shards)
+    } finally {
+      await members.endUpload(uploadId, { isCovered: false })
+    }
+  }
+
+  /** The requests whose content may be stored, and has no pin. */
+  async #selectNew(given: readonly PinRequest[], { signal }: AbortOptions): Promise<readonly PinRequest[]> {
+    const { consensus } = this.#context
+    const open = given.filter((request) => this.#mayHaveHolders(request))
+    if (open.length === 0) return open
+
+    const cids = open.map(({ cid }) => cid)
+    const select = async (): Promise<readonly PinRequest[]> => {
+      const { records } = await consensus.find(cids, { signal })
+      return open.filter((_, at) => records[at]?.pin.mode !== 'recursive')
+    }
+
+    // A peer that is behind may still have a removed pin.
+    const selected = await select()
+    return selected.length < open.length && (await catchUp(consensus, { signal })) ? await select() : selected
+  }
+
+  /** False if all peers keep the pin, or if no member has its content. Reads only memory. */
+  #mayHaveHolders(request: PinRequest): boolean {
+    const { consensus, privateContent } = this.#context
+    if (request.cid.multihash.code === IDENTITY || privateContent.isOnNoMember(request.cid)) return false
+
+    const copies = this.#countCopies(request)
+    return copies > 0 && copies < consensus.peers().membership.members.length
+  }
+
+  #mayNeedShards(request: PinRequest, presence: Presence | undefined): boolean {
+    if (presence === undefined || request.userAllocations.length > 0) return false
+
+    // With a size, the members have had all of it, also if only one of them still has the root.
+    const wasComplete = request.bytes !== undefined && presence.withRoot.length > 0
+    return (wasComplete && presence.holders.length === 0) || mayBeSpread(presence, this.#countCopies(request))
+  }
+
+  #countCopies({ replicationFactorMin, replicationFactorMax }: PinRequest): number {
+    return replicationFactorMin || replicationFactorMax || this.#context.consensus.status().replication.min
+  }
+}
+
+function withHolders(request: PinRequest, presence: Presence | undefined): PinRequest {
+  return presence?.holders.length ? { ...request, holders: presence.holders } : request
+}

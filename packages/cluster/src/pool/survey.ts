@@ -1,0 +1,90 @@
+/** Finds out quickly which members store the content of new pins. */
+import type { AbortOptions, PeerId, Pin } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
+
+import { QuickPoll } from '../privacy/quick-poll.ts'
+import { HAS_BLOCKS, HAS_DAGS, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
+import type { PoolComponents } from './pool-members.ts'
+
+/** Where one CID is. Members that may be away do not count, because they get no allocations. */
+export interface Presence {
+  /** The members that have the first block. */
+  readonly withRoot: readonly PeerId[]
+  /** The members that have all blocks. */
+  readonly holders: readonly PeerId[]
+  readonly responders: readonly PeerId[]
+}
+
+type Components = Pick<PoolComponents, 'consensus' | 'reports' | 'rpc'>
+type Subject = Pick<Pin, 'cid' | 'mode'>
+
+/** A hanging member must not stop the writes, but a busy member must not be missed. */
+const RESPONSE_MS = 5_000
+/** A Kubo walks each DAG. If it has found no missing block in this time, it counts as a holder. */
+const KUBO_WALK_MS = 2_000
+
+export class Survey {
+  readonly #components: Components
+  readonly #poll = new QuickPoll(RESPONSE_MS)
+  readonly #queue: (Subject & PromiseWithResolvers<Presence>)[] = []
+  #isAsking = false
+
+  constructor(components: Components) {
+    this.#components = components
+  }
+
+  /** Returns one result for each subject. Calls that wait at the same time share their requests. */
+  async find(subjects: readonly Subject[], { signal }: AbortOptions): Promise<readonly Presence[]> {
+    const questions = subjects.map(({ cid, mode }) => ({ cid, mode, ...Promise.withResolvers<Presence>() }))
+    this.#queue.push(...questions)
+    if (!this.#isAsking) void this.#drain()
+
+    return await raceSignal(Promise.all(questions.map(({ promise }) => promise)), signal)
+  }
+
+  async #drain(): Promise<void> {
+    this.#isAsking = true
+    while (this.#queue.length > 0) {
+      const questions = this.#queue.splice(0, MAX_CIDS_PER_REQUEST)
+      const { members, peerId: self } = this.#components.consensus.status()
+      const asked = members.filter(({ peerId, reachable, mayBeAway }) => (reachable || peerId === self) && !mayBeAway)
+      const peerIds = asked.map(({ peerId }) => peerId)
+      const responses = await this.#poll.ask(peerIds, (peerId) => this.#ask(peerId, questions))
+
+      const responders = [...responses.keys()].sort()
+      for (const question of questions) {
+        const withRoot = responders.filter((peerId) => responses.get(peerId)?.has(question))
+        const holders = withRoot.filter((peerId) => responses.get(peerId)?.get(question))
+        question.resolve({ withRoot, holders, responders })
+      }
+    }
+    this.#isAsking = false
+  }
+
+  /** For each subject whose first block this member has: whether the member has all blocks. */
+  async #ask(peerId: PeerId, subjects: readonly Subject[]): Promise<ReadonlyMap<Subject, boolean>> {
+    const { reports, rpc } = this.#components
+    const hasRoots = await rpc.call(peerId, HAS_BLOCKS, toCids(subjects))
+    const found = subjects.filter((_, at) => hasRoots[at])
+    if (found.length === 0) return new Map()
+
+    const signal = reports.get(peerId).node?.servesEverybody ? AbortSignal.timeout(KUBO_WALK_MS) : undefined
+    const areComplete = await rpc.call(peerId, HAS_DAGS, toCids(found), { signal }).catch((err: unknown) => {
+      if (signal?.aborted !== true) throw err
+      return found.map(() => true)
+    })
+    return new Map(found.map((subject, at) => [subject, subject.mode === 'direct' || areComplete[at] === true]))
+  }
+}
+
+/** Whether the content may have had shards, and has too few whole copies. All peers keep the root of a sharded pin. */
+export function mayBeSpread({ withRoot, holders, responders }: Presence, copies: number): boolean {
+  const isRootShared = withRoot.length >= Math.min(2, responders.length)
+  return isRootShared && holders.length < Math.min(copies, withRoot.length)
+}
+
+/** Version 1 is quicker to write as text. */
+function toCids(subjects: readonly Subject[]): readonly CID[] {
+  return subjects.map(({ cid }) => cid.toV1())
+}

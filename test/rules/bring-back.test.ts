@@ -1,0 +1,140 @@
+/** Bringing a pin back moves and deletes nothing, also on disks that are almost full. The packs are the oracle. */
+import { spaceOf } from '@pinset/model'
+import { CID } from 'multiformats/cid'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { describe, expect, it } from 'vitest'
+
+import { type TestPeer, until } from '../peers/index.ts'
+import { filesOnDisk, findShards, randomFiles, startPool } from '../peers/pool.ts'
+
+const FILE_BYTES = 100_000
+/** The limits are in MB. `counts` has the number of files of each pin. */
+const LAYOUTS = {
+  'one copy in shards': { limits: [3.2, 3.2, 6.4, 6.4], copies: 1, counts: [104, 56] },
+  'two copies in shards': { limits: [8, 8, 8, 8], copies: 2, counts: [88, 52] },
+  'whole pins': { limits: [2, 2, 2, 2], copies: 1, counts: [15, 15, 15, 15] },
+}
+
+/** Fills a cluster with pins, and writes a backup. */
+async function fillPool({ limits, copies, counts }: (typeof LAYOUTS)[keyof typeof LAYOUTS]) {
+  const pool = await startPool(limits)
+  const [peer] = pool.peers
+  const flags = ['--replication', String(copies), '--private']
+  const add = async (name: string, folder: string): Promise<string> =>
+    (await peer.must(['add', '-Q', '--no-preserve', '--cid-version', '1', '--name', name, ...flags, folder])).trim()
+
+  const pins: { name: string; folder: string; root: string; files: Record<string, Buffer> }[] = []
+  for (const [at, count] of counts.entries()) {
+    const [name, files] = [`pin-${at}`, randomFiles(count, FILE_BYTES)]
+    const folder = await peer.writeFiles(files)
+    const root = await add(name, folder)
+    await peer.untilPinned(root)
+    pins.unshift({ name, folder, root, files })
+  }
+  const backup = join(await peer.writeFiles({ 'pins.backup': await buffer(peer.cluster.backup()) }), 'pins.backup')
+
+  const readDisks = (): string[][] =>
+    pool.peers.map((each) => pins.map(({ files }) => filesOnDisk(each, files).join().replaceAll('file-', '')))
+  const removeAll = async (): Promise<void> => {
+    for (const { root } of pins) await peer.cluster.unpin(CID.parse(root))
+    await until(() => pool.peers.every(({ node }) => [...node.pins.table.list()].length === 0))
+    await until(async () => {
+      const infos = await Array.fromAsync(peer.cluster.peers())
+      return infos.every(({ storage }) => storage && spaceOf(storage).pinnedBytes < FILE_BYTES)
+    })
+  }
+
+  await peer.cluster.collectGarbage()
+  return { ...pool, peer, pins, flags, backup, add, readDisks, removeAll }
+}
+
+describe('removed pins @long', { timeout: 180_000 }, () => {
+  it.each(Object.entries(LAYOUTS))('come back in each way where they are: %s', async (_, layout) => {
+    await using pool = await fillPool(layout)
+    const { peer, pins, flags, backup } = pool
+    const before = pool.readDisks()
+    const ways: Record<string, (pin: (typeof pins)[number]) => Promise<unknown>> = {
+      import: () => peer.must(['state', 'import', '--replace', '--pins-only', backup]),
+      undelete: ({ name }) => peer.must(['undelete', name]),
+      'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, '--no-wait', ...flags]),
+      add: ({ name, folder }) => pool.add(name, folder),
+    }
+
+    for (const [way, bringBack] of Object.entries(ways)) {
+      await pool.removeAll()
+      for (const pin of pins) {
+        await bringBack(pin)
+        await peer.untilPinned(pin.root)
+        expect(pool.readDisks(), way).toEqual(before)
+      }
+
+      await peer.cluster.collectGarbage()
+      expect(pool.readDisks(), way).toEqual(before)
+    }
+  })
+
+  it('lose nothing to a refused request, and come back as versions of one name', async () => {
+    await using pool = await fillPool(LAYOUTS['one copy in shards'])
+    const { peer, pins, flags } = pool
+    const before = pool.readDisks()
+    await pool.removeAll()
+    const { '': note } = await peer.add('root', 'name=taken&keep=1', { note: 'other content' })
+
+    await expect(peer.must(['undelete', 'pin-1', '--name', 'taken'])).rejects.toThrow('the name of something else')
+    expect(pool.readDisks()).toEqual(before)
+
+    await peer.cluster.unpin(CID.parse(note))
+    for (const { root } of pins) await peer.must(['pin', 'add', root, '--name', 'data', '--keep', '5', ...flags])
+    await peer.must(['rollback', 'data'])
+    const list = await peer.must(['state', 'export'])
+    await pool.removeAll()
+    await peer.must(['state', 'import', join(await peer.writeFiles({ list }), 'list')])
+
+    for (const { root } of pins) await peer.untilPinned(root)
+    await peer.cluster.collectGarbage()
+    expect(pool.readDisks()).toEqual(before)
+    expect(await peer.must(['versions', 'data'])).toMatch(/^\W*3\b/mu)
+  })
+
+  it('wait for a peer that is off, and keep the rest if its files are lost', async () => {
+    await using pool = await fillPool(LAYOUTS['one copy in shards'])
+    const { peer, pins, backup } = pool
+    const other = pool.peers[1] as TestPeer
+    const importPins = (): Promise<string> => peer.must(['state', 'import', '--pins-only', backup])
+    await pool.removeAll()
+
+    await other.restart({ whileStopped: () => expect(importPins()).rejects.toThrow('start p1') })
+    await until(async () => {
+      await other.cluster.collectGarbage({ local: true })
+      return pins.every(({ files }) => filesOnDisk(other, files).length === 0)
+    })
+    await until(() => peer.cluster.clusterStatus().members.every(({ reachable }) => reachable))
+    const rest = pool.readDisks()
+    await importPins()
+
+    for (const { root } of pins) expect(await findShards(peer, root)).not.toEqual([])
+    await peer.cluster.collectGarbage()
+    expect(pool.readDisks()).toEqual(rest)
+  })
+
+  it('keep their only copies if they are pinned for all peers, and fill them', async () => {
+    await using pool = await fillPool({ limits: [4, 4], copies: 1, counts: [60] })
+    const { peer, pins } = pool
+    const [{ root, files }] = pins as [(typeof pins)[number]]
+    const untilFailed = (attempts: number): Promise<void> =>
+      until(async () => {
+        const { peers } = await peer.admin.status(root)
+        return peers.every(({ status, attemptCount }) => status === 'pin_error' && attemptCount >= attempts)
+      })
+    await pool.removeAll()
+
+    await peer.must(['pin', 'add', root, '--private', '--no-wait'])
+    await untilFailed(1)
+    // The peers now ignore the declared size, and fetch until they are full.
+    await peer.cluster.recover(CID.parse(root))
+    await untilFailed(2)
+
+    expect(new Set(pool.peers.flatMap((each) => filesOnDisk(each, files))).size).toBe(60)
+  })
+})
