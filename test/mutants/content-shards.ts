@@ -2,6 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const machine = 'packages/consensus/src/machine'
+const pool = 'packages/cluster/src/pool'
 const test = { file: 'packages/consensus/test/machine/shard-rows.test.ts' }
 
 export const shardMutants: readonly Mutant[] = [
@@ -36,5 +37,29 @@ export const shardMutants: readonly Mutant[] = [
     replace: '!needsMore && changes.some(lacksPeers)',
     harm: 'A request for more copies succeeds, but the shards get no further peers.',
     test,
+  },
+  {
+    id: 'content-removed-shards-are-gathered',
+    file: `${pool}/stored-pins.ts`,
+    find: 'if (spread === undefined) return',
+    replace: 'if (spread === undefined || given.length > 0) return',
+    harm: 'A pin that comes back deletes the files of another removed pin.',
+    test: { file: 'test/rules/bring-back.test.ts' },
+  },
+  {
+    id: 'content-returned-pin-is-a-failed-download',
+    file: 'packages/cluster/src/tracker/wanted-roots.ts',
+    find: 'sizes?.[at] === undefined',
+    replace: 'sizes?.[at] !== 0',
+    harm: 'A pin that comes back and fills a peer loses its only copy.',
+    test: { file: 'test/rules/bring-back.test.ts' },
+  },
+  {
+    id: 'content-upload-ignores-named-peers',
+    file: `${pool}/pooled-upload.ts`,
+    find: 'wish.userAllocations.length > 0',
+    replace: 'wish.userAllocations.length < 0',
+    harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
+    test: { file: 'test/rules/named-peers.test.ts' },
   },
 ]

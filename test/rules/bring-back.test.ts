@@ -55,9 +55,9 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     const { peer, pins, flags, backup } = pool
     const before = pool.readDisks()
     const ways: Record<string, (pin: (typeof pins)[number]) => Promise<unknown>> = {
-      import: () => peer.must(['state', 'import', '--replace', '--pins-only', backup]),
+      import: () => peer.must(['state', 'import', '--replace', '--yes', '--pins-only', backup]),
       undelete: ({ name }) => peer.must(['undelete', name]),
-      'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, '--no-wait', ...flags]),
+      'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, ...flags]),
       add: ({ name, folder }) => pool.add(name, folder),
     }
 
@@ -85,7 +85,8 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     expect(pool.readDisks()).toEqual(before)
 
     await peer.cluster.unpin(CID.parse(note))
-    for (const { root } of pins) await peer.must(['pin', 'add', root, '--name', 'data', '--keep', '5', ...flags])
+    for (const { root } of pins) await peer.must(['pin', 'add', root, '--name', 'data', ...flags])
+    await peer.must(['pin', 'set', 'data', '--keep', '5'])
     await peer.must(['rollback', 'data'])
     const list = await peer.must(['state', 'export'])
     await pool.removeAll()
@@ -129,7 +130,7 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
       })
     await pool.removeAll()
 
-    await peer.must(['pin', 'add', root, '--private', '--no-wait'])
+    await peer.must(['pin', 'add', root, '--private'])
     await untilFailed(1)
     // The peers now ignore the declared size, and fetch until they are full.
     await peer.cluster.recover(CID.parse(root))

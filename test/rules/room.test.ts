@@ -134,20 +134,20 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     await until(() => former.node.pins.table.get(cid) === undefined)
   })
 
-  it.each(['any peer', 'the full peer'])('pass on an upload for %s right after they were filled', async (holder) => {
+  it('pass on an upload right after they were filled, unless they are named for it', async () => {
     await using pool = await startPool([2.5, 100], { 'cluster.repinAfter': '30s' })
     const [small, large] = pool.peers as [TestPeer, TestPeer]
     const files = randomFiles(1, MB)
-    const allocations = holder === 'any peer' ? '' : `&user-allocations=${small.peerId}`
 
     // The leader reserves no space for a pin on all peers.
     const filling = await small.add('root', '', randomFiles(2, MB))
     await small.untilPinned(filling[''])
-    const { '': root } = await small.add('root', `replication=1${allocations}`, files)
+    const { '': root } = await small.add('root', 'replication=1', files)
+    const named = small.add('root', `replication=1&user-allocations=${small.peerId}`, randomFiles(1, MB))
+    await expect(named).rejects.toThrow('named peer')
 
     expect(await findWrongFiles(large, root, files)).toEqual([])
 
-    // Until the leader moves the pin off the full peer, `large` stores blocks that are not allocated to it.
     await large.cluster.collectGarbage()
     await large.untilPinned(root)
     expect(await findWrongFiles(large, root, files)).toEqual([])

@@ -137,6 +137,10 @@ export class PinsetConsensus
     return (this.all(TOTALS).get('') ?? NO_TOTALS).shards > 0
   }
 
+  defaultReplication(): ClusterStatus['replication'] {
+    return rowToDefaults(this.all(DEFAULTS).get('')).replication
+  }
+
   privatePins(): readonly PrivatePinCount[] {
     return (this.all(TOTALS).get('') ?? NO_TOTALS).privatePins
   }

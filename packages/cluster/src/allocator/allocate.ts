@@ -53,6 +53,8 @@ const SHARE_STEP = 0.005
  */
 export function allocate(request: AllocationRequest, candidates: readonly Candidate[]): readonly PeerId[] {
   const { min, max, userAllocations, present } = request
+  if (request.needsNamedPeers === true && present.length === 0) checkNamedPeers(request, candidates)
+
   const isNamed = ({ peerId }: Candidate): boolean => present.includes(peerId) || userAllocations.includes(peerId)
   const fit = candidates.filter((each) => problemOf(each, request) === null || (isNamed(each) && mayStay(each)))
   if (fit.length < min) throw tooFewPeers(request, candidates)
@@ -95,6 +97,20 @@ function problemOf(candidate: Candidate, request: AllocationRequest): string | n
   // Each version that a peer still fetches counts in full. So a load above the capacity proves no lack of room.
   const leftBytes = loadBytes > capacityBytes && present.length === 0 ? roomBytes : (freeBytes ?? 0)
   return bytes <= leftBytes ? null : `it has room for ${bytesText(leftBytes)}, and the pin has ${bytesText(bytes)}`
+}
+
+/** @throws {RefusedError} when too many of the named members are lost, or lack room. */
+function checkNamedPeers(request: AllocationRequest, candidates: readonly Candidate[]): void {
+  const named = candidates.filter(({ peerId }) => request.userAllocations.includes(peerId))
+  const problems = named.flatMap((each) => {
+    const problem = problemOf(mayStay(each) ? { ...each, problem: null } : each, request)
+    return problem === null ? [] : `${nameOf(each)}: ${problem}`
+  })
+  if (problems.length === 0 || named.length - problems.length >= request.min) return
+
+  throw new RefusedError(
+    `a named peer cannot keep ${request.cid.toString()} (${problems.sort().join('; ')}). Start this peer, free its space, or name other peers with --allocations`,
+  )
 }
 
 function mayStay({ problem, isLost }: Candidate): boolean {

@@ -115,10 +115,10 @@ export async function placeContent(
 }
 
 /**
- * Like `placeContent`, but no block moves.
+ * Like `placeContent`, but no piece moves. The content gets shards if they save a move.
  *
  * @param wish.mayLackBlocks - also keep the rest of a removed pin that has lost blocks.
- * @returns undefined if shards would save no move, or if blocks are missing.
+ * @returns undefined if blocks are missing.
  * @throws {RefusedError} when a member that is off may have the missing blocks of a removed pin.
  */
 export async function shardInPlace(
@@ -143,7 +143,9 @@ export async function shardInPlace(
     const counts = stored.map(({ holders }) => holders.length)
     const storedCopies = counts.reduce((least, count) => Math.min(least, count), copies)
     const whole = stored[0]?.holders.filter((peerId) => stored.every(({ holders }) => holders.includes(peerId))) ?? []
-    return whole.length < storedCopies ? await keepShards(context, cut, packing, options) : undefined
+    return whole.length < storedCopies
+      ? await keepShards(context, cut, packing, options)
+      : await keepWhole(context, root, whole, options)
   }
 
   // Nothing proves the sizes of the missing pieces, so only content with a known size gets shards.
@@ -251,7 +253,7 @@ export function sizeOf({ pieces, top }: Cut): number {
 }
 
 /** The first holder gathers what it lacks. */
-async function keepWhole(
+export async function keepWhole(
   { members }: PoolContext,
   root: CID,
   holders: readonly PeerId[],

@@ -2,25 +2,42 @@
  * Sends the blocks of one request to the members that have room for them.
  *
  * A small upload stays on this peer and asks no other member. So does an upload that all peers will keep.
+ * An upload with named peers goes only to one of them, or stays on this peer.
  */
 import { cidOf } from '@pinset/dag'
 import {
+  type AbortOptions,
   type BlockImport,
   type ImportBlocks,
   type ImportedBlocks,
   type ImportOptions,
   IncompleteDagError,
+  messageOf,
   NoSpaceError,
+  type PeerId,
+  type PinRecord,
   type Placement,
+  RefusedError,
+  type StoredRequest,
 } from '@pinset/interface'
 import { bytesText, cidKey, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
+import { explainNoLeader } from '../catch-up.ts'
 import type { UploadRoute } from '../pins/import-entries.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
-import { findNewestVersion, placeContent, type PoolContext, wantsShards, type Wish } from './place-content.ts'
+import { chooseUpdated } from '../versions/read-name.ts'
+import {
+  findNewestVersion,
+  keepWhole,
+  placeContent,
+  type PoolContext,
+  wantsShards,
+  type Wish,
+} from './place-content.ts'
 import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
+import type { UploadOptions } from './pool-members.ts'
 import { SectionReader } from './section-reader.ts'
 
 /** An upload up to this share of the last known free space skips `refreshStorage`. */
@@ -52,7 +69,7 @@ export class PooledUpload implements UploadRoute {
     const abandon = (): Promise<void> => this.end({ isCovered: false })
     try {
       for (const root of roots) {
-        this.#placements.set(cidKey(root), await placeContent(this.#context, root, wish, options))
+        this.#placements.set(cidKey(root), await this.#place(root, wish, options))
       }
     } catch (err) {
       await abandon()
@@ -67,6 +84,18 @@ export class PooledUpload implements UploadRoute {
 
   async end(result: { readonly isCovered: boolean }): Promise<void> {
     await this.#context.members.endUpload(this.#uploadId, result)
+  }
+
+  async #place(root: CID, wish: Wish, options: UploadOptions): Promise<Placement> {
+    if (wish.userAllocations.length === 0) return await placeContent(this.#context, root, wish, options)
+
+    const { consensus, members } = this.#context
+    const [record] = (await consensus.find([root], { signal: options.signal })).records
+    if (record?.pin.shards !== undefined) throw shardsOnNamedPeers()
+
+    const [whole] = await members.locate([root], options)
+    const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
+    return await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish))], options)
   }
 
   async #send(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
@@ -94,12 +123,14 @@ export class PooledUpload implements UploadRoute {
         peerId === members.self
           ? await this.#storeHere({ ...upload, sections, expectedBytes: upload.expectedBytes && restBytes }, importHere)
           : {
-              ...(await members.store(peerId, sections, {
-                uploadId: this.#uploadId,
-                expectedBytes: restBytes,
-                isFeature: this.#options.isFeature === true,
-                signal,
-              })),
+              ...(await members
+                .store(peerId, sections, {
+                  uploadId: this.#uploadId,
+                  expectedBytes: restBytes,
+                  isFeature: this.#options.isFeature === true,
+                  signal,
+                })
+                .catch((err: unknown) => this.#explainNamed(err, peerId))),
               lease: undefined,
             }
       total.blocks += imported.blocks
@@ -112,7 +143,8 @@ export class PooledUpload implements UploadRoute {
     try {
       return await importHere({ ...upload, roots: () => (this.isSpread ? [] : upload.roots()) })
     } catch (err) {
-      if (err instanceof NoSpaceError) throw await this.#explainNoSpace(err)
+      if (err instanceof NoSpaceError)
+        await this.#explainNamed(await this.#explainNoSpace(err), this.#context.members.self)
       if (!(err instanceof IncompleteDagError) || (await this.#findWish()) === undefined) throw err
 
       // Other members may have the rest, from earlier requests or versions.
@@ -134,6 +166,25 @@ export class PooledUpload implements UploadRoute {
     )
   }
 
+  /** Rethrows the error of this member. For a lack of space, it says why no other member gets the blocks. */
+  async #explainNamed(cause: unknown, peerId: PeerId): Promise<never> {
+    const wish = cause instanceof NoSpaceError ? await this.#findWish() : undefined
+    if (!wish?.userAllocations.length) throw cause
+
+    const advice = wish.userAllocations.includes(peerId)
+      ? 'Name'
+      : `Start ${this.#namesText(wish.userAllocations)}, or name`
+    throw new NoSpaceError(
+      `${this.#namesText([peerId])}: ${messageOf(cause)} The upload may go on only to its named peers. ${advice} other peers with --allocations.`,
+      { cause },
+    )
+  }
+
+  #namesText(peerIds: readonly PeerId[]): string {
+    const { members } = this.#context.consensus.peers().membership
+    return members.flatMap((member) => (peerIds.includes(member.peerId) ? nameOf(member) : [])).join(' or ')
+  }
+
   /** @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs. */
   async *#listRuns(expectedBytes: number): AsyncGenerator<Run, never> {
     const { members, watch } = this.#context
@@ -144,9 +195,15 @@ export class PooledUpload implements UploadRoute {
 
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
-    if (beginsHere) yield { peerId: self, maxBytes: smallBytes }
+    if (beginsHere && !(await this.#avoidsOwnNode())) yield { peerId: self, maxBytes: smallBytes }
 
     const wish = await this.#findWish()
+    if (wish !== undefined && wish.userAllocations.length > 0) {
+      const peerId = await this.#chooseNamed(wish)
+      this.isSpread = peerId !== self
+      yield { peerId, maxBytes: Infinity }
+    }
+
     const runs = wish === undefined ? undefined : await this.#planRuns(wish, expectedBytes)
     this.isSpread = runs !== undefined || (wish !== undefined && wantsShards(wish))
 
@@ -160,16 +217,58 @@ export class PooledUpload implements UploadRoute {
     )
   }
 
+  /** A Kubo gives its blocks to everybody. So it gets no upload for other peers, unless the upload is public. */
+  async #avoidsOwnNode(): Promise<boolean> {
+    const { members, privateContent } = this.#context
+    const keepsPrivate = privateContent.announcer !== undefined
+    if (keepsPrivate || this.#options.pin?.visibility === 'public') return false
+
+    const named = (await this.#findWish())?.userAllocations ?? []
+    return named.length > 0 && !named.includes(members.self)
+  }
+
+  /**
+   * The member that gets all blocks of an upload with named peers. While none of them works, this is the asked peer.
+   *
+   * @throws {RefusedError} when the upload asks for shards, or no member may take it.
+   */
+  async #chooseNamed({ copies, shardBytes, userAllocations }: Wish): Promise<PeerId> {
+    const { content, members, reports } = this.#context
+    const { expectedBytes: bytes = 0, signal } = this.#options
+    if (shardBytes !== undefined) throw shardsOnNamedPeers()
+
+    const working = [members.self, ...content.listOthers()].filter(
+      (peerId) => userAllocations.includes(peerId) && reports.get(peerId).response?.ipfs !== null,
+    )
+    if (working.length === 0 && (await this.#avoidsOwnNode())) {
+      throw new RefusedError(
+        `No named peer responds, and the Kubo of this peer would give the files to everybody. Start ${this.#namesText(userAllocations)}, and try again.`,
+      )
+    }
+
+    const [first = members.self] = working
+    if (working.length <= 1) return first
+
+    const { rooms } = await members.plan(
+      { cid: this.#standInCid, bytes, copies, userAllocations, related: [] },
+      { signal },
+    )
+    return working.find((peerId) => rooms.some((room) => room.peerId === peerId && room.roomBytes >= bytes)) ?? first
+  }
+
+  /** The root is not known yet. Each request of a name must still get the same holders. */
+  get #standInCid(): CID {
+    return cidOf(Buffer.from(this.#options.pin?.name || this.#uploadId), 'raw', 'sha2-256', 1)
+  }
+
   /** Undefined if too few members report room. Then this peer stores the blocks, and the leader judges the pin. */
   async #planRuns(wish: Wish, bytes: number): Promise<Iterable<Run> | undefined> {
     const { members, watch } = this.#context
     const { copies, previous, userAllocations } = wish
-    const { pin = {}, signal } = this.#options
-    // The root is not known yet. Each request of a name must still get the same holders.
-    const cid = cidOf(Buffer.from(pin.name || this.#uploadId), 'raw', 'sha2-256', 1)
+    const { signal } = this.#options
     const related = previous?.allocations ?? []
 
-    const plan = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
+    const plan = await members.plan({ cid: this.#standInCid, bytes, copies, userAllocations, related }, { signal })
     // Only the leader knows the reserved space, but its figure for this peer can be some seconds old.
     const rooms = plan.rooms.map((room) =>
       room.peerId === members.self
@@ -179,7 +278,7 @@ export class PooledUpload implements UploadRoute {
     if (rooms.length < copies) return undefined
     checkTotalRoom(rooms, { bytes, copies })
 
-    // A named peer is among the holders also without room, for example if it got the pin before the size was known.
+    // A related peer is among the holders also without room, for example if it got the pin before the size was known.
     const roomy = rooms.flatMap(({ peerId, roomBytes }) => (roomBytes >= bytes ? peerId : []))
     const chosen = plan.holders.filter((peerId) => roomy.includes(peerId))
     const fitting = chosen.length === 0 && roomy.length >= copies ? roomy : chosen
@@ -193,6 +292,10 @@ export class PooledUpload implements UploadRoute {
   }
 }
 
+function shardsOnNamedPeers(): RefusedError {
+  return new RefusedError('content with shards cannot be allocated to named peers; leave out the allocations')
+}
+
 /**
  * A forecast of the options that the pin will get. The pin itself does not depend on it.
  *
@@ -202,12 +305,36 @@ async function findWish(
   { consensus }: PoolContext,
   { pin = {}, shardBytes, signal }: ImportOptions,
 ): Promise<Wish | undefined> {
-  const newest = await findNewestVersion(consensus, pin, { signal })
-
-  const { members, replication } = consensus.status()
+  const { members, replaced } = consensus.peers().membership
+  const parent = await findParent(consensus, pin, { signal })
   const factor =
-    pin.replicationFactorMin || pin.replicationFactorMax || newest?.request.replicationFactorMin || replication.min
-  const userAllocations = pin.userAllocations ?? newest?.request.userAllocations ?? []
-  const wish = { copies: Math.max(1, factor), userAllocations, previous: newest?.record.pin, shardBytes }
+    pin.replicationFactorMin ||
+    pin.replicationFactorMax ||
+    parent?.request?.replicationFactorMin ||
+    consensus.defaultReplication().min
+
+  // As in the allocator, a successor stands for a peer that has lost its data.
+  const named = factor > 0 ? (pin.userAllocations ?? parent?.request?.userAllocations ?? []) : []
+  const successors = replaced.flatMap(({ peerId, successor }) => (named.includes(peerId) ? successor : []))
+  const userAllocations = members
+    .map(({ peerId }) => peerId)
+    .filter((id) => named.includes(id) || successors.includes(id))
+
+  const wish = { copies: Math.max(1, factor), userAllocations, previous: parent?.record.pin, shardBytes }
   return (factor > 0 && members.length > 1) || wantsShards(wish) ? wish : undefined
+}
+
+/** The pin that the upload updates, or else the newest version of its name. The new pin inherits from `request`. */
+async function findParent(
+  consensus: PoolContext['consensus'],
+  { owner = '', name = '', pinUpdate = null }: NonNullable<ImportOptions['pin']>,
+  { signal }: AbortOptions,
+): Promise<{ readonly record: PinRecord; readonly request: StoredRequest | undefined } | undefined> {
+  if (name === '' && pinUpdate === null) return undefined
+
+  // A peer that is behind may not know the named peers.
+  const cids = pinUpdate === null ? [] : [pinUpdate]
+  const [record] = (await consensus.find(cids, { consistency: 'linearizable', signal }).catch(explainNoLeader)).records
+  if (record === undefined) return await findNewestVersion(consensus, { owner, name }, { signal })
+  return { record, request: chooseUpdated(record, { owner, name }) }
 }

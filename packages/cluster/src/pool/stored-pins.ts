@@ -49,10 +49,10 @@ export class StoredPins implements PinLog {
     const spread = requests[given.findIndex((request) => this.#mayNeedShards(request, presences.get(request)))]
     if (spread === undefined) return await write(requests)
     if (given.length > 1) throw new RefusedError('a pin with shards needs a write of its own')
-    return await this.#writeSharded(spread, options, write)
+    return await this.#writeSpread(spread, options, write)
   }
 
-  async #writeSharded<Result>(request: PinRequest, { signal }: AbortOptions, write: Write<Result>): Promise<Result> {
+  async #writeSpread<Result>(request: PinRequest, { signal }: AbortOptions, write: Write<Result>): Promise<Result> {
     const { consensus, members } = this.#context
     const newest = await findNewestVersion(consensus, request, { signal })
     const wish = { copies: this.#countCopies(request), previous: newest?.record.pin, mayLackBlocks: true }
@@ -60,8 +60,8 @@ export class StoredPins implements PinLog {
 
     try {
       const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, isFeature: true, signal })
-      const sized = { ...request, bytes: placement?.bytes ?? request.bytes }
-      return await write([sized], placement?.shards)
+      const { shards, ...placed } = placement ?? {}
+      return await write([{ ...request, ...placed }], shards)
     } finally {
       await members.endUpload(uploadId, { isCovered: false })
     }
@@ -102,7 +102,7 @@ export class StoredPins implements PinLog {
   }
 
   #countCopies({ replicationFactorMin, replicationFactorMax }: PinRequest): number {
-    return replicationFactorMin || replicationFactorMax || this.#context.consensus.status().replication.min
+    return replicationFactorMin || replicationFactorMax || this.#context.consensus.defaultReplication().min
   }
 }
 

@@ -98,13 +98,21 @@ async function findUpdated(view: PinsetView, given: VersionRequest): Promise<Sto
   if (pinUpdate === null) return undefined
 
   const [old] = await view.find([pinUpdate])
-  const findOwn = (fits: (name: string) => boolean): StoredRequest | undefined =>
-    newestRequest(old, (request) => request.owner === owner && fits(request.name))
-  const updated = findOwn((name) => name === given.name) ?? findOwn((name) => name !== '') ?? findOwn(() => true)
+  const updated = chooseUpdated(old, { owner, name: given.name })
   if (updated === undefined) {
     throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
   }
   return updated
+}
+
+/** The request of this owner whose options an update of this pin inherits. */
+export function chooseUpdated(
+  old: PinRecord | undefined,
+  given: { readonly owner: string; readonly name: string | undefined },
+): StoredRequest | undefined {
+  const findOwn = (fits: (name: string) => boolean): StoredRequest | undefined =>
+    newestRequest(old, (request) => request.owner === given.owner && fits(request.name))
+  return findOwn((name) => name === given.name) ?? findOwn((name) => name !== '') ?? findOwn(() => true)
 }
 
 interface Newest {

@@ -32,6 +32,8 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly holder?: PeerId | undefined
   /** False: any peer may have the blocks, so a lack of room refuses nothing. Default: true if `present` is empty. */
   readonly needsRoom?: boolean | undefined
+  /** Refuse a new pin if other peers would have to replace the members in `userAllocations`. */
+  readonly needsNamedPeers?: boolean | undefined
   /** Pass the same object for all shards of a pin. If one shard is refused, all their reservations end. */
   readonly root?: { readonly cid: CID; readonly bytes: number } | undefined
 }

@@ -123,7 +123,7 @@ function prepareCommand(
   const checked = denied ? { ...command, denied } : command
   const allocateWhole: Allocate = (asked) => {
     if (command.shards !== undefined) return []
-    if (command.isUpload) return allocate({ ...asked, holder: command.holder })
+    if (command.isUpload) return allocate({ ...asked, holder: command.holder, needsNamedPeers: true })
 
     // A pin by CID stays on its holders. It needs no room, because it may share its blocks with stored pins.
     const present = asked.present.length > 0 ? asked.present : (asked.related ?? [])

@@ -193,6 +193,8 @@ export interface Consensus extends Replication {
   status(): ClusterStatus
   /** Whether any pin has shards. Reads only memory. */
   hasShards(): boolean
+  /** As in `status`, but cheap enough for each pin. */
+  defaultReplication(): ClusterStatus['replication']
   /** Changes these defaults for new pins. Existing pins do not change. Throws the same errors as `logPin`. */
   logDefaults(defaults: Partial<PinDefaults>, options?: AbortOptions): Promise<Written>
   /**
@@ -227,6 +229,7 @@ export interface Consensus extends Replication {
    *
    * @param pins - within `PIN_MANY_LIMITS`.
    * @param options.holder - has the whole content of each pin with a size.
+   * @param options.shards - only for a list of one pin.
    */
   logPins(
     pins: readonly PinRequest[],

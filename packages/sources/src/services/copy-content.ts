@@ -286,10 +286,14 @@ async function* keepAlive<Result>(work: Promise<Result>): AsyncGenerator<Uint8Ar
 }
 
 async function chooseRoute({ source, destination }: Copy, root: CID, declaredBytes: number): Promise<Route> {
-  const { allocations = [], bytes, replicationFactorMin = 1 } = (await destination.find(root)) ?? {}
+  const {
+    allocations = [],
+    bytes,
+    replicationFactorMin = 1,
+    userAllocations = [],
+  } = (await destination.find(root)) ?? {}
   // A pin with a size has its space already, and may lack only a part.
   const copies = bytes === undefined ? Math.max(1, replicationFactorMin) : 1
-  const userAllocations = allocations.slice(0, copies)
   const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
   if (allocations.length === 0) return { pin, expectedBytes: 0 }
 
@@ -299,7 +303,9 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   }
   const stored = await sumStoredBytes(members, root)
   // An unknown size is sent as 0. With a size that is too high, the peer would refuse each retry.
-  return { pin, expectedBytes: stored.isCutOff ? 0 : Math.max(0, (bytes ?? declaredBytes) - stored.bytes) }
+  const expectedBytes = stored.isCutOff ? 0 : Math.max(0, (bytes ?? declaredBytes) - stored.bytes)
+  // The blocks of an update go to the holders of its pin, if they have room.
+  return { pin: { ...pin, pinUpdate: root }, expectedBytes }
 }
 
 /** Like `checkKept`, for a DAG on several members. Reads only the blocks above the parts that a member has whole. */

@@ -1,0 +1,85 @@
+/** The blocks of an upload go only to its named peers and the asked peer. The packs and a Kubo are the oracles. */
+import { describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { blocksToCar, folderToCar, multipart, startCluster, type TestPeer, until } from '../peers/index.ts'
+import { bytesOnDisk, filesOnDisk, randomFiles, startPool } from '../peers/pool.ts'
+
+const MB = 1e6
+type Three = [TestPeer, TestPeer, TestPeer]
+
+async function switchOff(peer: TestPeer, observer: TestPeer): Promise<void> {
+  await peer.shutDown()
+  await until(() => observer.cluster.clusterStatus().members.some(({ reachable }) => !reachable))
+}
+
+describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
+  it.each(['off', 'too small'])('is refused in each way if this peer is %s', async (state) => {
+    await using pool = await startPool([2, state === 'off' ? 50 : 2, 50])
+    const [asked, named, other] = pool.peers as Three
+    const options = `replication=1&user-allocations=${named.peerId}`
+    const { '': first } = await asked.add('root', `name=drafts&${options}`, { note: 'first' })
+    await asked.untilPinned(first)
+    await asked.must(['cluster', 'set', 'replication', '1'])
+    if (state === 'off') await switchOff(named, asked)
+
+    const files = randomFiles(12, MB / 4)
+    const folder = await asked.writeFiles(files)
+    const { cid, blocks } = await folderToCar(files)
+    const body = multipart([{ path: 'file', content: Buffer.concat(Object.values(files)) }])
+    const ways = {
+      command: () => asked.run(['add', '--no-wait', '--private', '--replication', '1', '--allocations', 'p1', folder]),
+      'next version': () => asked.run(['add', '--no-wait', '--name', 'drafts', folder]),
+      update: () => asked.ask('root', `POST /add?pin-update=${first}`, body),
+      'unknown size': () => asked.ask('root', `POST /add?${options}&expected-bytes=0`, body),
+      shards: () => asked.ask('root', `POST /add?${options}&shard=true`, body),
+      car: () => asked.addCar('root', options, blocksToCar([cid], blocks)),
+      proxy: () => asked.ask('root', 'POST /api/v0/add?pin-name=drafts', body),
+    }
+
+    for (const [way, upload] of Object.entries(ways)) {
+      expect.soft(JSON.stringify(await upload()), way).toMatch(/named peer/u)
+      expect.soft(bytesOnDisk(other), way).toBe(0)
+    }
+  })
+
+  it('waits on the asked peer while the named peer is off', async () => {
+    await using pool = await startPool([4, 50, 50])
+    const [asked, named, other] = pool.peers as Three
+    const files = randomFiles(12, MB / 4)
+    await switchOff(named, asked)
+
+    const { '': root } = await asked.add('root', `replication=1&user-allocations=${named.peerId}`, files)
+    await named.start()
+    await asked.untilPinned(root)
+
+    expect(filesOnDisk(named, files)).toHaveLength(12)
+    expect(bytesOnDisk(other)).toBe(0)
+  })
+
+  it('is refused if it is small, and the leader would give its pin to another peer', async () => {
+    await using pool = await startPool([50, 1, 50])
+    const [asked, named] = pool.peers as Three
+
+    const adding = asked.add('root', `replication=1&user-allocations=${named.peerId}`, randomFiles(2, MB))
+
+    await expect(adding).rejects.toThrow('p1: it can store only 1')
+  })
+
+  it.skipIf(!hasKubo)('goes past the Kubo of the asked peer', async () => {
+    await using kubo = await TestKubo.start()
+    await using pool = await startCluster([{ 'ipfs.api': await kubo.url() }, {}, {}])
+    const [asked, named] = pool.peers as Three
+    const flags = ['--private', '--replication', '1', '--allocations', 'p1', '--no-preserve', '--cid-version', '1']
+    const before = await kubo.run('refs', 'local')
+    const files = randomFiles(3, 1000)
+
+    await asked.must(['add', ...flags, await asked.writeFiles(files)])
+    await switchOff(named, asked)
+    const refused = await asked.run(['add', '--no-wait', ...flags, await asked.writeFiles(randomFiles(3, 1000))])
+
+    expect(await kubo.run('refs', 'local')).toHaveLength(before.length)
+    expect(filesOnDisk(named, files)).toHaveLength(3)
+    expect(refused.stderr).toContain('Start p1')
+  })
+})
