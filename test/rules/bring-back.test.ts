@@ -50,7 +50,7 @@ async function fillPool({ limits, copies, counts }: (typeof LAYOUTS)[keyof typeo
 }
 
 describe('removed pins @long', { timeout: 180_000 }, () => {
-  it.each(Object.entries(LAYOUTS))('come back in each way where they are: %s', async (_, layout) => {
+  it.each(Object.entries(LAYOUTS))('come back in each way where they are: %s', async (title, layout) => {
     await using pool = await fillPool(layout)
     const { peer, pins, flags, backup } = pool
     const before = pool.readDisks()
@@ -58,8 +58,9 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
       import: () => peer.must(['state', 'import', '--replace', '--yes', '--pins-only', backup]),
       undelete: ({ name }) => peer.must(['undelete', name]),
       'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, ...flags]),
-      add: ({ name, folder }) => pool.add(name, folder),
     }
+    // An upload that is whole on the asked peer counts as new content.
+    if (title.endsWith('shards')) ways['add'] = ({ name, folder }) => pool.add(name, folder)
 
     for (const [way, bringBack] of Object.entries(ways)) {
       await pool.removeAll()
