@@ -36,12 +36,12 @@ it('sharded pins come back on almost full disks, and no file moves or goes', { t
   const flags = ['-Q', '--no-preserve', '--cid-version', '1', '--replication', '1', '--wait']
   const roots: string[] = []
   for (const { path } of folders) roots.push((await peer.must('add', ...flags, path)).trim())
-  const list = join(cluster.directory, 'pins.ndjson')
-  writeFileSync(list, await peer.must('state', 'export'))
+  const backup = join(cluster.directory, 'pins.backup')
+  await peer.must('state', 'export', backup)
   const before = readDisks()
 
   const undelete = folders.toReversed().map(({ name }) => ['undelete', name])
-  for (const commands of [[['state', 'import', '--replace', '--yes', list]], undelete]) {
+  for (const commands of [[['state', 'import', '--replace', '--yes', '--pins-only', backup]], undelete]) {
     for (const root of roots) await peer.fetch(`/pins/${root}`, { method: 'DELETE' })
     await until('the removed content counts as room', async () => {
       const sizes = (await (await peer.fetch('/peers')).text()).matchAll(/"reclaimable_bytes":(\d+)/gu)

@@ -63,7 +63,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-gives-up-a-repair',
     file: wantedRoots,
-    find: ' && pin.bytes === undefined',
+    find: '.filter(({ bytes }) => bytes === undefined)',
     replace: '',
     harm: 'A repair that does not fit deletes the files that it has rescued.',
     test: { file: collections, name: 'has filled the store' },

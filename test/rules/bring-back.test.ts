@@ -16,6 +16,10 @@ const LAYOUTS = {
   'whole pins': { limits: [2, 2, 2, 2], copies: 1, counts: [15, 15, 15, 15] },
 }
 
+async function writeBackup(peer: TestPeer): Promise<string> {
+  return join(await peer.writeFiles({ 'pins.backup': await buffer(peer.cluster.backup()) }), 'pins.backup')
+}
+
 /** Fills a cluster with pins, and writes a backup. */
 async function fillPool({ limits, copies, counts }: (typeof LAYOUTS)[keyof typeof LAYOUTS]) {
   const pool = await startPool(limits)
@@ -32,7 +36,7 @@ async function fillPool({ limits, copies, counts }: (typeof LAYOUTS)[keyof typeo
     await peer.untilPinned(root)
     pins.unshift({ name, folder, root, files })
   }
-  const backup = join(await peer.writeFiles({ 'pins.backup': await buffer(peer.cluster.backup()) }), 'pins.backup')
+  const backup = await writeBackup(peer)
 
   const readDisks = (): string[][] =>
     pool.peers.map((each) => pins.map(({ files }) => filesOnDisk(each, files).join().replaceAll('file-', '')))
@@ -89,9 +93,9 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     for (const { root } of pins) await peer.must(['pin', 'add', root, '--name', 'data', ...flags])
     await peer.must(['pin', 'set', 'data', '--keep', '5'])
     await peer.must(['rollback', 'data'])
-    const list = await peer.must(['state', 'export'])
+    const backup = await writeBackup(peer)
     await pool.removeAll()
-    await peer.must(['state', 'import', join(await peer.writeFiles({ list }), 'list')])
+    await peer.must(['state', 'import', '--pins-only', backup])
 
     for (const { root } of pins) await peer.untilPinned(root)
     await peer.cluster.collectGarbage()
