@@ -52,7 +52,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'sizes?.[at] === undefined',
     replace: 'sizes?.[at] !== 0',
     harm: 'A pin that comes back and fills a peer loses its only copy.',
-    test: { file: 'test/rules/bring-back.test.ts' },
+    test: { file: 'test/rules/space.test.ts', name: 'before its removal' },
   },
   {
     id: 'content-upload-ignores-named-peers',

@@ -106,7 +106,7 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
   it('wait for a peer that is off, and keep the rest if its files are lost', async () => {
     await using pool = await fillPool(LAYOUTS['one copy in shards'])
     const { peer, pins, backup } = pool
-    const other = pool.peers[1] as TestPeer
+    const [, other = peer] = pool.peers
     const importPins = (): Promise<string> => peer.must(['state', 'import', '--pins-only', backup])
     await pool.removeAll()
 
@@ -122,25 +122,5 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     for (const { root } of pins) expect(await findShards(peer, root)).not.toEqual([])
     await peer.cluster.collectGarbage()
     expect(pool.readDisks()).toEqual(rest)
-  })
-
-  it('keep their only copies if they are pinned for all peers, and fill them', async () => {
-    await using pool = await fillPool({ limits: [4, 4], copies: 1, counts: [60] })
-    const { peer, pins } = pool
-    const [{ root, files }] = pins as [(typeof pins)[number]]
-    const untilFailed = (attempts: number): Promise<void> =>
-      until(async () => {
-        const { peers } = await peer.admin.status(root)
-        return peers.every(({ status, attemptCount }) => status === 'pin_error' && attemptCount >= attempts)
-      })
-    await pool.removeAll()
-
-    await peer.must(['pin', 'add', root, '--private'])
-    await untilFailed(1)
-    // The peers now ignore the declared size, and fetch until they are full.
-    await peer.cluster.recover(CID.parse(root))
-    await untilFailed(2)
-
-    expect(new Set(pool.peers.flatMap((each) => filesOnDisk(each, files))).size).toBe(60)
   })
 })

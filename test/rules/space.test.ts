@@ -8,7 +8,7 @@ import { dagPb } from '../../packages/dag/src/codecs/ipld-codecs.ts'
 import { leaf } from '../../packages/ipfs-connector/test/conformance/blocks.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
-import { blocksToCar, cidText, type Files, folderToCar, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { cidText, type Files, blocksToCar, folderToCar, startPeer, type TestPeer, until } from '../peers/index.ts'
 import { findShards } from '../peers/pool.ts'
 
 const KB = 1000
@@ -197,6 +197,22 @@ describe('a pin', () => {
     await untilRefused(await pinBlocks([...leaves, declare(...leaves.map((each) => [each, 1] as const))]))
 
     expect(await peer.admin.has(leaves.map(({ cid }) => cid))).not.toContain(true)
+  })
+
+  it('keeps its blocks if it fills the store, but was complete before its removal', async () => {
+    const leaves = Array.from({ length: 12 }, () => leaf(100 * KB))
+    const blocks = [...leaves, declare(...leaves.map((each) => [each, 1] as const))]
+    const root = await pinBlocks(blocks)
+    await until(async () => (await peer.admin.status(root)).bytes !== undefined)
+    await peer.admin.unpin(root)
+    await untilNoPins(peer)
+    await peer.admin.collectGarbage()
+    await peer.add('root', 'name=film', { film: randomBytes(1200 * KB) })
+    await peer.addCar('root', 'no-pin=true', blocksToCar([], leaves.slice(0, 1)))
+
+    await untilRefused(await pinBlocks(blocks))
+
+    expect((await peer.admin.has(leaves.map(({ cid }) => cid)))[0]).toBe(true)
   })
 
   it.skipIf(!hasKubo)('costs a Kubo no download if it declares too much @long', async () => {

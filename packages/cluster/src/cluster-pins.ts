@@ -180,8 +180,8 @@ function createWrites(
           await reserve.check(options)
           const { requests: sized, holder } = await sizes.completeList(pins, options)
           // An adoption has found its holders already.
-          const log = options.adopt === true ? consensus : components.pool.storedPins
-          return await counters.write(gate.logPins(sized, { ...writing, holder }, log))
+          const placer = options.adopt === true ? undefined : components.pool.storedPins
+          return await counters.write(gate.logPins(sized, { ...writing, holder }, placer))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: async (...query) => withoutShards(await consensus.state(...query)),

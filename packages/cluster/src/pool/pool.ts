@@ -18,13 +18,13 @@ import { findNewestVersion, hasAllBlocks, placeContent, type PoolContext } from 
 import { hasTotalRoom } from './plan-runs.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
-import { type PinLog, StoredPins } from './stored-pins.ts'
+import { StoredPins } from './stored-pins.ts'
 import { Survey } from './survey.ts'
 
 /** Passes uploads on to their holders, and shards pins. Start it after the pin tracker, and stop it before. */
 export class Pool implements Startable {
-  /** Writes the pins by CID. */
-  readonly storedPins: PinLog
+  /** Places the pins by CID. */
+  readonly storedPins: StoredPins
   readonly #context: PoolContext
   readonly #oversized: OversizedPins
   #unsubscribe = (): void => {}

@@ -143,8 +143,9 @@ export class PooledUpload implements UploadRoute {
     try {
       return await importHere({ ...upload, roots: () => (this.isSpread ? [] : upload.roots()) })
     } catch (err) {
-      if (err instanceof NoSpaceError)
+      if (err instanceof NoSpaceError) {
         await this.#explainNamed(await this.#explainNoSpace(err), this.#context.members.self)
+      }
       if (!(err instanceof IncompleteDagError) || (await this.#findWish()) === undefined) throw err
 
       // Other members may have the rest, from earlier requests or versions.
@@ -315,10 +316,8 @@ async function findWish(
 
   // As in the allocator, a successor stands for a peer that has lost its data.
   const named = factor > 0 ? (pin.userAllocations ?? parent?.request?.userAllocations ?? []) : []
-  const successors = replaced.flatMap(({ peerId, successor }) => (named.includes(peerId) ? successor : []))
-  const userAllocations = members
-    .map(({ peerId }) => peerId)
-    .filter((id) => named.includes(id) || successors.includes(id))
+  const successors = new Set(replaced.flatMap(({ peerId, successor }) => (named.includes(peerId) ? successor : [])))
+  const userAllocations = members.map(({ peerId }) => peerId).filter((id) => named.includes(id) || successors.has(id))
 
   const wish = { copies: Math.max(1, factor), userAllocations, previous: parent?.record.pin, shardBytes }
   return (factor > 0 && members.length > 1) || wantsShards(wish) ? wish : undefined

@@ -1,44 +1,31 @@
 /**
- * Writes new pins so that stored blocks stay where they are. Removed content counts as room, so a peer that gathered
+ * Places new pins so that stored blocks stay where they are. Removed content counts as room, so a peer that gathered
  * one removed pin would delete another.
  */
 import { IDENTITY } from '@pinset/dag'
-import { type AbortOptions, type Consensus, type PinRequest, type Placement, RefusedError } from '@pinset/interface'
+import { type AbortOptions, type PinRequest, RefusedError } from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
 
 import { catchUp } from '../catch-up.ts'
+import type { PinPlacer, PlacedWrite } from '../privacy/visibility-gate.ts'
 import { findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
 import { mayBeSpread, type Presence } from './survey.ts'
 
-export type PinLog = Pick<Consensus, 'logPin' | 'logPins'>
-
-type Write<Result> = (requests: readonly PinRequest[], shards?: Placement['shards']) => Promise<Result>
-
-/** Like the methods of `Consensus`. Not for uploads, which have their places already. */
-export class StoredPins implements PinLog {
+export class StoredPins implements PinPlacer {
   readonly #context: PoolContext
 
   constructor(context: PoolContext) {
     this.#context = context
   }
 
-  logPin(...[given, options = {}]: Parameters<PinLog['logPin']>): ReturnType<PinLog['logPin']> {
-    const { consensus } = this.#context
-    if (!this.#mayHaveHolders(given)) return consensus.logPin(given, options)
-
-    return this.#place([given], options, ([request = given], shards) =>
-      consensus.logPin(request, shards ? { ...options, holder: undefined, shards } : options),
-    )
-  }
-
   /** @throws {RefusedError} also when one of several pins may need shards. The caller then divides its list. */
-  logPins(...[given, options = {}]: Parameters<PinLog['logPins']>): ReturnType<PinLog['logPins']> {
-    return this.#place(given, options, (requests, shards) =>
-      this.#context.consensus.logPins(requests, shards ? { ...options, holder: undefined, shards } : options),
-    )
-  }
+  async place<Result>(
+    given: readonly PinRequest[],
+    options: AbortOptions,
+    write: PlacedWrite<Result>,
+  ): Promise<Result> {
+    if (!given.some((request) => this.#mayHaveHolders(request))) return await write(given)
 
-  async #place<Result>(given: readonly PinRequest[], options: AbortOptions, write: Write<Result>): Promise<Result> {
     const open = await this.#selectNew(given, options)
     if (open.length === 0) return await write(given)
 
@@ -52,7 +39,11 @@ export class StoredPins implements PinLog {
     return await this.#writeSpread(spread, options, write)
   }
 
-  async #writeSpread<Result>(request: PinRequest, { signal }: AbortOptions, write: Write<Result>): Promise<Result> {
+  async #writeSpread<Result>(
+    request: PinRequest,
+    { signal }: AbortOptions,
+    write: PlacedWrite<Result>,
+  ): Promise<Result> {
     const { consensus, members } = this.#context
     const newest = await findNewestVersion(consensus, request, { signal })
     const wish = { copies: this.#countCopies(request), previous: newest?.record.pin, mayLackBlocks: true }
@@ -61,7 +52,7 @@ export class StoredPins implements PinLog {
     try {
       const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, isFeature: true, signal })
       const { shards, ...placed } = placement ?? {}
-      return await write([{ ...request, ...placed }], shards)
+      return await write([{ ...request, ...placed }], shards && { shards, holder: undefined })
     } finally {
       await members.endUpload(uploadId, { isCovered: false })
     }
@@ -71,8 +62,6 @@ export class StoredPins implements PinLog {
   async #selectNew(given: readonly PinRequest[], { signal }: AbortOptions): Promise<readonly PinRequest[]> {
     const { consensus } = this.#context
     const open = given.filter((request) => this.#mayHaveHolders(request))
-    if (open.length === 0) return open
-
     const cids = open.map(({ cid }) => cid)
     const select = async (): Promise<readonly PinRequest[]> => {
       const { records } = await consensus.find(cids, { signal })

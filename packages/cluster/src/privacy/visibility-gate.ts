@@ -29,6 +29,18 @@ export interface VisibilityGateComponents extends SecretFilesComponents {
   readonly tracker: Pick<PinTracker, 'uploads'>
 }
 
+export type PlacedWrite<Result> = (
+  requests: readonly PinRequest[],
+  options?: Pick<PinWriteOptions, 'holder' | 'shards'>,
+) => Promise<Result>
+
+/** Gives admitted requests the holders or the shards of their stored content, and calls `write` once. */
+export interface PinPlacer {
+  place<Result>(requests: readonly PinRequest[], options: AbortOptions, write: PlacedWrite<Result>): Promise<Result>
+}
+
+const AS_GIVEN: PinPlacer = { place: (requests, _, write) => write(requests) }
+
 /** A visibility, and who asks for it. Only the caller can publish private content by its CID. */
 interface Wish {
   readonly visibility: Visibility
@@ -48,26 +60,24 @@ export class VisibilityGate {
     this.#secretFiles = new SecretFiles(components)
   }
 
-  /** Like `Consensus.logPin`. Also throws the errors of `admit`. `log` writes the pins by CID. */
-  async logPin(
-    given: PinRequest,
-    options: PinWriteOptions = {},
-    log: Pick<Consensus, 'logPin'> = this.#components.consensus,
-  ): ReturnType<Consensus['logPin']> {
+  /** Like `Consensus.logPin`. Also throws the errors of `admit`. An upload needs no `placer`. */
+  async logPin(given: PinRequest, options: PinWriteOptions = {}, placer = AS_GIVEN): ReturnType<Consensus['logPin']> {
     if (options.isUpload === true) return await this.#logUpload(given, options)
 
     const needsAdmission = options.onlyAdds === true || this.#needsDecision(given)
     const request = needsAdmission ? await this.admit(given, options) : given
     // A repeated call may get another decision.
     const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
-    return await log.logPin(request, writing)
+    return await placer.place([request], options, ([placed = request], extra) =>
+      this.#components.consensus.logPin(placed, { ...writing, ...extra }),
+    )
   }
 
   /** Like `Consensus.logPins`. Also throws the errors of `admit`, and then records no request. */
   async logPins(
     given: readonly ListedPin[],
     options: Parameters<Consensus['logPins']>[1] = {},
-    log: Pick<Consensus, 'logPins'> = this.#components.consensus,
+    placer = AS_GIVEN,
   ): ReturnType<Consensus['logPins']> {
     const open = given.filter((request) => this.#needsDecision(request))
     const verdicts = await this.#findVerdicts(open, options)
@@ -79,7 +89,9 @@ export class VisibilityGate {
     }
 
     const requests = given.map((request) => admitted.get(request) ?? request)
-    return await log.logPins(requests, options)
+    return await placer.place(requests, options, (placed, extra) =>
+      this.#components.consensus.logPins(placed, { ...options, ...extra }),
+    )
   }
 
   /**

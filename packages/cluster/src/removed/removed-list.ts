@@ -74,7 +74,7 @@ export async function findRemoved(
   return rows.flatMap(({ value }) => decodeIfRecent(consensus, value)).find((each) => requestIdOf(each) === requestId)
 }
 
-/** The size that each CID had when it was removed in the last 7 days. Reads all removals, so use it only in rare cases. */
+/** The size that each CID had when it was removed in the last 7 days. Reads all removals, so use it rarely. */
 export async function findRemovedSizes(
   consensus: Host,
   cids: readonly CID[],

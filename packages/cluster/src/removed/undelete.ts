@@ -1,8 +1,9 @@
 /** Brings back a removed request. It passes the same checks as any other pin. */
-import { type SizedRequest } from '@pinset/consensus/internal'
+import type { ExtensionHost, SizedRequest } from '@pinset/consensus/internal'
 import {
   type AbortOptions,
   type Cluster,
+  type Consensus,
   type IndexedRequest,
   messageOf,
   type NameSettings,
@@ -11,18 +12,25 @@ import {
   type PinsetView,
   RefusedError,
   type RequestResult,
+  type Rpc,
   type UndeleteOptions,
 } from '@pinset/interface'
 import { findRequests, isReservedOwner, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
-import type { ClusterComponents } from '../components.ts'
 import { HAS_BLOCKS, HAS_DAGS } from '../rpc/methods.ts'
 import type { Wanted } from '../versions/read-name.ts'
 import type { VersionComponents } from '../versions/request-store.ts'
 import { writeVersion } from '../versions/write-version.ts'
 import { findRemoved } from './removed-list.ts'
 
-type Components = Pick<ClusterComponents, 'consensus' | 'pool' | 'rpc'> & { readonly versions: VersionComponents }
+interface Components {
+  readonly consensus: Consensus & ExtensionHost
+  readonly pool: { hasAllBlocks(root: CID, options: AbortOptions): Promise<boolean> }
+  readonly rpc: Pick<Rpc, 'call'>
+  readonly versions: VersionComponents
+}
+
 type Options = NonNullable<Parameters<Cluster['undelete']>[1]>
 
 const OTHER_NAME = 'bring it back under another name, with --name'
