@@ -9,6 +9,7 @@ const leases = { file: 'packages/ipfs-node/test/leases.test.ts' }
 const wantedRoots = 'packages/cluster/src/tracker/wanted-roots.ts'
 const collections = 'packages/cluster/test/collections.test.ts'
 const packReads = 'packages/ipfs-node/test/pack-reads.test.ts'
+const soundCopies = 'test/rules/sound-copies.test.ts'
 const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
 
 export const garbageMutants: readonly Mutant[] = [
@@ -195,5 +196,29 @@ export const garbageMutants: readonly Mutant[] = [
     replace: 'wasMountPoint &&',
     harm: 'A content folder whose disk is not mounted fills the system disk.',
     test: { file: 'packages/ipfs-node/test/verify.test.ts', name: 'is not created again' },
+  },
+  {
+    id: 'content-rot-upload-drops-good-bytes',
+    file: 'packages/ipfs-node/src/calls/block-calls.ts',
+    find: 'if (store.size(cid) !== undefined) await store.checkBlocks([cid])',
+    replace: '',
+    harm: 'An upload succeeds, and the peer keeps its rotten block.',
+    test: { file: soundCopies, name: 'arriving bytes' },
+  },
+  {
+    id: 'content-rot-add-counts-unchecked-copies',
+    file: 'packages/cli/src/add/copy-check.ts',
+    find: '!this.#checked.has(peerId)',
+    replace: 'this.#checked.has(peerId)',
+    harm: '`add` reports two copies, and one of them is rotten.',
+    test: { file: soundCopies, name: 'add repairs all copies' },
+  },
+  {
+    id: 'content-rot-verify-passes-without-copies',
+    file: 'packages/cli/src/commands/verify.ts',
+    find: 'held.lacking > 0',
+    replace: 'false',
+    harm: '`verify --content` succeeds for a pin that no peer has.',
+    test: { file: soundCopies, name: 'never none' },
   },
 ]

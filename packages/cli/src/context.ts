@@ -37,6 +37,8 @@ export type OnClosedOutput = 'continue' | 'end' | 'fail'
 export class Context {
   readonly io: Io
   readonly progress: ProgressLine
+  /** When the command began, in Unix milliseconds. */
+  readonly startMs = Date.now()
 
   /** These two are set after the command line was parsed, before the command runs. */
   options: GlobalOptions = {}
@@ -60,6 +62,10 @@ export class Context {
 
   get json(): boolean {
     return this.options.json === true
+  }
+
+  get elapsedMs(): number {
+    return Math.max(0, Date.now() - this.startMs)
   }
 
   /** A person reads the output: it goes to a terminal, and is not JSON. */

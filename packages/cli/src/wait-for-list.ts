@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { visible } from './output/format.ts'
+import { findOldestCheck, noteOldestCheck } from './views/oldest-check.ts'
 import { countArrived, problemsOf } from './views/status-list.ts'
 import { MOST_IDLE_MS, retryFailed } from './wait.ts'
 
@@ -92,6 +93,7 @@ export async function waitForList(
   } finally {
     context.progress.remove()
     await wait.print()
+    noteOldestCheck(context, wait.oldestCheckMs)
   }
 
   if (wait.missing.size === 0) return
@@ -104,6 +106,8 @@ export async function waitForList(
 class ListWait {
   /** By the text of the CID. */
   readonly missing = new Map<string, MissingPin>()
+  /** Of the verified pins. See `findOldestCheck`. */
+  oldestCheckMs = Infinity
   readonly #context: Context
   readonly #total: number
   /** The number of verified pins, by the number of their copies. */
@@ -177,7 +181,7 @@ class ListWait {
         const key = [json.allocations, Object.entries(json.peer_map).map(([id, { status }]) => id + status)].join()
         const copies = known.get(key)
         if (copies === undefined) known.set(key, await this.#update(PIN_STATUS.read(json), options))
-        else this.#setVerified(json.cid, copies)
+        else this.#setVerified(json.cid, copies, 0)
       }
       this.#showProgress()
     }
@@ -193,7 +197,8 @@ class ListWait {
     }
   }
 
-  #setVerified(cid: string, copies: number): void {
+  #setVerified(cid: string, copies: number, checkedMs: number): void {
+    this.oldestCheckMs = Math.min(this.oldestCheckMs, checkedMs)
     this.missing.delete(cid)
     this.#verified.set(copies, (this.#verified.get(copies) ?? 0) + 1)
     this.#changedMs = performance.now()
@@ -210,7 +215,7 @@ class ListWait {
     const { complete: copies, wanted } = countCopies(info)
     if (copies > before.copies) this.#changedMs = performance.now()
     if (copies >= wanted) {
-      this.#setVerified(key, copies)
+      this.#setVerified(key, copies, findOldestCheck(info))
       return copies
     }
 

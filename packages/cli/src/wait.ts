@@ -19,6 +19,7 @@ import {
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { CopyCheck } from './add/copy-check.ts'
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { arrivedText, byName, commandText, pinCountsText } from './output/format.ts'
@@ -42,9 +43,14 @@ export interface WaitOptions {
    * peers.
    */
   readonly isQuiet?: boolean
-  /** Called after each poll that has not reached the status. Throws to end the wait. */
-  readonly check?: (info: GlobalPinInfo, progress: WaitProgress) => void
+  /** For an upload: it confirms the copies before they count, and repairs them. */
+  readonly copyCheck?: CopyCheck
+  /** Called again after each step of `copyCheck`, so that the peers get their full time for a repair. */
+  readonly createCheck?: () => PollCheck
 }
+
+/** Called after each poll that has not reached the status. Throws to end the wait. */
+type PollCheck = (info: GlobalPinInfo, progress: WaitProgress) => void
 
 /** The progress of one pin on all peers. */
 interface WaitProgress extends Arrived {
@@ -90,7 +96,9 @@ export async function waitForStatus(
   const signal = timeout === undefined ? context.signal : AbortSignal.any([context.signal, timeout])
   const label = name === '' ? cid.toString() : name
   const report = lineReporter(context)
-  const check = options.check ?? (options.target === 'pinned' ? fullPeerCheck(context, label) : undefined)
+  const createCheck =
+    options.createCheck ?? (options.target === 'pinned' ? () => fullPeerCheck(context, label) : undefined)
+  let check = createCheck?.()
 
   let progress: WaitProgress | undefined
   const startMs = performance.now()
@@ -110,7 +118,19 @@ export async function waitForStatus(
 
       const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)
-      if (progress.done >= progress.wanted) return { info, summary: `${label}: ${progress.text}` }
+      if (progress.done >= progress.wanted) {
+        const isConfirmed = (await options.copyCheck?.confirm(info, signal)) ?? true
+        if (isConfirmed) return { info, summary: `${label}: ${progress.text}` }
+
+        // A peer repairs new damage by itself, and `recover` would read all copies.
+        retries = false
+        check = createCheck?.()
+        continue
+      }
+      if ((await options.copyCheck?.repair(info, signal)) === true) {
+        check = createCheck?.()
+        continue
+      }
 
       if (options.target === 'pinned' && (await wasRemoved(context, info, signal))) {
         throw new CommandError(
@@ -182,7 +202,7 @@ async function findLeavingShard(
  * its own. The wait ends if only full peers lack the pin. A pin with allocations first gets time to move to another
  * peer, or to be sharded.
  */
-function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions['check']> {
+function fullPeerCheck(context: Context, label: string): PollCheck {
   const noted = new Set<string>()
   let hopefulMs = performance.now()
   let mostBytes = 0
@@ -224,13 +244,26 @@ function pauseAfter(waitedMs: number): number {
 export async function waitForSecondCopy(
   context: Context,
   root: AddedRoot & { readonly name: string },
-  timeoutMs: number | undefined,
+  { timeoutMs, copyCheck }: Required<Pick<WaitOptions, 'copyCheck' | 'timeoutMs'>>,
 ): Promise<void> {
+  const { info } = await waitForStatus(context, root, {
+    target: 'pinned',
+    limit: SAFE_COPIES,
+    timeoutMs,
+    retries: root.wasPinned === true,
+    isQuiet: true,
+    copyCheck,
+    createCheck: () => secondCopyCheck(context, root.name || root.cid.toString()),
+  })
+  warnOfOneDisk(context, info, root.name)
+}
+
+function secondCopyCheck(context: Context, label: string): PollCheck {
   let arrived = { done: -1, blocks: 0, bytes: 0 }
   let arrivedMs = 0
   let healthyMs = 0
 
-  const check = (info: GlobalPinInfo, { done, wanted, blocks, bytes, errors }: WaitProgress): void => {
+  return (info, { done, wanted, blocks, bytes, errors }) => {
     const nowMs = performance.now()
     const healthy = info.peers.filter(
       ({ peerId, status, error }) => isAllocatedTo(info, peerId) && status !== 'cluster_error' && error === '',
@@ -241,7 +274,6 @@ export async function waitForSecondCopy(
     if (countNodes(healthy) >= wanted || arrivedMs === nowMs) healthyMs = nowMs
     if (nowMs - healthyMs < GRACE_MS && nowMs - arrivedMs < MOST_IDLE_MS) return
 
-    const label = root.name || root.cid.toString()
     const copies =
       done === 0 ? 'no peer has confirmed a copy yet' : `only 1 peer has ${info.shards ? 'some parts of it' : 'it'}`
     throw new CommandError(
@@ -253,16 +285,6 @@ export async function waitForSecondCopy(
       },
     )
   }
-
-  const { info } = await waitForStatus(context, root, {
-    target: 'pinned',
-    limit: SAFE_COPIES,
-    timeoutMs,
-    retries: root.wasPinned === true,
-    isQuiet: true,
-    check,
-  })
-  warnOfOneDisk(context, info, root.name)
 }
 
 /** A pin can be complete on one disk, if its other peers are away or use the same IPFS node. */

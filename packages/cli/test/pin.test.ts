@@ -201,6 +201,7 @@ describe('commands/pin.ts', () => {
       [
         `${text}: pinned on 0 of 3 peers`,
         `${text}: pinned on 0 of 3 peers, 7 blocks, 4.1 kB`,
+        'content that the peers had already may not have been checked since their last scrub; `pinset verify --content` checks all blocks now',
         `${text}: pinned on 3 of 3 peers`,
         '',
       ].join('\n'),

@@ -1,6 +1,6 @@
 /** Answers the requests of other members. */
 import { sampleDag } from '@pinset/dag'
-import type { AbortOptions } from '@pinset/interface'
+import { type AbortOptions, IpfsError } from '@pinset/interface'
 import { FETCHING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -10,6 +10,7 @@ import { measureForMember } from './pins/stored-sizes.ts'
 import { findStoredCids } from './pins/visible-pins.ts'
 import {
   CHECK,
+  CHECK_BLOCKS,
   type CheckRequest,
   COLLECT_GARBAGE,
   COMPLETE,
@@ -59,6 +60,11 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(PUBLIC_PINS, ({ cids, minRevision }, { signal }) => publicContent.search(cids, { minRevision, signal })),
     rpc.handle(HAS_BLOCKS, (cids, { signal }) => ipfs.has(cids, { blocks: true, signal })),
     rpc.handle(HAS_DAGS, (cids, { signal }) => ipfs.has(cids, { signal })),
+    rpc.handle(CHECK_BLOCKS, async ({ cids, ...options }, { signal }) => {
+      // An upload may wait for all members, so a broken node must fail at once.
+      if (components.watch.error !== null) throw new IpfsError(components.watch.error)
+      return await ipfs.has(cids, { ...options, signal })
+    }),
     rpc.handle(SIZES, (pins, { signal }) => measureForMember(components, pins, signal)),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),

@@ -132,7 +132,6 @@ describe('PinTracker: hand-over', () => {
     await consensus.put(pin)
     await becomes(pin, 'pinned')
     ipfs.pinned.clear()
-    expect(await responseFor(pin)).toMatchObject({ status: 'pinned' })
     const { cid } = pin
     const { records } = await consensus.find([cid])
     const { signal } = new AbortController()

@@ -57,3 +57,13 @@ export function damageText({ damaged = 0, missing = 0 }: Pick<PinCounts, 'damage
   const count = damaged + missing
   return count === 0 ? '' : `${countText(count, 'copy', 'copies')} to repair`
 }
+
+/** For example `45 s`, `3 min`, `5 h` or `12 days`. */
+export function ageText(ms: number): string {
+  const seconds = Math.max(1, Math.round(ms / 1000))
+  if (seconds < 60) return `${seconds} s`
+
+  const hours = Math.floor(seconds / 3600)
+  if (hours < 2) return `${Math.floor(seconds / 60)} min`
+  return hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} days`
+}

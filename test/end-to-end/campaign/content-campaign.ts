@@ -8,7 +8,7 @@
  *    of copies.
  * 3. The cluster repairs every pin to two good copies.
  *
- * Within a round, `add` must leave two copies. An old version may go only when the new one has two copies without rot.
+ * Within a round, `add` must leave two copies without rot, and so must the release of an old version.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,6 @@ import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { must } from '../../../packages/ipfs-connector/test/samples.ts'
-import type { PackedBlock } from '../../pack-files.ts'
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
 import { damage, killDuring, nodeDirectory, PoolCluster, SETTINGS } from './content-faults.ts'
@@ -90,8 +89,6 @@ class Campaign {
   /** By name. */
   readonly #folders = new Map<string, Folder>()
   #added = 0
-  /** The blocks that have rotted in this round, with their bytes from before. */
-  #beforeRot: PackedBlock[] = []
 
   constructor(cluster: TestCluster, print: (line: string) => void) {
     this.#cluster = cluster
@@ -132,8 +129,7 @@ class Campaign {
     )
 
     const isLimit = round.fault === 'reach the storage limit'
-    this.#beforeRot = []
-    await damage(round, isLimit ? [target] : holders, (block) => this.#beforeRot.push(block))
+    await damage(round, isLimit ? [target] : holders)
     if (operation === 'replace') await this.#remove(source, folder)
     await this.#collect()
     let isDone = false
@@ -160,7 +156,7 @@ class Campaign {
     await this.#collect()
   }
 
-  /** No scrub has run since the fault. So the release itself has to find the rot in shared blocks. */
+  /** No scrub has run since the fault. */
   async #checkRelease({ name, cid }: Folder): Promise<void> {
     const successor = must(this.#folders.get(name))
     const isReleased = async (): Promise<boolean> => {
@@ -231,13 +227,17 @@ class Campaign {
     // A pool has no room for a version that shares no blocks.
     if (poolBytes === undefined ? random.chance(0.5) : poolBytes === POOL.wholeBytes) flags.push('--raw-leaves')
     return async (peer) => {
+      // A repeated `add` would skip the files that the interrupted one has read, and leave their rot to the scrub.
+      if (old.cid !== undefined) {
+        for (const [file, bytes] of files) writeFileSync(join(path, file), bytes)
+      }
+
       const cid = (await peer.must('add', '--quieter', ...flags, path)).trim()
       const folder = { name, files, cid, poolBytes, isSharded: poolBytes === POOL.shardedBytes }
       this.#folders.set(name, folder)
 
-      // `add` promises two copies on disk. It does not read the blocks of the old version again.
-      // The judge cannot tell whether a peer has noticed its rot, so this also accepts known damage.
-      if (!this.#hasCopies(folder, FACTOR, old.cid === undefined ? [] : this.#beforeRot)) {
+      // `add` promises two sound copies of the files that it has read.
+      if (!this.#hasCopies(folder, FACTOR)) {
         throw new Violation(`add has succeeded with too few good copies of ${name}`)
       }
     }
@@ -326,21 +326,16 @@ class Campaign {
   }
 
   /** Outside of a pool, each copy must be whole on one peer. */
-  #hasCopies(folder: Folder, copies: number, beforeRot: readonly PackedBlock[] = []): boolean {
+  #hasCopies(folder: Folder, copies: number): boolean {
     const { peers } = this.#cluster
-    if (folder.poolBytes !== undefined) return this.#missing(folder, peers, copies, beforeRot).length === 0
-    return peers.filter((peer) => this.#missing(folder, [peer], 1, beforeRot).length === 0).length >= copies
+    if (folder.poolBytes !== undefined) return this.#missing(folder, peers, copies).length === 0
+    return peers.filter((peer) => this.#missing(folder, [peer]).length === 0).length >= copies
   }
 
-  #missing(
-    { cid, files }: Folder,
-    peers: readonly TestPeer[],
-    copies = 1,
-    beforeRot: readonly PackedBlock[] = [],
-  ): string[] {
+  #missing({ cid, files }: Folder, peers: readonly TestPeer[], copies = 1): string[] {
     let missing = [...files.keys()]
     for (let reads = 0; reads < READS && missing.length > 0; reads += 1) {
-      const now = new Set(new StoredFiles(peers.map(nodeDirectory), copies, beforeRot).missing(cid, files))
+      const now = new Set(new StoredFiles(peers.map(nodeDirectory), copies).missing(cid, files))
       missing = missing.filter((path) => now.has(path))
     }
     return missing

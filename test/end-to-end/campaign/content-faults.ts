@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync, statSync, truncateSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-import { type PackedBlock, packedBlocks, packFiles, rot } from '../../pack-files.ts'
+import { packedBlocks, packFiles, rot } from '../../pack-files.ts'
 import { bytesOf, ipfsNodeOf, TestCluster, TestPeer } from '../harness.ts'
 import { killProcess } from '../processes.ts'
 import { POOL, type Round, shuffled } from './content-plan.ts'
@@ -32,16 +32,8 @@ class SmallPeer extends TestPeer {
   }
 }
 
-/**
- * Only the first holder loses bytes, so a good copy of everything is left.
- *
- * @param onRot - gets each block that rots, with its bytes from before.
- */
-export async function damage(
-  { fault, random }: Round,
-  holders: readonly [TestPeer, ...TestPeer[]],
-  onRot: (block: PackedBlock) => void,
-): Promise<void> {
+/** Only the first holder loses bytes, so a good copy of everything is left. */
+export async function damage({ fault, random }: Round, holders: readonly [TestPeer, ...TestPeer[]]): Promise<void> {
   const [peer] = holders
   const wipe = (): void => rmSync(blocksDirectory(peer), { recursive: true, maxRetries: 5 })
   const restart = async (each: TestPeer, change: (index: string) => void, settings = {}): Promise<void> => {
@@ -52,10 +44,7 @@ export async function damage(
   switch (fault) {
     case 'rot': {
       const blocks = packedBlocks(nodeDirectory(peer)).filter(({ bytes }) => bytes.length > 0)
-      for (const block of shuffled(random, blocks).slice(0, 20)) {
-        rot(block)
-        onRot(block)
-      }
+      for (const block of shuffled(random, blocks).slice(0, 20)) rot(block)
       return
     }
     case 'cut a pack': {

@@ -2,9 +2,8 @@
 import { decode } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
-import { sep } from 'node:path'
 
-import { type PackedBlock, packedBlocks } from '../../pack-files.ts'
+import { packedBlocks } from '../../pack-files.ts'
 
 /** The content of each file, by its path. */
 export type Files = ReadonlyMap<string, Buffer>
@@ -18,18 +17,15 @@ export class StoredFiles {
   /**
    * @param directories - of nodes. With several, a file may have its blocks in different ones.
    * @param copies - a block counts only if so many nodes have it.
-   * @param beforeRot - these blocks count with the given bytes, as long as their node still has the rotten block.
    */
-  constructor(directories: readonly string[], copies = 1, beforeRot: readonly PackedBlock[] = []) {
+  constructor(directories: readonly string[], copies = 1) {
     const holders = new Map<string, Set<string>>()
     for (const directory of directories) {
-      const originals = beforeRot.filter(({ file, isSound }) => isSound && file.startsWith(directory + sep))
       try {
-        for (const block of packedBlocks(directory)) {
-          const key = keyOf(block.cid)
-          const bytes = block.isSound ? block.bytes : originals.find(({ cid }) => keyOf(cid) === key)?.bytes
-          if (bytes === undefined) continue
+        for (const { cid, bytes, isSound } of packedBlocks(directory)) {
+          if (!isSound) continue
 
+          const key = keyOf(cid)
           const nodes = holders.get(key) ?? new Set()
           holders.set(key, nodes.add(directory))
           if (nodes.size >= copies) this.#blocks.set(key, bytes)

@@ -80,8 +80,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       : { kind: 'lines', headers, items, heartbeat: true }
   },
 
-  has: ({ cluster, query: { blocks, members }, body, signal }) =>
-    slowLine(async () => ({ has: await cluster.content.has(body.cids, { blocks, members, signal }) })),
+  has: ({ cluster, query, body, signal }) =>
+    slowLine(async () => ({ has: await cluster.content.has(body.cids, { ...query, signal }) })),
 
   /** Pinned web pages never share the origin of the API, and `fetch-metadata.ts` refuses their calls. */
   async file(call) {

@@ -26,7 +26,7 @@ export interface BlockSenderInit {
   readonly options: ClientAddOptions
   /** See `AddOptions.expectedBytes`. Called only for an upload with more than one batch. */
   readonly estimateBytes: () => number
-  /** For each CID: whether the peer has this block. */
+  /** For each CID: whether the peer has this block, without damage. */
   readonly hasBlocks: (cids: readonly CID[], signal: AbortSignal) => Promise<readonly boolean[]>
   /** A request ends after the batch with which it reaches this size. */
   readonly partBytes: number

@@ -1,10 +1,10 @@
 /** `pinset add --format car`. All files go into one request, because a DAG may be spread over several of them. */
 import type { AddedRoot, ClientAddOptions } from '@pinset/client'
-import { splitCar } from '@pinset/dag'
+import { readCar, splitCar } from '@pinset/dag'
 import { countText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
-import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
+import { closeSync, createReadStream, fstatSync, openSync, statSync } from 'node:fs'
 import { basename } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
@@ -63,7 +63,22 @@ export async function uploadCarFiles(
 
   const roots = pinsLater ? await pinEachFile(context, paths, optionsOf, added[0]?.dagBytes ?? 0) : added
   if (pinsLater) await endUpload(client, uploadId)
-  return { roots, files: paths.length, bytes, unreadable: 0, changed: 0 }
+  return {
+    roots,
+    files: paths.length,
+    bytes,
+    unreadable: 0,
+    changed: 0,
+    originals: { listBlocks: () => listBlocks(paths) },
+  }
+}
+
+/** Reads the files again. A pipe cannot repeat its blocks. */
+async function* listBlocks(paths: readonly string[]): AsyncGenerator<CID> {
+  for (const path of paths.filter((each) => statSync(each).isFile())) {
+    await using file = createReadStream(path, { highWaterMark: READ_BYTES })
+    for await (const { cid } of (await readCar(file)).blocks) yield cid
+  }
 }
 
 /** Makes one version of each stored file. A file without roots, or with those of an earlier file, is only a part. */

@@ -1,6 +1,12 @@
 /** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
 import { type AddedRoot, ApiError, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
-import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
+import {
+  type AddedEntry,
+  type HasOptions,
+  IncompleteDagError,
+  NotStoredError,
+  type UnixfsOptions,
+} from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import { createBuilder, PendingEntries, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -12,6 +18,8 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Context } from '../context.ts'
 import { transferReporter } from '../views/progress.ts'
 import { BlockSender } from './block-sender.ts'
+import { CidList } from './cid-list.ts'
+import type { Originals } from './copy-check.ts'
 import {
   estimateDataBytes,
   findPaths,
@@ -37,6 +45,7 @@ const PART_BYTES = [32 << 20, 4 << 20, 256 << 10]
 /** One smaller file is read faster than its cache. */
 const MIN_CACHED_BYTES = 1 << 20
 const MAX_ESTIMATED_ENTRIES = 500
+const LOST_BLOCKS = 'the peer has lost some blocks; sending them again'
 
 export interface UploaderInit {
   readonly unixfs: UnixfsOptions
@@ -61,7 +70,10 @@ export interface Counts {
 export interface Uploaded extends Counts {
   /** Empty if nothing could be read. */
   readonly roots: readonly AddedRoot[]
+  readonly originals: Originals
 }
+
+type Sent = Omit<Uploaded, 'originals'>
 
 /** The state of an upload that outlives an attempt. */
 interface Upload {
@@ -77,6 +89,9 @@ interface Upload {
   /** Entries that are not printed yet. Directories come last, as in `ipfs add`. */
   readonly files: PendingEntries
   readonly directories: Map<string, AddedEntry>
+  readonly print: UploaderInit['print']
+  /** The blocks that all attempts have built. */
+  readonly blocks: CidList
   /** Send all blocks without asking, so that one request protects all of them from garbage collection. */
   sendsAll: boolean
 }
@@ -142,19 +157,41 @@ export class Uploader {
       seen: 0,
       files: new PendingEntries(),
       directories: new Map(),
+      print: this.#init.print,
+      blocks: new CidList(),
       sendsAll: false,
     }
 
     try {
       const uploaded = await this.#retrying(upload)
       this.#doneBytes += uploaded.bytes
-      return uploaded
+      return { ...uploaded, originals: this.#toOriginals(upload) }
     } finally {
       cache.save()
     }
   }
 
-  async #retrying(upload: Upload): Promise<Uploaded> {
+  #toOriginals(upload: Upload): Originals {
+    const { blocks, optionsOf } = upload
+    return {
+      listBlocks: () => {
+        if (blocks.isFull) {
+          this.#note('too many blocks to check them all; run `pinset verify --content` before you delete your files')
+        }
+        return blocks
+      },
+      resend: async () => {
+        this.#note(LOST_BLOCKS)
+        await this.#retrying({
+          ...upload,
+          print: undefined,
+          optionsOf: (counts) => ({ ...optionsOf(counts), noPin: true }),
+        })
+      },
+    }
+  }
+
+  async #retrying(upload: Upload): Promise<Sent> {
     const { signal } = this.#context
     const delaysMs = [...RECONNECT_DELAYS_MS]
     let lost: ApiUnreachableError | undefined
@@ -176,10 +213,10 @@ export class Uploader {
 
           this.#note('lost the connection to the peer; trying again')
           await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
-        } else if (error instanceof IncompleteDagError && !upload.sendsAll) {
+        } else if ((error instanceof IncompleteDagError || error instanceof NotStoredError) && !upload.sendsAll) {
           incomplete += 1
           upload.sendsAll = incomplete > 1
-          this.#note('the peer has lost some blocks; sending them again')
+          this.#note(LOST_BLOCKS)
         } else {
           throw error
         }
@@ -187,14 +224,14 @@ export class Uploader {
     }
   }
 
-  async #attempt(upload: Upload): Promise<Uploaded> {
-    const { unixfs, isWrapped, print } = this.#init
-    const { paths, cache, optionsOf, files, directories } = upload
+  async #attempt(upload: Upload): Promise<Sent> {
+    const { unixfs, isWrapped } = this.#init
+    const { paths, cache, optionsOf, files, directories, print } = upload
     const counts = { files: 0, bytes: 0, unreadable: 0, changed: 0, skipped: 0, vanished: 0 }
 
-    const has = async (cids: readonly CID[], blocks: boolean, signal: AbortSignal): Promise<readonly boolean[]> => {
+    const has = async (cids: readonly CID[], options: HasOptions): Promise<readonly boolean[]> => {
       if (upload.sendsAll || cids.length === 0) return []
-      const result = await this.#context.client.has(cids, { blocks, members: upload.isPooled || undefined, signal })
+      const result = await this.#context.client.has(cids, { ...options, members: upload.isPooled || undefined })
       this.#hasResponded = true
       return result
     }
@@ -208,7 +245,7 @@ export class Uploader {
         estimatedBytes ??= this.#estimateBytes(upload)
         return Math.max(0, estimatedBytes - upload.storedBytes)
       },
-      hasBlocks: (cids, signal) => has(cids, true, signal),
+      hasBlocks: (cids, signal) => has(cids, { checkedWithinMs: this.#context.elapsedMs, signal }),
       partBytes: this.#partBytes,
       signal: this.#context.signal,
     })
@@ -218,10 +255,13 @@ export class Uploader {
     const pause = (): Promise<void> | undefined =>
       this.#pause(signal, async () => {
         cache.saveIfDue()
-        await print?.(await files.takeStored((cids) => has(cids, true, signal)))
+        await print?.(await files.takeStored((cids) => has(cids, { blocks: true, signal })))
       })
-    const builder = createBuilder(unixfs, (block) => sender.put(block) ?? pause())
-    const hasDags = (cids: readonly CID[]): Promise<readonly boolean[]> => has(cids, false, signal)
+    const builder = createBuilder(unixfs, (block) => {
+      upload.blocks.add(block.cid)
+      return sender.put(block) ?? pause()
+    })
+    const hasDags = (cids: readonly CID[]): Promise<readonly boolean[]> => has(cids, { signal })
 
     try {
       const walk = new TreeWalk({ ...events, source: this.#source, cache, builder, hasDags, pause, signal })
@@ -268,7 +308,7 @@ export class Uploader {
 
   /** Counts the entries of one attempt, and collects those that have to be printed. */
   #events(upload: Upload, counts: Counts & Record<Omission, number>): WalkEvents {
-    const { isWrapped, print, printsAll } = this.#init
+    const { isWrapped, printsAll } = this.#init
     return {
       onOmit: (why, text) => {
         counts[why] += 1
@@ -284,7 +324,7 @@ export class Uploader {
       },
       onEntry: ({ path, stats }, entry, state) => {
         if (!stats.isDirectory()) counts.files += 1
-        if (print === undefined || !(isWrapped || path.includes('/'))) return
+        if (upload.print === undefined || !(isWrapped || path.includes('/'))) return
 
         const isRepeated = state !== 'new' && counts.files <= upload.seen
         upload.seen = Math.max(upload.seen, counts.files)

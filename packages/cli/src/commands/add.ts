@@ -6,6 +6,7 @@ import { bytesText, countCopies, countText, SAFE_COPIES, visibilityOf } from '@p
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 
+import { CopyCheck } from '../add/copy-check.ts'
 import { checkPlannedPins, mayHaveNewSource, sourceOf } from '../add/safety-checks.ts'
 import type { Counts, Uploaded } from '../add/uploader.ts'
 import { CommandError } from '../command-error.ts'
@@ -27,6 +28,7 @@ import { explainingConflict, IF_NEWEST_OPTION, ifNewestOf } from '../options/if-
 import { isContentAddress } from '../options/names.ts'
 import { commandText, dateText, requestText, versionText, visible, visibleJson } from '../output/format.ts'
 import { wrapped } from '../output/table.ts'
+import { findOldestCheck, noteOldestCheck } from '../views/oldest-check.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
 import { waitForSecondCopy, waitForStatus, warnOfOneDisk } from '../wait.ts'
@@ -110,6 +112,7 @@ export const ADD: Command = {
 interface Added {
   readonly root: AddedRoot
   readonly name: string
+  readonly copyCheck: CopyCheck
 }
 
 type AddedList = readonly [Added, ...Added[]]
@@ -142,10 +145,11 @@ async function uploadAll(
   const before: ListedRequest[] = []
   for await (const uploaded of uploads(context, paths, flags, before)) {
     for (const key of ['files', 'bytes', 'unreadable', 'changed'] as const) total[key] += uploaded[key]
+    const copyCheck = new CopyCheck(context, uploaded.originals)
     for (const root of uploaded.roots) {
       await printAdded(context, [root], flags)
       const name = uploaded.nameOf(root)
-      added.push({ root, name })
+      added.push({ root, name, copyCheck })
 
       if (root.isSharded === true && isForPerson(context, flags)) {
         context.note(
@@ -174,7 +178,9 @@ async function finishPins(context: Context, added: AddedList, total: Counts, fla
 
   const awaited = awaitedCopies(flags)
   if (awaited === 'two') {
-    for (const { root, name } of added) await waitForSecondCopy(context, { ...root, name }, flags.waitTimeout)
+    for (const { root, name, copyCheck } of added) {
+      await waitForSecondCopy(context, { ...root, name }, { timeoutMs: flags.waitTimeout, copyCheck })
+    }
   }
   if (awaited === 'all') {
     await waitForRoots(context, added, flags)
@@ -352,14 +358,19 @@ function failIfIncomplete({ unreadable, changed }: Counts): void {
 
 async function waitForRoots(context: Context, added: readonly Added[], flags: AddFlags): Promise<void> {
   const ends = []
-  for (const { root, name } of added) {
+  for (const { root, name, copyCheck } of added) {
     const { pin, revision } = await context.client.get(root.cid)
     const limit = pin.replicationFactorMin === 1 ? SAFE_COPIES : pin.replicationFactorMin
     const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
-    const end = await waitForStatus(context, { ...pin, name }, { ...wait, retries: root.wasPinned === true })
+    const end = await waitForStatus(context, { ...pin, name }, { ...wait, copyCheck, retries: root.wasPinned === true })
     warnOfOneDisk(context, end.info, name)
     ends.push(end)
   }
+
+  noteOldestCheck(
+    context,
+    ends.reduce((oldestMs, { info }) => Math.min(oldestMs, findOldestCheck(info)), Infinity),
+  )
 
   const [first] = ends
   if (first === undefined) return

@@ -1,18 +1,19 @@
 /** `pinset verify`. */
 import { PINSET_AGREEMENT, VERIFICATION } from '@pinset/endpoints'
-import { type PeerVerification, type PinsetAgreement } from '@pinset/interface'
-import { countText, nameOf } from '@pinset/model'
+import { type PeerVerification, type PinInfo, type PinsetAgreement } from '@pinset/interface'
+import { countText, hasCopy, nameOf } from '@pinset/model'
 
 import { refusal } from '../command-error.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { OWNER_OPTION } from '../options/arguments.ts'
 import { resultsText, visible } from '../output/format.ts'
+import { countSoundCopies, type Status } from '../sound-copies.ts'
 
 export const VERIFY: Command = {
   summary: 'Check that all peers have the same pins, and that no content is damaged or lost',
   description:
-    'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged or lost parts from the other peers. That may take hours.',
+    'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged or lost parts from the other peers. That may take hours. It fails if a pin has fewer than two sound copies, or fewer than you have chosen for it.',
   arguments: { '[pins...]': 'NAME, NAME@VERSION or CID; check only their content' },
   options: { '--content': 'check the content, too', ...OWNER_OPTION },
   examples: ['pinset verify', 'pinset verify --content photos'],
@@ -48,22 +49,48 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   const { client, names } = context
   const cids = await Promise.all(pins.map(async (pin) => (await names.findWhole(pin)).cid))
 
+  // The check skips a copy that is still arriving. So the count comes first, and holds if no check fails.
+  const held = await countSoundCopies(context, cids, willBeChecked)
+
   context.progress.show('reading the content on all peers')
   const peers = await client.verifyContent(cids)
   context.progress.remove()
   await context.print(VERIFICATION.write(peers), resultsText(peers, contentText))
 
-  if (peers.some(({ lost }) => lost.length > 0)) {
+  const failure = findFailure(peers)
+  if (failure !== undefined) {
+    const checked = new Set(peers.flatMap(({ peerId, error }) => (error === '' ? peerId : [])))
+    const { details } = await countSoundCopies(context, cids, (peer) => checked.has(peer.peerId) && hasCopy(peer))
+    throw refusal(failure, details)
+  }
+  if (held.lacking > 0) {
     throw refusal(
-      'some content is damaged or lost, and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins',
+      `${countText(held.lacking, 'pin has', 'pins have')} too few sound copies; keep your own files. \`pinset status\` shows what the peers lack; verify again when they have it`,
+      held.details,
     )
   }
+
+  const subject = held.pins === 1 ? 'the pin has' : `each of ${countText(held.pins, 'pin')} has at least`
+  if (held.pins > 0) context.note(`${subject} ${countText(held.fewest, 'sound copy', 'sound copies')}`)
+}
+
+/** The check repairs a damaged copy, or fails. But the status shows only the weakest of several unfinished shards. */
+function willBeChecked(peer: PinInfo, { shards }: Status): boolean {
+  const hidesShards = shards !== undefined && shards.total - shards.complete > 1
+  return hasCopy(peer) || (peer.copy?.state === 'damaged' && !hidesShards)
+}
+
+function findFailure(peers: readonly PeerVerification[]): string | undefined {
+  if (peers.some(({ lost }) => lost.length > 0)) {
+    return 'some content is damaged or lost, and no other peer has it; add the same files again with `pinset add`. `pinset status --filter error` lists the pins'
+  }
   if (peers.some(({ missing }) => missing > 0)) {
-    throw refusal('some peers have lost pins, and fetch them again; `pinset status` shows the progress')
+    return 'some peers have lost pins, and fetch them again; `pinset status` shows the progress'
   }
   if (peers.some(({ error }) => error !== '')) {
-    throw refusal('some peers could not check their content; the lines above show the reasons')
+    return 'some peers could not check their content; the lines above show the reasons'
   }
+  return undefined
 }
 
 function contentText({ blocks, repaired, lost, missing }: PeerVerification): string {

@@ -6,6 +6,7 @@ import type { Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { duration, integer } from '../options/arguments.ts'
 import { pinText } from '../output/format.ts'
+import { findOldestCheck, noteOldestCheck } from '../views/oldest-check.ts'
 import { noteUndecided } from '../views/pin-notes.ts'
 import { printStatus } from '../views/status-list.ts'
 import { waitForStatus } from '../wait.ts'
@@ -45,5 +46,6 @@ export async function waitAndPrint(
 
   if (!flags.status) await context.print(PIN.write(pin), pinText(pin))
   else await printStatus(context, end?.info ?? (await context.client.status(pin.cid, { minRevision: revision })))
+  if (end !== undefined && target === 'pinned') noteOldestCheck(context, findOldestCheck(end.info))
   if (end !== undefined) context.note(end.summary)
 }

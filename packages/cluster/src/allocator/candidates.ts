@@ -1,6 +1,6 @@
 /** Runs on the leader: knows at any time which members can hold pins, from their reports. */
 import type { Consensus, IpfsStorage, Logger, PeerId, PinStatus } from '@pinset/interface'
-import { countNodes, spaceOf } from '@pinset/model'
+import { ageText, countNodes, spaceOf } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
@@ -218,11 +218,4 @@ function lackOfSpaceText(storage: IpfsStorage | null | undefined): string | null
   const { roomBytes, capacityBytes } = spaceOf(storage)
   if (roomBytes >= Math.max(limit === undefined ? MIN_FREE_BYTES : 1, MIN_FREE_SHARE * capacityBytes)) return null
   return limit === undefined ? 'its disk is full' : `it has reached ${limit}`
-}
-
-/** `45 s`, `3 min`, `5 h` */
-function ageText(ms: number): string {
-  const seconds = Math.max(1, Math.round(ms / 1000))
-  if (seconds < 60) return `${seconds} s`
-  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`
 }

@@ -7,6 +7,7 @@ import {
   type Consensus,
   type DagReader,
   type HasOptions,
+  InvalidRequestError,
   type IpfsContent,
   IpfsError,
   NotStoredError,
@@ -19,7 +20,7 @@ import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 
-import { HAS_BLOCKS, HAS_DAGS, MAX_CIDS_PER_REQUEST, splitList } from '../rpc/methods.ts'
+import { CHECK_BLOCKS, HAS_BLOCKS, HAS_DAGS, MAX_CIDS_PER_REQUEST, splitList } from '../rpc/methods.ts'
 import { READ } from './calls.ts'
 
 export interface PoolContentComponents {
@@ -104,21 +105,30 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   }
 
   async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
-    const { ipfs, rpc } = this.#components
-    const { blocks = false, members = false, signal } = options
-    const here = await ipfs.has(cids, options)
-    if (!members) return here
+    const { consensus, ipfs, rpc } = this.#components
+    const { blocks = false, members = false, checkedWithinMs, peer, pin, signal } = options
+    if (peer !== undefined && !consensus.status().members.some(({ peerId }) => peerId === peer)) {
+      throw new InvalidRequestError(`${peer} is not a member; \`pinset peers ls\` lists the members`)
+    }
+
+    const here = peer === undefined ? await ipfs.has(cids, options) : []
+    if (peer === undefined && !members) return here
 
     const lacking = new Set(cids.filter((_, at) => here[at] !== true))
     const pages = splitList([...lacking])
+    // An upload does not wait for a slow member. It sends the block instead.
+    const check = peer === undefined ? { ...CHECK_BLOCKS, timeoutMs: HAS_BLOCKS.timeoutMs } : CHECK_BLOCKS
     const ask = async (peerId: PeerId): Promise<void> => {
       for (const page of pages) {
-        const found = await rpc.call(peerId, blocks ? HAS_BLOCKS : HAS_DAGS, page, { signal })
+        const found = await (checkedWithinMs !== undefined
+          ? rpc.call(peerId, check, { cids: page, checkedWithinMs: Math.max(0, checkedWithinMs), pin }, { signal })
+          : rpc.call(peerId, blocks ? HAS_BLOCKS : HAS_DAGS, page, { signal }))
         for (const cid of page.filter((_, at) => found[at])) lacking.delete(cid)
       }
     }
 
-    await Promise.allSettled(this.listOthers().map(ask))
+    if (peer !== undefined) await ask(peer)
+    else await Promise.allSettled(this.listOthers().map(ask))
     signal?.throwIfAborted()
     return cids.map((cid) => !lacking.has(cid))
   }

@@ -275,6 +275,14 @@ export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()
 /** The same for whole DAGs. A Kubo has to walk them. */
 export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), { timeoutMs: 600_000 })
 
+/** Like `HAS_BLOCKS`, with `HasOptions.checkedWithinMs`. A Kubo reads its whole repository to replace a block. */
+export const CHECK_BLOCKS = declareCall(
+  'ipfs.check-blocks',
+  z.object({ cids, checkedWithinMs: count, pin: cid.optional() }),
+  batch(z.boolean()),
+  { timeoutMs: 600_000 },
+)
+
 /**
  * Pins up to this size are measured and fetched many at a time. A larger pin gets an attempt of its own, which shows
  * its progress, and costs little compared with the transfer.

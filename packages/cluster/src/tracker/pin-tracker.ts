@@ -143,10 +143,8 @@ export class PinTracker implements Startable {
     const responses = await this.#recorded(subjects)
     const { isCompared } = reconciler
 
-    // Only the node knows the details of a copy without a row. Before the comparison, it may have lost any copy.
-    const needsNode = ({ copy }: PinInfoResponse): boolean =>
-      copy?.state === 'complete' && (!isCompared || copy.checkedMs === undefined)
-    const pins = responses.map((response, at) => (needsNode(response) ? subjects[at]?.record?.pin : undefined))
+    // A row is no proof: the node may have lost the pin since, or found damage.
+    const pins = responses.map(({ copy }, at) => (copy?.state === 'complete' ? subjects[at]?.record?.pin : undefined))
     const copies = await askForCopies(
       this.#parts,
       pins.filter((pin) => pin !== undefined),

@@ -261,6 +261,12 @@ export const CONTENT = {
         'Also ask the other members. Before an upload with a replication factor, one of them is enough',
         FLAG,
       ),
+      'checked-within': named(
+        'checkedWithinMs',
+        about('Like `blocks`, but read and hash each block whose last check is older than this', DURATION),
+      ),
+      peer: about('Ask only this member', PEER_ID),
+      pin: about('With `checked-within`: the pin that contains the blocks, and that a Kubo repairs', CID_TEXT),
     },
     body: CIDS,
     response: lines(format(z.object({ has: z.readonly(z.array(z.boolean())) }))),

@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from '../options.ts'
-import type { MultiaddrText } from '../peer.ts'
+import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { PinMode, PinOptions } from '../pins/pin.ts'
 import type { Placement } from '../pins/shard.ts'
 import type { CollectGarbageOptions, IpfsCopies, IpfsStoreHealth } from './ipfs-copies.ts'
@@ -393,6 +393,15 @@ export interface HasOptions extends AbortOptions {
    * @default false
    */
   readonly members?: boolean | undefined
+  /**
+   * Like `blocks`, but a block counts only if it has matched its hash within this time. The node reads the other stored
+   * blocks now, and records their damage.
+   */
+  readonly checkedWithinMs?: number | undefined
+  /** A peer asks only this member, and fails if the member does not respond. */
+  readonly peer?: PeerId | undefined
+  /** With `checkedWithinMs`: the pin that contains the blocks. A Kubo has no index that tells which pin is damaged. */
+  readonly pin?: CID | undefined
 }
 
 /** The limit for the CIDs in one request that asks which content is stored. */

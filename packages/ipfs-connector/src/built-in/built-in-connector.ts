@@ -192,7 +192,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   protected readonly readChecked: BlockSource = (cids, options) => this.#readBlocks(cids, 'checked', options)
   protected override readonly readUnchecked: BlockSource = (cids, options) => this.#readDirectly(cids, options)
   readonly has: IpfsConnector['has'] = (cids, options) =>
-    this.#call('has', { cids, blocks: options?.blocks === true }, options)
+    options?.checkedWithinMs === undefined
+      ? this.#call('has', { cids, blocks: options?.blocks === true }, options)
+      : this.#call('checkBlocks', { cids, sinceMs: Date.now() - options.checkedWithinMs }, options)
 
   async resolve(path: string, options?: ResolveOptions): Promise<CID> {
     if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)

@@ -91,6 +91,8 @@ export interface NodeCalls {
   collectGarbage(request: object): IpfsGarbage
 
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]
+  /** See `HasOptions.checkedWithinMs`. */
+  checkBlocks(request: Cids & { readonly sinceMs: number }): readonly boolean[]
   /** Sends a block stream as data. In the mode `direct`, it may send no data, and return where each block is. */
   readBlocks(
     request: Cids & {

@@ -45,6 +45,7 @@ import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/nod
 import { addContent } from '../content/uploads.ts'
 import { limitText, NoResponseError, NOT_FOUND, stopped } from '../errors.ts'
 import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
+import { KuboBlockChecks } from './kubo-block-checks.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
 import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
@@ -80,6 +81,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly #names: NameResolver
   readonly #adopted: AdoptedPins
   readonly #copies: KuboCopies
+  readonly #checks: KuboBlockChecks
   readonly #swarm: KuboSwarm
   readonly #onDamage: KuboConnectorInit['onDamage']
   readonly #limit = new StorageLimit(() => this.#storage())
@@ -108,6 +110,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const leases = new KuboLeases({ pins, logger }, abandonedMs)
     this.#parts = { rpc, blocks, pins, leases, logger, stallMs }
     this.#copies = new KuboCopies(this.#parts)
+    this.#checks = new KuboBlockChecks(blocks, this.#copies)
     this.#swarm = new KuboSwarm(rpc, this.gateways)
     this.#onDamage = init.onDamage
   }
@@ -256,7 +259,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly add: IpfsConnector['add'] = (entries, options) =>
     addContent((upload) => this.#import({ ...upload, sections: this.#limit.upload(upload.sections) }), entries, options)
 
-  readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
+  readonly has: IpfsConnector['has'] = (cids, options = {}) =>
+    options.checkedWithinMs === undefined ? this.#parts.blocks.has(cids, options) : this.#checks.check(cids, options)
 
   async resolve(path: string, options: ResolveOptions = {}): Promise<CID> {
     if (/^\/?ipns[:/]/u.test(path)) return await this.resolve((await this.resolveName(path, options)).path, options)
@@ -284,7 +288,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   async #import(upload: BlockImport): Promise<ImportedBlocks> {
     if (upload.expectedBytes !== undefined) await this.#limit.admitUpload(upload.expectedBytes)
-    return await importToKubo(this.#parts, upload)
+    const sections = this.#checks.beforeImport(upload.sections, upload.signal)
+    return await importToKubo(this.#parts, { ...upload, sections })
   }
 
   async #findRefusal(pin: FetchedPin, signal: AbortSignal): Promise<NoSpaceError | undefined> {

@@ -19,6 +19,7 @@ import {
   type VerifyOptions,
   type WantedPin,
 } from '@pinset/interface'
+import { bothVersionsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
@@ -125,6 +126,28 @@ export class KuboCopies {
       await this.#blocks.repair(block, 'corrupt', { timeoutMs: REPAIR_MS, signal: undefined })
     }
     repair().catch((err: unknown) => logger.debug('Cannot repair a block', { cid: block.toString(), err }))
+  }
+
+  /** Whether a check of a pin has read this block after this time, in Unix milliseconds. */
+  wasChecked(block: CID, sinceMs: number): boolean {
+    return bothVersionsOf(block).some((cid) => {
+      const checkedMs = this.#checked.get(cid, 'recursive')?.checkedMs ?? -Infinity
+      return checkedMs > sinceMs && checkedMs <= Date.now()
+    })
+  }
+
+  /** If Kubo has this pin, its copy counts as damaged until the tracker has read it again. */
+  async suspect(pin: CID, options: AbortOptions): Promise<void> {
+    if ((await this.#pins.lookUp([pin], options))[0] === undefined) return
+
+    this.#checked.clear()
+    if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
+  }
+
+  /** Counts a corrupt block whose pins are not known. */
+  foundCorrupt(block: CID): void {
+    this.#checked.clear()
+    this.#countDamage(block.toString())
   }
 
   async storeHealth({ signal }: AbortOptions = {}): Promise<IpfsStoreHealth> {
@@ -234,7 +257,6 @@ export class KuboCopies {
     return result
   }
 
-  /** A dead disk has millions of damaged blocks, so the log gets the 1st, 2nd, 4th, 8th and so on. */
   #foundDamage(pin: CID, block: CID): void {
     const cid = block.toString()
     // Other DAGs may share the block. A retry keeps the results, or it would read the whole pin again.
@@ -243,6 +265,11 @@ export class KuboCopies {
     if (this.#reported.has(cid)) return
 
     if (this.#reported.size < MAX_DAMAGED_LISTED) this.#reported.add(cid)
+    this.#countDamage(cid)
+  }
+
+  /** A dead disk has millions of damaged blocks, so the log gets the 1st, 2nd, 4th, 8th and so on. */
+  #countDamage(cid: string): void {
     this.#damagedBlocks += 1
     const count = this.#damagedBlocks
     if (Number.isInteger(Math.log2(count))) {

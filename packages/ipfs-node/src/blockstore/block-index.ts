@@ -165,7 +165,7 @@ export class BlockIndex {
   }
 
   /**
-   * Records that a block and all blocks below it were read.
+   * Records that a block was read. Its DAG gets this time, or the oldest time of the DAGs below it.
    *
    * @returns false, and records nothing, if the DAG is incomplete.
    */

@@ -8,8 +8,11 @@
  */
 import { IDENTITY, isBlockOf } from '@pinset/dag'
 import { isErrno, type Logger } from '@pinset/interface'
+import { attempt } from '@pinset/model'
+import { allocate, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { mkdirSync } from 'node:fs'
+import pLimit from 'p-limit'
 
 import { BatchWriter, type BatchWriterInit } from './batch-writer.ts'
 import { BlockDisk } from './block-disk.ts'
@@ -21,6 +24,7 @@ import { type RowKeys, Transfers } from './transfers.ts'
 
 /** These errors of a read say nothing about the block. */
 const RESOURCE_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
+const PARALLEL_READS = 8
 
 export interface BlockStoreInit extends StoreSpaceInit, BatchWriterInit {
   readonly logger: Logger
@@ -125,21 +129,33 @@ export class BlockStore {
     const { multihash } = cid
     if (multihash.code === IDENTITY) return multihash.digest
     const waiting = this.writer.findWaiting(cid)
-    if (waiting !== undefined) return Buffer.from(waiting)
+    return waiting === undefined ? await this.#getStored(cid, into) : Buffer.from(waiting)
+  }
 
-    for (let row = this.index.locate(multihash.bytes); row !== undefined;) {
-      const bytes = await this.#read(cid, row, into)
-      const isDamaged = bytes === undefined
-      if (!isDamaged && row.isDamaged === 0) return bytes
+  /**
+   * Whether each block is stored and matches its hash. Records the damage, or the time of the check.
+   *
+   * @param sinceMs - a block that was checked after this time is not read again. In Unix milliseconds.
+   */
+  async checkBlocks(cids: readonly CID[], sinceMs = Infinity): Promise<readonly boolean[]> {
+    const nowMs = Date.now()
+    const stored = cids.filter((cid) => this.size(cid) !== undefined)
+    const due = stored.filter(({ multihash }) => {
+      const checkedMs = this.index.locate(multihash.bytes)?.checkedMs ?? 0
+      // A time in the future comes from a clock that was wrong.
+      return multihash.code !== IDENTITY && (checkedMs <= sinceMs || checkedMs > nowMs)
+    })
 
-      const read: StoredRow = row
-      if (this.db.transaction(() => this.index.setDamaged(read, isDamaged)) && isDamaged) this.#reportDamage(cid, read)
+    const sound = new Set(stored)
+    await pLimit(PARALLEL_READS).map(due, async (cid) => {
+      const buffer = allocate(this.size(cid) ?? 0)
+      if ((await this.#getStored(cid, buffer)) === undefined) sound.delete(cid)
+      release(buffer)
+    })
 
-      // A compaction or a repair may have moved the block during the read.
-      row = this.index.locate(multihash.bytes)
-      if (!isDamaged || (row?.pack === read.pack && row.start === read.start)) return bytes
-    }
-    return undefined
+    // The times only save later reads, so a full disk must not fail the check.
+    if (due.length > 0) attempt(() => this.db.batch(() => due.forEach((cid) => this.index.setChecked(cid, nowMs))))
+    return cids.map((cid) => sound.has(cid))
   }
 
   /**
@@ -202,6 +218,23 @@ export class BlockStore {
       this.diskCheck.suspect()
       throw err
     })
+  }
+
+  async #getStored(cid: CID, into: Uint8Array | undefined): Promise<Uint8Array | undefined> {
+    const { multihash } = cid
+    for (let row = this.index.locate(multihash.bytes); row !== undefined;) {
+      const bytes = await this.#read(cid, row, into)
+      const isDamaged = bytes === undefined
+      if (!isDamaged && row.isDamaged === 0) return bytes
+
+      const read: StoredRow = row
+      if (this.db.transaction(() => this.index.setDamaged(read, isDamaged)) && isDamaged) this.#reportDamage(cid, read)
+
+      // A compaction or a repair may have moved the block during the read.
+      row = this.index.locate(multihash.bytes)
+      if (!isDamaged || (row?.pack === read.pack && row.start === read.start)) return bytes
+    }
+    return undefined
   }
 
   async #read(cid: CID, row: StoredRow, into: Uint8Array | undefined): Promise<Uint8Array | undefined> {

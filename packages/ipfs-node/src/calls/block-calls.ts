@@ -59,10 +59,11 @@ export class Leases {
 export function createBlockHandlers(
   node: IpfsNode,
   leases: Leases,
-): Handlers<'has' | 'readBlocks' | 'importBlocks' | 'release'> {
+): Handlers<'has' | 'checkBlocks' | 'readBlocks' | 'importBlocks' | 'release'> {
   const { store } = node
   return {
     has: ({ cids, blocks }) => cids.map((cid) => (blocks ? store.size(cid) !== undefined : store.isComplete(cid))),
+    checkBlocks: ({ cids, sinceMs }) => store.checkBlocks(cids, sinceMs),
     async readBlocks(request, call) {
       const ranges = request.mode === 'direct' ? await findLargeBlocks(store, request.cids) : undefined
       if (ranges === undefined) await sendBlocks(node, request, call)
@@ -160,7 +161,7 @@ function beginRead(store: BlockStore): Transfer {
 }
 
 async function storeCar(
-  { access }: IpfsNode,
+  { access, store }: IpfsNode,
   transfer: Transfer,
   car: AsyncIterable<Uint8Array>,
 ): Promise<ImportStats> {
@@ -176,6 +177,8 @@ async function storeCar(
     stats.blocks += 1
     stats.blockBytes += bytes.byteLength
     access.forgetForeign(cid)
+    // `put` replaces a stored block only if its damage is known.
+    if (store.size(cid) !== undefined) await store.checkBlocks([cid])
     await transfer.put(cid, bytes)
     if (bytes.byteLength < LARGE_BYTES) continue
 

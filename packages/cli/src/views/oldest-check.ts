@@ -1,0 +1,22 @@
+/** A wait reads no stored content. So it says how old the checks are on which its result rests. */
+import type { GlobalPinInfo } from '@pinset/interface'
+import { ageText } from '@pinset/model'
+
+import type { Context } from '../context.ts'
+
+/** In Unix milliseconds. 0 if the status does not tell, as in a list of all pins, or for a sharded pin. */
+export function findOldestCheck({ peers, shards }: Pick<GlobalPinInfo, 'peers' | 'shards'>): number {
+  if (shards !== undefined) return 0
+  return Math.min(...peers.flatMap(({ status, copy }) => (status === 'pinned' ? (copy?.checkedMs ?? 0) : [])))
+}
+
+/** Says nothing if all blocks were checked during this command. */
+export function noteOldestCheck(context: Context, checkedMs: number): void {
+  if (checkedMs >= context.startMs) return
+
+  const fact =
+    checkedMs === 0
+      ? 'content that the peers had already may not have been checked since their last scrub'
+      : `the oldest check of these copies was ${ageText(Date.now() - checkedMs)} ago`
+  context.note(`${fact}; \`pinset verify --content\` checks all blocks now`)
+}

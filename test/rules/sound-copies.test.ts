@@ -1,0 +1,88 @@
+/** Rot in whole and sharded pins. test/end-to-end/sound-copies.test.ts has more cases, also with a Kubo. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { type PackedBlock, packedBlocks, rot } from '../pack-files.ts'
+import { cidText, startCluster, type TestCluster, type TestPeer } from '../peers/index.ts'
+import { override } from '../peers/overrides.ts'
+import { randomFiles } from '../peers/pool.ts'
+
+describe('sound copies @long', () => {
+  let cluster: TestCluster
+  let first: TestPeer
+  let second: TestPeer
+  let folder: string
+
+  beforeAll(async () => {
+    cluster = await startCluster(2)
+    first = cluster.peers[0]
+    second = cluster.peers.at(1) as TestPeer
+    folder = await first.writeFiles({})
+  })
+  afterAll(() => cluster.stop())
+
+  type Files = Record<string, Buffer>
+
+  function findSound(files: Files, peers: readonly TestPeer[] = cluster.peers): PackedBlock[] {
+    const blocks = peers.flatMap(({ directory }) => packedBlocks(join(directory, 'ipfs')))
+    return blocks.filter(({ bytes }) => Object.values(files).some((file) => file.equals(bytes)))
+  }
+
+  async function upload(query: string): Promise<Files> {
+    const files = randomFiles(3, 200_000)
+    await first.untilPinned((await first.add('root', query, files))[''])
+    return files
+  }
+
+  /** Writes the files anew, so that the command reads them. */
+  async function add(name: string, files: Files): ReturnType<TestPeer['run']> {
+    for (const [path, bytes] of Object.entries(files)) await writeFile(join(folder, path), bytes)
+    return await first.run(['add', folder, '--name', name, '--cid-version', '1', '--raw-leaves'])
+  }
+
+  it.each([
+    ['whole', ''],
+    ['sharded', 'replication=2&shard=true&shard-size=262144'],
+  ])('add repairs all copies of a %s pin', async (name, query) => {
+    const files = await upload(`name=${name}&${query}`)
+
+    for (const damaged of [[second], [first, second]]) {
+      findSound(files, damaged).forEach(rot)
+      expect(await add(name, files)).toMatchObject({ code: 0 })
+      expect(findSound(files)).toHaveLength(6)
+    }
+
+    expect(await first.run(['verify', name])).toMatchObject({ code: 0, stderr: 'the pin has 2 sound copies\n' })
+  })
+
+  it('add fails if a peer cannot check the copy that it reports', async () => {
+    const files = await upload('name=unchecked')
+    override(second.node.store, 'checkBlocks', () => () => Promise.reject(new Error('too many open files')))
+
+    expect(await add('unchecked', files)).toMatchObject({
+      code: 62,
+      stderr: expect.stringContaining('could not check'),
+    })
+  })
+
+  it('arriving bytes replace a rotten block', async () => {
+    const files = await upload('name=arriving')
+    findSound(files).forEach(rot)
+
+    await first.add('root', 'name=again', files)
+
+    expect(findSound(files, [first])).toHaveLength(3)
+  })
+
+  it('verify accepts one copy if the pin wants one, but never none', async () => {
+    await upload(`name=single&replication=1&user-allocations=${first.peerId}`)
+    await first.must(['pin', 'add', await cidText('absent'), '--name', 'absent', '--replication', '1'])
+
+    expect(await first.run(['verify', 'single'])).toMatchObject({ code: 0 })
+    expect(await first.run(['verify', 'absent'])).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('absent: 0 of 1 sound copy'),
+    })
+  })
+})
