@@ -1,9 +1,10 @@
 /** The Pinning Service API. `test/end-to-end/kubo.test.ts` uses it with the client of Kubo. */
 import type { RequestResult } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, json, send, until } from '../../../test/peers/index.ts'
+import { cidOf, cidText, json, send, startPeer, until } from '../../../test/peers/index.ts'
 import { override, recordCalls } from '../../../test/peers/overrides.ts'
 import { shareCluster } from '../../../test/peers/shared-cluster.ts'
 
@@ -212,6 +213,18 @@ describe('Pinning Service API: lists', () => {
       before = { before: results.at(-1)?.created }
     }
     expect(new Set(seen).size).toBe(times.length)
+  })
+
+  it('fail if a client would miss requests, because too many have one time @long', { timeout: 120_000 }, async () => {
+    await using peer = await startPeer()
+    const cids = await Promise.all(Array.from({ length: 10_001 }, (_, at) => cidOf(`${at}`)))
+    const requests = cids.map((cid) => ({ ...DEFAULT_PIN_OPTIONS, cid, createdMs: 5, visibility: 'private' }))
+    await Array.fromAsync(peer.cluster.pinMany(Readable.from(requests)))
+    const ask = (query: string) => peer.ask('root', `GET /pins?status=${ANY_STATUS}${query}`, { api: 'pinningService' })
+
+    const { status, text } = await ask('')
+    expect([status, text.slice(0, 500)]).toEqual([409, expect.stringContaining('GET /requests')])
+    expect(json(await ask(`&cid=${firstCid}`))).toMatchObject({ count: 1 })
   })
 
   it('compare times that have nanoseconds', async () => {

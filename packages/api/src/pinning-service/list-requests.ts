@@ -6,7 +6,7 @@
  * millisecond.
  */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
-import type { Cluster, IndexedRequest, PeerInfo, PinsetView } from '@pinset/interface'
+import { type Cluster, type IndexedRequest, type PeerInfo, type PinsetView, RefusedError } from '@pinset/interface'
 import { cidText, findRequests, inBatches, parseCid, requestIdOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
@@ -78,7 +78,11 @@ export class RequestLister {
     this.#whole = whole
   }
 
-  /** Returns one page of the requests that fit the query, the newest first, and the number of all that fit. */
+  /**
+   * Returns one page of the requests that fit the query, the newest first, and the number of all that fit.
+   *
+   * @throws {RefusedError} when the requests of one millisecond do not fit into a page.
+   */
   async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
     const { owner, query, signal } = asked
     const { status = DEFAULT_STATUS } = query
@@ -130,11 +134,16 @@ export class RequestLister {
     const countdown = hasCounter ? countDown(view, asked, exceptions, total) : undefined
 
     const { count, page, next } = await readPage(requests, { limit, known, countdown })
-    // The requests with the same time as `next` move to the next page, unless they are the whole page.
+    // The requests with the same time as `next` move to the next page.
     const split = page.findIndex(({ createdMs }) => createdMs === next?.createdMs)
+    if (split === 0) {
+      throw new RefusedError(
+        `more than ${MAX_PAGE_SIZE} requests have the same date, so this API cannot list them all; ask for a name or a CID, or use GET /requests of the REST API`,
+      )
+    }
     if (split > 0) page.length = split
 
-    if (next !== undefined && split !== 0) this.#counts.set(keyOf(page.at(-1)?.createdMs), count - page.length)
+    if (next !== undefined) this.#counts.set(keyOf(page.at(-1)?.createdMs), count - page.length)
     return { count, page }
   }
 
