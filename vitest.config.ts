@@ -35,7 +35,7 @@ const LONG = [
   'packages/cli/test/{add-again,closed-output,completion,terminal,verify}.test.ts',
   'packages/ipfs-node/test/{dag-transfer,gateways,process,providers,requests}.test.ts',
   'packages/ipfs-connector/test/conformance/kubo.test.ts',
-  'packages/peer/test/{block-cache,client-names,owners,signed-urls,start-peer}.test.ts',
+  'packages/peer/test/{block-cache,client-names,owners,routes,signed-urls,start-peer}.test.ts',
   'packages/transport/test/{libp2p-transport,relay}.test.ts',
   'packages/unixfs/test/streams.test.ts',
 ]

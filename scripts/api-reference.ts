@@ -13,12 +13,13 @@ function isForOldClients(description = ''): boolean {
   return /^(?:For clients of IPFS Cluster|Refused)/u.test(description)
 }
 
-function endpointRow({ method, path, scope, summary, query }: RouteDefinition): string {
+function endpointRow({ method, path, scope, summary, query, idempotencyKey }: RouteDefinition): string {
   const own = Object.entries(query)
     .filter(([, option]) => !ofPins.has(option) && !isForOldClients(parameterSchema(option).description))
     .map(([name]) => name)
   const takesPinOptions = Object.values(query).some((option) => ofPins.has(option))
   const options = [...(takesPinOptions ? ['[pin options](#pin-options)'] : []), ...own.map((name) => `\`${name}\``)]
+  if (idempotencyKey !== undefined) options.push('and the header `Idempotency-Key`')
   return `| \`${method} ${path}\` | ${scope} | ${summary} | ${options.join(' ')} |`
 }
 

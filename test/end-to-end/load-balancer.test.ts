@@ -154,8 +154,8 @@ describe.skipIf(!hasKubo || !hasTools('nginx')).each(['the built-in node', 'Kubo
     const read = (base: string): Promise<number[]> =>
       Promise.all([cid, unknown].map(async (each) => (await fetch(`${base}/${each}`)).status))
 
-    expect(await read(`${last.runFile.api}/allocations`)).toEqual([200, 404])
-    // Another peer may know the CID, so the balancer has to try the next gateway.
+    // Another peer may know the CID, so the balancer has to try the next peer.
+    expect(await read(`${last.runFile.api}/allocations`)).toEqual([200, 503])
     expect(await read(`${last.runFile.gateway}/ipfs`)).toEqual([200, 503])
   })
 })

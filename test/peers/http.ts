@@ -1,4 +1,5 @@
 /** A plain HTTP client that also shows trailers. */
+import { randomUUID } from 'node:crypto'
 import { type Agent, type IncomingHttpHeaders, request as httpRequest } from 'node:http'
 
 export interface RawResponse {
@@ -43,6 +44,12 @@ export function send(url: string, request: RawRequest = {}): Promise<RawResponse
     sent.on('error', reject)
     sent.end(request.body)
   })
+}
+
+/** The header `Idempotency-Key`, with a new UUID of version 7. */
+export function createKeyHeader(): { 'idempotency-key': string } {
+  const time = Date.now().toString(16).padStart(12, '0')
+  return { 'idempotency-key': `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}` }
 }
 
 export function lines(response: RawResponse): Record<string, unknown>[] {

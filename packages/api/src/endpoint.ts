@@ -77,6 +77,8 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly query: QueryOf<Query>
   readonly body: Body
   readonly headers: IncomingHttpHeaders
+  /** Only for a route that declares `idempotencyKey`. Its handler must pass the key on to its write. */
+  readonly idempotencyKey: string | undefined
   readonly raw: IncomingMessage
   /** The name of the user. Empty for `LOCAL_USER`, and if the request has no credentials and needs none. */
   readonly actor: string
@@ -129,7 +131,7 @@ export interface ApiDefinition {
   readonly routes?: RouteTable
   /** The setting in `config.json` that has its address, for messages. */
   readonly setting: string
-  /** @default false: unknown options are refused */
+  /** @default false: unknown options are refused, in the query and in the body */
   readonly ignoresUnknownOptions?: boolean
   /**
    * The URL that the endpoints see. This function must not throw.

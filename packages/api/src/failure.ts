@@ -4,7 +4,7 @@
  * After 4xx, 501, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
 import type { RouteDefinition } from '@pinset/endpoints'
-import { errorClass, firstError, messageOf } from '@pinset/interface'
+import { errorClass, firstError, messageOf, NoLeaderError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 /** A failed `write` may have taken effect, unless the error says otherwise. A `read` changes nothing. */
@@ -110,6 +110,13 @@ export class MethodNotAllowedError extends errorClass('MethodNotAllowedError', '
 /** The peer runs, but cannot serve requests now. */
 export class NotReadyError extends errorClass('NotReadyError', 'ERR_NOT_READY') {}
 
+/** Replaces "not found" on a peer that could not catch up with the leader. */
+export function mayBeBehind(): NoLeaderError {
+  return new NoLeaderError(
+    'this peer cannot tell whether that exists, because it could not catch up with a leader; ask another peer, or try again later',
+  )
+}
+
 /** An error in the form that is sent to a client. */
 export interface Failure {
   readonly status: number
@@ -140,7 +147,7 @@ export function toFailure(thrown: unknown, effect: Effect): Failure {
   }
 
   const unknown =
-    'the change was not confirmed in time and may still take effect; check the current state, or repeat the request'
+    'the change was not confirmed in time and may still take effect; check the current state before you repeat the request'
   return { status: 504, code: 'ERR_COMMIT_OUTCOME_UNKNOWN', message: unknown }
 }
 

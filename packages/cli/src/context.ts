@@ -47,6 +47,7 @@ export class Context {
   #signal: AbortSignal | undefined
   #client: PinsetClient | undefined
   #names: PinNames | undefined
+  #hasWarned = false
   /** Why nothing more can be written to standard output. */
   #outputError: Error | undefined
 
@@ -109,12 +110,24 @@ export class Context {
    */
   connect(options: Pick<GlobalOptions, 'data' | 'api'> = this.options): PinsetClient {
     const { fetch: send = fetchOverHttp, ...target } = targetOf(options, this.io.env)
-    const fetch: Fetch = (url, { signal, ...init }) =>
-      send(url, { ...init, signal: signal ? AbortSignal.any([signal, this.signal]) : this.signal })
+    const fetch: Fetch = async (url, { signal, ...init }) => {
+      const reply = await send(url, { ...init, signal: signal ? AbortSignal.any([signal, this.signal]) : this.signal })
+      if (reply.ok && reply.headers.get('x-pinset-stale') !== null) this.#warnOfStaleState()
+      return reply
+    }
 
     const client = createClient({ ...target, fetch })
     if (this.progress.isShown) setTimeout(() => void this.#explainWaiting(client), EXPLAIN_AFTER_MS).unref()
     return client
+  }
+
+  #warnOfStaleState(): void {
+    if (this.#hasWarned) return
+
+    this.#hasWarned = true
+    this.note(
+      'warning: this peer could not catch up with a leader, so the result may be out of date; see `pinset cluster status`, or ask another peer',
+    )
   }
 
   /** Names the peers that are missing or stuck, because changes wait for them. */

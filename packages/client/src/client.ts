@@ -410,6 +410,9 @@ export interface ContentCalls {
  * - `NoLeaderError` or `OverloadedError`: nothing was proposed. Repeat the call later.
  * - `CommitOutcomeUnknownError`: the write may have taken effect, or may still do so.
  *
+ * The client never repeats a write. Only `pin` and `unpin` take an `idempotencyKey`; without a key, a repetition may
+ * undo what somebody else has changed meanwhile.
+ *
  * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError` or
  * `DivergedError`.
  */

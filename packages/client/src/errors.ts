@@ -80,7 +80,7 @@ const UNTRUSTED = /CERT|VERIFY/u
 /** The server does not speak TLS. */
 const NOT_TLS = /^(?:EPROTO|ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG))$/u
 
-const MAY_HAVE_TAKEN_EFFECT = 'the request may have taken effect; check the current state, or repeat it'
+const MAY_HAVE_TAKEN_EFFECT = 'the request may have taken effect; check the current state before you repeat it'
 
 function adviceFor(code: string, url: string): string | null {
   if (NOT_TLS.test(code)) return 'it does not use encryption; begin the address with http:// instead of https://'

@@ -103,6 +103,20 @@ export interface Policy {
   readonly forPages?: true
   /** The endpoint changes nothing, although its method and its scope are those of a change. */
   readonly isReadOnly?: true
+  /**
+   * With the header `Idempotency-Key`, the write takes effect once. With the options in `exceptWith`, it refuses the
+   * header.
+   *
+   * @default a write refuses the header, and a read ignores it
+   */
+  readonly idempotencyKey?: { readonly exceptWith: readonly string[] }
+  /**
+   * The handler reads the agreed state of its own peer, so the peer first catches up with the leader. If it cannot, the
+   * response has the header `X-Pinset-Stale`, and a 404 becomes a 503.
+   *
+   * @default true for an endpoint with the option `consistency`
+   */
+  readonly catchesUp?: true
 }
 
 /** One endpoint: its address, its policy, and the formats of its request and response. */
@@ -119,7 +133,7 @@ export interface RouteDefinition<
   readonly query: Query
   /** See `listProperties`. */
   readonly properties: ReadonlyMap<string, string>
-  /** Null: no body. `upload`: the handler reads a body of any length while it arrives. */
+  /** An object with named fields. Null: no body. `upload`: the handler reads a body of any length while it arrives. */
   readonly body: Json<Body> | 'upload' | null
   readonly response: ResponseFormat<Item>
 }

@@ -2,13 +2,17 @@
  * Sends every route of every API to a real peer, as a user who sees only one owner. The request names the pin of
  * another owner.
  */
-import { PINNING_SERVICE, REST, type RouteDefinition, signedPath } from '@pinset/endpoints'
+import { REST, type RouteDefinition, signedPath } from '@pinset/endpoints'
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { includesScope, requestIdOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
-import { afterAll, describe, expect, it } from 'vitest'
+import { Readable } from 'node:stream'
+import { afterAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
 import { type ApiName, cidText, multipart, type RawRequest, startPeer } from '../../../test/peers/index.ts'
-import { COMMANDS, KUBO_ROUTES, toRoute } from '../../api/src/ipfs-proxy/commands.ts'
+import { override, recordCalls } from '../../../test/peers/overrides.ts'
+import { createOwnerCluster } from '../../api/src/access/owner-cluster.ts'
+import { ALL_ROUTES, type Decisions, fillPath, findDecision } from './route-table.ts'
 
 /**
  * - `hides`: the response is the same as for a CID that nobody pins, except for the CID and for times.
@@ -18,7 +22,7 @@ import { COMMANDS, KUBO_ROUTES, toRoute } from '../../api/src/ipfs-proxy/command
 type Decision = 'hides' | 'pins' | 'refuses'
 
 /** Every route that the scope `pin` reaches needs a decision here. */
-const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = {
+const DECISIONS: Decisions<Decision> = {
   api: {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover retry recoverAll
@@ -27,7 +31,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'follows publications metrics',
   },
-  pinningService: { hides: 'requests request replaceRequest removeRequest', pins: 'addRequest' },
+  pinningService: { hides: 'requests request replaceRequest removeRequest token', pins: 'addRequest' },
   ipfsProxy: {
     hides: `
       pin/rm pin/update pin/ls repo/stat id version name/resolve
@@ -35,21 +39,9 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
     pins: 'pin/add add block/put dag/put dag/import',
   },
 }
-const TABLES: Readonly<Record<ApiName, Readonly<Record<string, RouteDefinition>>>> = {
-  api: REST,
-  pinningService: PINNING_SERVICE,
-  ipfsProxy: {
-    ...Object.fromEntries(Object.entries(COMMANDS).map(([name, command]) => [name, toRoute(name, command)])),
-    ...Object.fromEntries(KUBO_ROUTES.map((route) => [route.path.slice('/api/v0/'.length), route])),
-  },
-}
-const ROUTES = Object.entries(TABLES).flatMap(([api, table]) =>
-  Object.entries(table)
-    .filter(([, { scope }]) => scope !== 'admin' && scope !== 'open')
-    .map(([name, route]) => ({ api: api as ApiName, name, route })),
-)
+const ROUTES = ALL_ROUTES.filter(({ route: { scope } }) => scope !== 'admin' && scope !== 'open')
 
-const peer = await startPeer()
+const peer = await startPeer({ settings: { 'api.maxRequestsPerSecond': 1_000_000 } })
 afterAll(() => peer.stop())
 const { cluster, ask } = peer
 const firstRevision = cluster.clusterStatus().appliedIndex
@@ -79,8 +71,7 @@ function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid:
   const id = route === REST.undelete && cid === file ? removalId : requestId
   const link = { requestId, path: '', expireAtMs: Date.now() + 600_000 }
   const [, , signature = ''] = signedPath(peer.tokens[user], link, cid).split('/')
-  const values: Readonly<Record<string, string>> = { cid, id, signature, name: 'ping', '*': cid }
-  const path = route.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
+  const path = fillPath(route, { cid, id, signature, name: 'ping', '*': cid })
   const query = new URLSearchParams(api === 'ipfsProxy' && route.path !== '/api/v0/id' ? { arg: cid } : {})
   if (route.path.endsWith('/files/stat')) query.set('arg', `/ipfs/${cid}`)
   if (route.path.endsWith('/update')) query.append('arg', cid)
@@ -157,7 +148,7 @@ describe('the routes for users who see only their own pins', () => {
   it.each(ROUTES)(
     '$api $name tells nothing about the pin of another owner, and leaves it',
     async ({ api, name, route }) => {
-      const [decision] = Object.entries(DECISIONS[api]).find(([, names]) => names.split(/\s+/u).includes(name)) ?? []
+      const decision = findDecision(DECISIONS, { api, name })
       expect(decision, 'decide what this route shows to a user with the scope `pin`').toBeDefined()
       for (const user of ['alice', 'ci'] as const) {
         const respond = async (cid: string): Promise<{ status: number; text: string }> => {
@@ -185,6 +176,137 @@ describe('the routes for users who see only their own pins', () => {
       expect(scans.splice(0)).toEqual([])
     },
   )
+})
+
+describe('the pins of another owner', () => {
+  it('are not counted', async () => {
+    const alice = peer.client('alice')
+    await peer.untilPinned(folder)
+    const infos = [await alice.id(), ...(await Array.fromAsync(alice.peers()))]
+    const counts = [infos.map(({ pins }) => pins), await alice.copies(), (await alice.verify()).pins]
+
+    expect(JSON.stringify(counts)).not.toMatch(/[1-9]/u)
+  })
+
+  it('are not fetched again', async () => {
+    const calls = recordCalls(cluster, 'recover')
+    await peer.client('alice').recover(file)
+    expect(calls).toEqual([])
+  })
+
+  it('are not in the Pinning Service, even for an administrator', async () => {
+    const request = { api: 'pinningService' } as const
+    expect((await ask('root', `GET /pins/${file}`, request)).status).toBe(404)
+    expect((await ask('root', `GET /pins?cid=${file}`, request)).text).toContain('"count":0')
+  })
+
+  it('are not in the lists behind the handlers', async () => {
+    const bob = peer.client('bob')
+    const [{ pin: old }, { pin: next }] = [await bob.pin(await cidText('old')), await bob.pin(await cidText('next'))]
+    await bob.unpin(old.cid, { successor: next.cid })
+    await using view = await createOwnerCluster(cluster, { owner: 'alice', scope: 'pin' }).state()
+
+    expect(await Array.fromAsync(view.requests({ by: 'successor' }))).toEqual([])
+    expect(await Array.fromAsync(view.requests({ by: 'name', name: 'hush' }))).toEqual([])
+  })
+})
+
+describe('the option owner', () => {
+  const withOwner = ROUTES.filter(({ route }) => 'owner' in route.query)
+
+  it.each(withOwner)('of $api $name cannot name another owner', async ({ api, route }) => {
+    override(cluster.content, 'resolve', () => async () => CID.parse(file))
+    const uploads = recordCalls(cluster, 'createImportStream')
+
+    for (const user of ['alice', 'ci'] as const) {
+      const [line, request] = sample(route, api, user, file)
+      const { status, text } = await ask(user, `${line}&owner=bob`, { ...request, api })
+
+      // An import refuses each line by itself.
+      const isImport = route === REST.pinMany && user === 'alice'
+      expect([status, text]).toEqual(isImport ? [200, expect.stringContaining('another owner')] : [403, text])
+    }
+    expect(await requestsOfBob()).toEqual(before)
+    expect(uploads).toEqual([])
+  })
+
+  it('is also checked behind the handlers, so that a new route cannot forget it', async () => {
+    const own = createOwnerCluster(cluster, { owner: 'alice', scope: 'pin' })
+    const request = { ...DEFAULT_PIN_OPTIONS, cid: CID.parse(unknown), owner: 'bob' }
+    const adding = createOwnerCluster(cluster, { owner: 'alice', scope: 'add' })
+    await own.pin({ ...request, owner: 'alice' })
+    onTestFinished(removePinsOfAlice)
+    await using view = await own.state()
+
+    const calls: (() => Promise<unknown>)[] = [
+      () => own.pin(request),
+      () => adding.pin(request),
+      () => own.addVersion(request),
+      () => Array.fromAsync(own.pinMany(Readable.from([request]))),
+      async () => view.pins({ select: { by: 'owner', owner: 'bob' } }),
+      async () => view.requests({ by: 'owner', owner: 'bob' }),
+      () => view.settings([{ owner: 'bob', name: 'hush' }]),
+      () => view.usage('bob'),
+      () => view.allocations('bob'),
+    ]
+    for (const call of calls) await expect(call(), String(call)).rejects.toThrow('only your own pins')
+  })
+})
+
+describe('an owner who pins the same CID as another owner', () => {
+  const ofBob = new RegExp(`hush|bob|${folder}`, 'u')
+
+  beforeEach(async () => {
+    await peer.client('alice').pin(file, { name: 'mine' })
+    return removePinsOfAlice
+  })
+
+  // The routes that read content would show the word in the file.
+  const routes = ROUTES.filter(({ route }) => route.scope !== 'read' || route === REST.exportRequests)
+  it.each(routes)('neither sees nor changes the other request with $api $name', async ({ api, route }) => {
+    const [line, request] = sample(route, api, 'alice', file)
+    const { text } = await ask('alice', line.replace('hush-file', 'mine'), { ...request, api })
+
+    expect(text).not.toMatch(ofBob)
+    expect(await requestsOfBob()).toEqual(before)
+  })
+
+  it.each([
+    'GET /allocations?name=hush-file',
+    'GET /pins?name=hush',
+    'GET /requests?name=hush',
+    'GET /names?search=hush',
+  ])('finds nothing with %s', async (line) => {
+    expect((await ask('alice', line)).status).toBe(204)
+  })
+
+  it('gets only own sums', async () => {
+    for (const by of ['owner', 'peer'] as const) {
+      expect(await Array.fromAsync(peer.client('alice').usage(by))).toMatchObject([{ pins: 1 }])
+    }
+  })
+
+  it('replaces only own pins with a list', async () => {
+    expect((await ask('alice', 'POST /pins?replace=true', { body: `${unknown}\n` })).status).toBe(200)
+    expect((await ask('alice', `GET /allocations/${file}`)).status).toBe(404)
+    expect(await requestsOfBob()).toEqual(before)
+  })
+
+  it('cannot read another block by naming a pin', async () => {
+    for (const pin of [file, folder]) {
+      expect((await ask('alice', `GET /blocks?cids=${folder}&pin=${pin}&wait-ms=1`)).text).not.toContain('hush')
+    }
+  })
+
+  it('does not learn which other pin makes the content public', async () => {
+    await peer.client('alice').setVisibility(file, 'private')
+    expect(await peer.client('alice').visibility(file)).toEqual({ visibility: 'public', reason: 'pin' })
+  })
+
+  it('does not learn the modified index of another pin', async () => {
+    const { headers } = await ask('alice', `POST /pins/${folder}?if-modified-index=1`)
+    expect(headers['x-pinset-modified-index']).toBe('0')
+  })
 })
 
 /** These responses have no CID in the request, and change by themselves. `owners.test.ts` checks their numbers. */

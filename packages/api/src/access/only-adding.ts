@@ -29,10 +29,10 @@ export async function addRequest(
       return await pinOwn(owned, request, { isNew: true, ...options })
     }
 
-    // A repeated call finds the request of the first call, so it needs no idempotency key.
-    const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, idempotencyKey: undefined }
+    const isAttempt = options.ifModifiedIndex === undefined
+    const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, isAttempt }
     const written = await pinOwn(owned, strengthen(present, request), { ...options, ...condition })
-    if (written.outcome.kind !== 'conflict' || options.ifModifiedIndex !== undefined) return written
+    if (written.outcome.kind !== 'conflict' || !isAttempt) return written
   }
 }
 

@@ -10,6 +10,7 @@ import { bothVersionsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 
+import { mayBeBehind } from '../failure.ts'
 import { restrictOrigins } from '../origins.ts'
 import { onlyAdds } from './only-adding.ts'
 import { findOwn, type Owned } from './owner-view.ts'
@@ -63,20 +64,26 @@ export function ownContent(owned: Owned, scope: Scope): IpfsContent {
   }
 }
 
-/** Whether the owner has a pin of this CID that covers the extent. */
+/**
+ * Whether the owner has a pin of this CID that covers the extent.
+ *
+ * @throws {NoLeaderError} when this peer knows no such pin, and may be behind.
+ */
 async function isReadable(owned: Owned, cid: CID, extent: Extent, { signal }: AbortOptions = {}): Promise<boolean> {
   const isEnough = ({ mode }: Pin): boolean => mode === 'recursive' || extent === 'root-block' || cid.code === raw.code
-  const hasPin = async (): Promise<boolean> => {
+  const findPins = async (): Promise<readonly Pin[]> => {
     // The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0.
     const { records } = await findOwn(owned, bothVersionsOf(cid), { signal })
-    return records.some((record) => record !== undefined && isEnough(record.pin))
+    return records.flatMap((record) => record?.pin ?? [])
   }
 
-  if (await hasPin()) return true
+  if ((await findPins()).some(isEnough)) return true
 
   // Another peer may have added the pin just now.
-  await owned.cluster.catchUp({ signal })
-  return await hasPin()
+  const isCurrent = await owned.cluster.catchUp({ signal })
+  const pins = await findPins()
+  if (pins.length === 0 && !isCurrent) throw mayBeBehind()
+  return pins.some(isEnough)
 }
 
 /** The error for a CID that is not readable. */

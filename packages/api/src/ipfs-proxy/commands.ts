@@ -126,6 +126,7 @@ export const COMMANDS = {
   'pin/ls': {
     scope: 'list',
     stream: 'list',
+    catchesUp: true,
     query: { type: word(['all', 'recursive', 'direct', 'indirect']), name: TEXT, names: FLAG, stream: FLAG },
     aliases: { n: 'name', q: 'quiet', s: 'stream', t: 'type' },
     inert: ['quiet'],

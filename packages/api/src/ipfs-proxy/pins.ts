@@ -72,7 +72,6 @@ export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' |
     }
 
     const cids = await cidsOf(call)
-    await call.cluster.catchUp(call)
     const pins = cids.length > 0 ? await findPins(call, cids, listed) : pinsOf(call, listed)
     return stream
       ? valuesResponse(pinsToLines(pins, names, call.formatCid))

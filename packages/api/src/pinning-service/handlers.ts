@@ -24,7 +24,6 @@ type Asking = Pick<Call, 'cluster' | 'actor' | 'owner' | 'onlyOwner' | 'signal'>
 
 export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof PINNING_SERVICE> => ({
   async requests({ cluster, owner, query, signal }) {
-    await cluster.catchUp({ signal })
     await using view = await cluster.state({ signal })
     const { count, page } = await lister.list(cluster, view, { owner, query, signal })
 

@@ -1,6 +1,6 @@
 /** Handlers that pin, unpin and list the pinset. */
 import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
-import type { Pin, WriteOptions } from '@pinset/interface'
+import type { Pin, PinRequest, PinWriteOptions, WriteOptions } from '@pinset/interface'
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError, PIN_LIMITS } from '@pinset/interface'
 import { findSettings, requestIdOf, visibilityOf } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
@@ -12,7 +12,7 @@ import { ForbiddenError } from '../failure.ts'
 import { findPin, notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { pinList } from '../upload/pin-list.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
-import { chosenOptions, selectedOwner } from './requests.ts'
+import { chosenOptions } from './requests.ts'
 import { listView, readOptions } from './views.ts'
 
 type PinCall = Call<string, (typeof PINS)['pin']['query']>
@@ -98,25 +98,26 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
   },
 }
 
-const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/iu
+function writeOptions({ query, idempotencyKey, actor, signal }: PinCall | UnpinCall): WriteOptions {
+  return { actor, signal, ifModifiedIndex: query.ifModifiedIndex, idempotencyKey }
+}
 
-function writeOptions({ query, headers, actor, signal }: PinCall | UnpinCall): WriteOptions {
-  const idempotencyKey = headers['idempotency-key']
-  if (idempotencyKey !== undefined && (typeof idempotencyKey !== 'string' || !UUID_V7.test(idempotencyKey))) {
-    throw new InvalidRequestError('header Idempotency-Key is invalid; it takes a UUID of version 7')
-  }
-  return { actor, signal, ifModifiedIndex: query.ifModifiedIndex, idempotencyKey: idempotencyKey?.toLowerCase() }
+/** The request to which the key belongs. A repetition comes later, so `expire-in` counts from a fixed time here. */
+function toOriginal(request: PinRequest, { query, idempotencyKey }: PinCall): PinWriteOptions['original'] {
+  if (idempotencyKey === undefined) return undefined
+  return { ...request, ...chosenPinOptions(query, 0), ifModifiedIndex: query.ifModifiedIndex }
 }
 
 async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
   const { cluster } = call
   const given = chosenOptions(call)
+  const request = { ...DEFAULT_PIN_OPTIONS, ...given, cid }
   const options = writeOptions(call)
 
   const isVersion = given.ifNewest !== undefined || given.pinUpdate !== undefined
   const committed = isVersion
     ? await cluster.addVersion({ ...given, cid }, options)
-    : await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...given, cid }, options)
+    : await cluster.pin(request, { ...options, original: toOriginal(request, call) })
 
   const outcome = pinnedOrThrow(committed.outcome, cid)
   return json(outcome.pin, committed, {
@@ -129,8 +130,7 @@ async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
 async function unpin(cid: CID, call: UnpinCall): Promise<ApiResponse<Pin>> {
   const { cluster } = call
   const { owner, successor, requestId } = call.query
-  const selection = { owner: selectedOwner(call, owner), successor, requestId }
-  const committed = await cluster.unpin(cid, { ...writeOptions(call), ...selection })
+  const committed = await cluster.unpin(cid, { ...writeOptions(call), owner, successor, requestId })
   if (committed.outcome.kind === 'not-pinned') throw await notPinned(cluster, cid, call)
   return json(unpinnedOrThrow(committed.outcome, cid).pin, committed)
 }

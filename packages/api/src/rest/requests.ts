@@ -50,26 +50,26 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
 
   async undelete(call) {
     const { cluster, params, query, actor, signal } = call
-    const target = { ...query, id: params.id, owner: ownerOf(call, query.owner) }
+    const target = { ...query, id: params.id, owner: query.owner ?? call.owner }
     const restored = await cluster.undelete(target, { actor, signal })
     return json(restored.request, restored)
   },
 
   prune(call) {
     const { name = '', keep = 1, dryRun } = call.query
-    const target = { owner: ownerOf(call, call.query.owner), name, keep, dryRun }
+    const target = { owner: call.query.owner ?? call.owner, name, keep, dryRun }
     return lines(call.cluster.prune(target, { actor: call.actor, signal: call.signal }))
   },
 
   async rename(call) {
     const { name = '', to = '' } = call.query
-    const target = { owner: ownerOf(call, call.query.owner), name, to }
+    const target = { owner: call.query.owner ?? call.owner, name, to }
     return done(await call.cluster.rename(target, { actor: call.actor, signal: call.signal }))
   },
 
   async rollback(call) {
     const { name = '', version, ifNewest } = call.query
-    const target = { owner: ownerOf(call, call.query.owner), name, version, ifNewest }
+    const target = { owner: call.query.owner ?? call.owner, name, version, ifNewest }
     const committed = await call.cluster.rollback(target, { actor: call.actor, signal: call.signal })
     const added = pinnedOrThrow(committed.outcome, JSON.stringify(name))
     const value = toListedRequest({ ...added, record: added }, added.version)
@@ -88,17 +88,7 @@ function positionOf(text: string): NameFilter['after'] {
 }
 
 /**
- * The owner whose requests a write makes.
- *
- * @param asked - the option `owner`.
- * @throws {ForbiddenError} when the caller may not use this owner.
- */
-function ownerOf(call: Caller, asked: string | undefined): string {
-  return selectedOwner(call, asked) ?? call.owner
-}
-
-/**
- * Returns the owner whose requests a list or a removal selects, or undefined for all owners.
+ * Returns the owner whose requests a call selects, or undefined for all owners.
  *
  * @param asked - the option `owner`.
  * @throws {ForbiddenError} when the caller sees only one owner, and has asked for another owner.
@@ -112,5 +102,7 @@ export function chosenOptions(
   call: Caller & { readonly query: QueryOf<typeof PIN_OPTIONS & typeof VERSION_OPTIONS> },
 ): Omit<VersionRequest, 'cid'> {
   const { query } = call
-  return { ...chosenPinOptions(query, Date.now()), ...pickVersionOptions(query), owner: ownerOf(call, query.owner) }
+  // The cluster checks the owner too, but only after an upload is stored.
+  const owner = selectedOwner(call, query.owner) ?? call.owner
+  return { ...chosenPinOptions(query, Date.now()), ...pickVersionOptions(query), owner }
 }

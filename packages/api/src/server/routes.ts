@@ -2,14 +2,7 @@
  * Registers the endpoints of an API as Fastify routes. Their declarations in `@pinset/endpoints` validate the requests.
  */
 import { PATH_PARAMETERS, type RouteDefinition } from '@pinset/endpoints'
-import {
-  type Cluster,
-  InvalidRequestError,
-  LOCAL_USER,
-  type Logger,
-  messageOf,
-  type ReadOptions,
-} from '@pinset/interface'
+import { type Cluster, LOCAL_USER, type Logger, NotFoundError, type ReadOptions } from '@pinset/interface'
 import { checkNotOnHold, seesAllOwners } from '@pinset/model'
 import { SOURCE_READER } from '@pinset/sources'
 import type { FastifyRequest, RouteOptions } from 'fastify'
@@ -18,7 +11,10 @@ import { fastifyPlugin } from 'fastify-plugin'
 import { createOwnerCluster } from '../access/owner-cluster.ts'
 import type { ApiSettings } from '../api-init.ts'
 import type { ApiDefinition, Call, Endpoint } from '../endpoint.ts'
+import { mayBeBehind } from '../failure.ts'
 import { SCOPE_WITHOUT_TOKEN } from '../plugins/authentication.ts'
+import { readIdempotencyKey } from './idempotency-key.ts'
+import { parseJson, readBody } from './json-body.ts'
 import { parseQuery } from './query.ts'
 import { sendResponse } from './send-response.ts'
 
@@ -36,11 +32,20 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
       if (request.headers['user-agent'] === SOURCE_READER) checkNotOnHold(options.cluster)
 
       const call = readCall(request, route, options)
-      if (needsCatchUp(route, call.query)) await call.cluster.catchUp(call)
-      return sendResponse(reply, await handle(call), options)
+      const isStale = needsCatchUp(route, call.query) && !(await call.cluster.catchUp(call))
+      if (isStale) reply.header('x-pinset-stale', 'true')
+
+      try {
+        return await sendResponse(reply, await handle(call), options)
+      } catch (error) {
+        throw isStale && error instanceof NotFoundError ? mayBeBehind() : error
+      }
     },
   })
-  const hasJsonBody = ({ route }: Endpoint): boolean => route.body !== null && route.body !== 'upload'
+
+  // A route without a body parses it too, so that options in the body are refused.
+  const hasJsonBody = ({ route }: Endpoint): boolean =>
+    route.body === null ? definition.ignoresUnknownOptions !== true : route.body !== 'upload'
 
   // Only uploads need their type. `curl -d` names a wrong type for JSON, and clients in Go send an empty header, which
   // Fastify would refuse.
@@ -71,12 +76,13 @@ export function methodsOf({ method }: RouteDefinition): string[] {
   return method === 'GET' ? ['GET', 'HEAD'] : [method]
 }
 
-/** True for a read of the pinset whose client has not said how new the result must be. */
+/** True for a read of the agreed state whose client has not said how new the result must be. */
 function needsCatchUp(route: RouteDefinition, { consistency, minRevision }: ReadOptions): boolean {
-  return 'consistency' in route.query && consistency === undefined && minRevision === undefined
+  const readsState = route.catchesUp ?? 'consistency' in route.query
+  return readsState && consistency === undefined && minRevision === undefined
 }
 
-/** @throws {InvalidRequestError} when the path, the body or the query does not fit the declaration. */
+/** @throws {InvalidRequestError} when the path, the body, the query or the key does not fit the declaration. */
 function readCall(request: FastifyRequest, route: RouteDefinition, options: Options): Call {
   const { cluster, definition } = options
   const { user } = request
@@ -84,12 +90,14 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
   const owner = user?.owner ?? ''
   const onlyOwner = user === null || seesAllOwners(scope) ? undefined : owner
   const { text = '' } = request.query as { readonly text?: string }
+  const query = parseQuery(text, route, route.forPages ?? definition.ignoresUnknownOptions ?? false)
 
   return {
     params: parseParams(request.params as Readonly<Record<string, string>>),
-    body: route.body === null || route.body === 'upload' ? null : parseBody(route.body, request.body),
-    query: parseQuery(text, route, route.forPages ?? definition.ignoresUnknownOptions ?? false),
+    body: readBody(route, request.body),
+    query,
     headers: request.headers,
+    idempotencyKey: readIdempotencyKey(route, request.headers, query),
     raw: request.raw,
     actor: user === null || user.name === LOCAL_USER ? '' : user.name,
     scope,
@@ -111,20 +119,4 @@ function parseParams(texts: Readonly<Record<string, string>>): Call['params'] {
     params[name] = PATH_PARAMETERS[name as keyof typeof PATH_PARAMETERS].read(texts[name] ?? '')
   }
   return params
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return text === '' ? undefined : JSON.parse(text)
-  } catch {
-    throw new InvalidRequestError('the body is not JSON')
-  }
-}
-
-function parseBody(format: { read(json: unknown): unknown }, json: unknown): unknown {
-  try {
-    return format.read(json ?? undefined)
-  } catch (error) {
-    throw new InvalidRequestError(`the body is wrong: ${messageOf(error)}`, { cause: error })
-  }
 }

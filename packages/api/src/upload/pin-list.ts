@@ -43,7 +43,7 @@ export async function* pinList(
 ): AsyncGenerator<PinListProgress> {
   const { cluster, actor, onlyOwner, signal } = call
   const { adopt, cids, merge, replace, dryRun, unchangedSince, owner: forced } = call.query
-  const options = { actor, signal, unchangedSince, merge, replace, dryRun, adopt, cids, onlyOwner }
+  const options = { actor, signal, unchangedSince, merge, replace, dryRun, adopt, cids }
   const reading = new AbortController()
   const read = listedPinReader(pinOptions, { fallback: call.owner, forced }, (origin) => isOrigin(call, origin))
   /** Why the rest of the list is unreadable. It is thrown after the pins before it are recorded. */

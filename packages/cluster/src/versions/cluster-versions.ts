@@ -118,9 +118,12 @@ export async function unpinAfter(
   consensus: VersionComponents['consensus'],
   cid: CID,
   successor: CID,
-  { actor, ifModifiedIndex, owner, requestId, signal }: UnpinOptions,
+  { actor, idempotencyKey, ifModifiedIndex, owner, requestId, signal }: UnpinOptions,
 ): Promise<Committed<UnpinOutcome>> {
   if (cidKey(cid) === cidKey(successor)) throw new InvalidRequestError('a pin cannot be its own successor')
+  if (idempotencyKey !== undefined) {
+    throw new InvalidRequestError('a removal with a successor takes no idempotency key; leave out the key')
+  }
 
   const found = await consensus.find([cid, successor], { consistency: 'linearizable', signal })
   const [old, next] = found.records.map((record) => (owner === undefined ? record : ownedBy(record, owner)))

@@ -28,7 +28,7 @@ import { checkSuccessor, setSuccessor, type VersionComponents } from './request-
 import { applyRetention, checkFirstRetention } from './retention.ts'
 
 type Options = VersionWriteOptions &
-  Pick<PinWriteOptions, 'idempotencyKey' | 'isNew' | 'original'> &
+  Pick<PinWriteOptions, 'idempotencyKey' | 'isAttempt' | 'isNew' | 'original'> &
   Pick<ReadOptions, 'minRevision'>
 
 /**
@@ -39,8 +39,9 @@ export async function pinByCid(
   components: VersionComponents,
   ...[given, asked = {}]: Parameters<ClusterPins['pin']>
 ): Promise<Committed<PinOutcome>> {
-  const { idempotencyKey, ifModifiedIndex } = asked
-  const options = idempotencyKey === undefined ? asked : { ...asked, original: { ...given, ifModifiedIndex } }
+  const { idempotencyKey, ifModifiedIndex, original } = asked
+  const options =
+    idempotencyKey === undefined ? asked : { ...asked, original: original ?? { ...given, ifModifiedIndex } }
 
   let minRevision: number | undefined
   const isPlain = !choosesSettings(given) && given.pinUpdate === null && !ifModifiedIndex
@@ -97,17 +98,18 @@ export async function writeVersion(
     await checkNotRenaming(view, read, options)
     await checkFirstRetention(view, read, options)
 
-    const conditions = { ...(await conditionsOf(view, read, decision, options)), isAttempt: unmet === undefined }
+    const isAttempt = options.isAttempt === true || unmet === undefined
+    const conditions = { ...(await conditionsOf(view, read, decision, options)), isAttempt }
     await view.close()
 
     const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
+    const isRepetition = options.idempotencyKey !== undefined && revision <= read.revision
     if (outcome.kind === 'pinned') {
-      await removeReplaced(components, decision, outcome.request, options)
+      if (!isRepetition) await removeReplaced(components, decision, outcome.request, options)
       const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
       return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
     }
 
-    const isRepetition = revision <= read.revision
     if (outcome.kind !== 'conflict' || unmet !== undefined || isRepetition) return { outcome, revision }
     minRevision = revision
   }

@@ -83,6 +83,7 @@ export const PINNING_SERVICE = {
   requests: get('/pins', {
     summary: 'Requests of the user, the newest first',
     scope: 'list',
+    catchesUp: true,
     query: {
       cid: values(CID_TEXT, 10),
       name: TEXT,

@@ -46,6 +46,7 @@ export const PEERS = {
   invitations: get('/invitations', {
     summary: 'Invitations that still work',
     scope: 'admin',
+    catchesUp: true,
     response: lines(INVITATION),
   }),
   invite: post('/invitations', {
@@ -68,6 +69,7 @@ export const PEERS = {
   rmPeer: remove('/peers/:peer', {
     summary: 'Remove a peer, after others have its pins',
     scope: 'admin',
+    catchesUp: true,
     deadline: 'none',
     query: {
       force: about('Do not wait until other peers have the pins', FLAG),
@@ -136,6 +138,7 @@ export const CLUSTER = {
   backup: post('/cluster/backup', {
     summary: 'A backup of all agreed state, for `pinset cluster restore`. It contains keys',
     scope: 'admin',
+    catchesUp: true,
     stream: 'list',
     response: bytes('application/octet-stream'),
   }),

@@ -10,6 +10,7 @@ export const DENYLIST = {
   denyRules: get('/denylist', {
     summary: 'The deny rules, in the format of IPIP-383',
     scope: 'admin',
+    catchesUp: true,
     response: lines(message('DenyRule', { rule: text })),
   }),
   changeDenyRules: post('/denylist', {

@@ -55,6 +55,7 @@ export const USERS = {
   users: get('/users', {
     summary: 'Everybody who has a token, with the usage and the quota of their owners',
     scope: 'admin',
+    catchesUp: true,
     query: { name: about('Only the user with this name', TEXT) },
     response: lines(USER),
   }),

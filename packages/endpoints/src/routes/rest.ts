@@ -68,8 +68,18 @@ const UNPIN_QUERY = {
   'request-id': about('Remove only this request', TEXT),
   successor: about('A pinned newer version. The pin stays until enough peers have verified all of it', CID_TEXT),
 }
-const PIN_WRITE = { scope: 'add', query: PIN_QUERY, response: json(PIN) } as const
-const UNPIN_WRITE = { scope: 'pin', query: UNPIN_QUERY, response: json(PIN) } as const
+const PIN_WRITE = {
+  scope: 'add',
+  idempotencyKey: { exceptWith: ['if-newest', 'pin-update'] },
+  query: PIN_QUERY,
+  response: json(PIN),
+} as const
+const UNPIN_WRITE = {
+  scope: 'pin',
+  idempotencyKey: { exceptWith: ['successor'] },
+  query: UNPIN_QUERY,
+  response: json(PIN),
+} as const
 
 /** The option `filter` of `GET /allocations`. */
 export const PIN_TYPES = about(
@@ -191,12 +201,14 @@ export const STATUS = {
   recover: post('/pins/:cid/recover', {
     summary: 'Try a failed pin again',
     scope: 'add',
+    catchesUp: true,
     query: LOCAL,
     response: json(PIN_STATUS),
   }),
   retry: post('/pins/retry', {
     summary: `Look for the content of up to ${MAX_CIDS_ASKED} pins now. The response has those without any verified copy`,
     scope: 'add',
+    catchesUp: true,
     query: {
       'dry-run': about('Only report what would change', FLAG),
       shards: about('After each sharded pin, list its shards without a copy', FLAG),
@@ -310,6 +322,7 @@ export const CONTENT = {
   verifyContent: post('/ipfs/verify', {
     summary: 'Compare the content on all disks with its hashes, and fetch damaged or lost blocks from other peers',
     scope: 'admin',
+    catchesUp: true,
     deadline: 'none',
     query: { cids: about('Only these pins', values(CID_TEXT, 100)) },
     response: lines(VERIFICATION),

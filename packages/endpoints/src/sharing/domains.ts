@@ -52,6 +52,7 @@ export const DOMAIN_ROUTES = {
   domains: get('/domains', {
     summary: 'The published names by domain, each with the version that this peer serves',
     scope: 'list',
+    catchesUp: true,
     query: NAME_OPTIONS,
     response: lines(DOMAIN),
   }),

@@ -126,6 +126,7 @@ export const FOLLOW_ROUTES = {
   follows: get('/follows', {
     summary: 'The followed names and lists, each with its last success and its problem',
     scope: 'read',
+    catchesUp: true,
     response: lines(FOLLOW),
   }),
   addFollow: post('/follows', {

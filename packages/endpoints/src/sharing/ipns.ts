@@ -85,6 +85,7 @@ export const PUBLICATION_ROUTES = {
   publications: get('/publications', {
     summary: 'The IPNS names of the cluster, each with its value and its problem',
     scope: 'read',
+    catchesUp: true,
     response: lines(PUBLICATION),
   }),
   addPublication: post('/publications', {

@@ -137,7 +137,7 @@ export interface UnpinOptions extends UnpinWriteOptions {
   /**
    * A pinned CID that replaces this pin. The call returns at once, but the old requests stay in the pinset until enough
    * peers have verified all bytes of the successor. If the successor is removed before that, the old requests stay.
-   * Repeating such a call is safe, so `idempotencyKey` is ignored.
+   * Such a call refuses `idempotencyKey`.
    */
   readonly successor?: CID | undefined
 }
