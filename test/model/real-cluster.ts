@@ -6,6 +6,7 @@ import { Agent } from 'node:http'
 import {
   type ApiName,
   blocksToCar,
+  createKeyHeader,
   lines,
   type RawRequest,
   type RawResponse,
@@ -17,7 +18,7 @@ import {
 } from '../peers/index.ts'
 import { BYTES, cidOf, CONTENTS, findContent } from './contents.ts'
 import { type Content, keyOf, type Pin } from './model.ts'
-import type { User } from './steps.ts'
+import type { Choices, User } from './steps.ts'
 import { STRANGER } from './stranger.ts'
 
 /** The model does not know the content of the public list, or that of the stranger. */
@@ -57,6 +58,8 @@ export class RealCluster implements AsyncDisposable {
   peer: TestPeer
   /** The last result of `list`. */
   listed: readonly Listed[] = []
+  /** Each function repeats a write that has succeeded with an `Idempotency-Key`. */
+  keyedWrites: (() => Promise<RawResponse>)[] = []
   readonly #cluster: TestCluster
   readonly #agent = new Agent({ keepAlive: true })
 
@@ -86,6 +89,17 @@ export class RealCluster implements AsyncDisposable {
     const search = new URLSearchParams(given.map(([key, value]): [string, string] => [key, String(value)])).toString()
     const body = json && { body: JSON.stringify(json), headers: { 'content-type': 'application/json' } }
     return this.peer.ask(user, search === '' ? line : `${line}?${search}`, { ...request, ...body, agent: this.#agent })
+  }
+
+  /** Like `ask`, for a route that takes an `Idempotency-Key`. A third of the steps send none. */
+  async write({ user, peer }: Choices, line: string, query: Request['query'] = {}): Promise<RawResponse> {
+    if (peer === 0) return await this.ask(user, line, { query })
+
+    const request = { query, headers: createKeyHeader() }
+    const send = (): Promise<RawResponse> => this.ask(user, line, request)
+    const response = await send()
+    if (isSuccess(response)) this.keyedWrites.push(send)
+    return response
   }
 
   /** The lines of a response that must succeed. */
@@ -181,6 +195,8 @@ export class RealCluster implements AsyncDisposable {
 
     this.peers = [first]
     this.peer = first
+    // The backup may be older than these writes and their keys.
+    this.keyedWrites = []
   }
 }
 

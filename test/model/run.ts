@@ -7,6 +7,7 @@ import type { Action, Plan, Reasons } from './actions/action.ts'
 import * as names from './actions/names.ts'
 import * as operation from './actions/operation.ts'
 import * as removals from './actions/removals.ts'
+import { repeat } from './actions/repetition.ts'
 import * as sharing from './actions/sharing.ts'
 import * as versions from './actions/versions.ts'
 import { checkPins, checkReads, checkStore, describeReads, READS } from './checks.ts'
@@ -17,7 +18,7 @@ import { describeResponse, isSuccess, RealCluster } from './real-cluster.ts'
 import { DEFAULTS, type Kind, type Step } from './steps.ts'
 import { World } from './world.ts'
 
-const ACTIONS: Readonly<Record<Kind, Action>> = { ...versions, ...names, ...removals, ...sharing, ...operation }
+const ACTIONS: Readonly<Record<Kind, Action>> = { ...versions, ...names, ...removals, ...sharing, ...operation, repeat }
 const STEPS_PER_TURN = 3
 const NO_ROOM_AT_LEADER = /in all, and the peers can take|all peers are full|it has room for/u
 

@@ -106,6 +106,8 @@ const KINDS = {
   addAtFriend: [3, 'role'],
   denyAtFriend: [1, 'content'],
   followStranger: [6, 'partial'],
+  // `generateSteps` inserts this kind at fixed places.
+  repeat: [0],
 } as const satisfies Record<string, readonly [number, ...(keyof Choices)[]]>
 
 export type Kind = keyof typeof KINDS
@@ -188,8 +190,17 @@ const POOLED: readonly Step[] = [
 ]
 const FOR_FOLLOWERS = new Set<Kind>(['poll', 'passDays', 'restore', 'publishList', 'deny', 'denyAtFriend'])
 
-/** An odd seed leaves out some kinds of steps, and prefers others. The full mix would undo many states at once. */
+const STEPS_PER_REPETITION = 15
+
 export function generateSteps(seed: number, count: number): Step[] {
+  return chooseSteps(seed, count).flatMap((step, at) => {
+    const turn = (at + 1) / STEPS_PER_REPETITION
+    return Number.isInteger(turn) ? [step, { kind: 'repeat', age: turn % 3, peer: step.peer ?? 0 }] : [step]
+  })
+}
+
+/** An odd seed leaves out some kinds of steps, and prefers others. The full mix would undo many states at once. */
+function chooseSteps(seed: number, count: number): Step[] {
   const sample = <Value>(values: fc.Arbitrary<Value>, numRuns: number): Value[] =>
     fc.sample(values, { seed, numRuns, unbiased: true })
 

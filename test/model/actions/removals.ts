@@ -36,10 +36,11 @@ export const removeByService: Action = ({ home, model }, choices) => {
   }
 }
 
-export const unpin: Action = (world, choices) => planUnpin(world, choices, `DELETE /pins/${cidOf(choices.content)}`)
+export const unpin: Action = (world, choices) =>
+  planUnpin(world, choices, () => world.home.write(choices, `DELETE /pins/${cidOf(choices.content)}`))
 
 export const unpinByProxy: Action = (world, choices) =>
-  planUnpin(world, choices, `POST /api/v0/pin/rm?arg=${cidOf(choices.content)}`)
+  planUnpin(world, choices, () => world.home.ask(choices.user, `POST /api/v0/pin/rm?arg=${cidOf(choices.content)}`))
 
 export const prune: Action = ({ home, model }, choices) => {
   const name = nameOf(choices)
@@ -91,13 +92,13 @@ export const bringBack: Action = (world, { user, age }) => {
 }
 
 /** An administrator removes the pins of all owners, and other users only their own. */
-function planUnpin({ home, model }: World, choices: Choices, line: string): Plan {
+function planUnpin({ model }: World, choices: Choices, send: Plan['send']): Plan {
   const { user, content } = choices
   const pins = model.pins.filter((pin) => pin.content === content && isResponsible(user, pin.name))
 
   return {
     mustRefuse: { ...lacksRightToChange(user, nameOf(choices)), 'the user has no such pin': pins.length === 0 },
-    send: () => home.ask(user, line),
+    send,
     onSuccess: () => model.remove(pins),
   }
 }

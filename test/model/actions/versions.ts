@@ -38,7 +38,7 @@ export const addCarPart: Action = ({ home }, choices) => ({
 
 export const pin: Action = (world, choices) => {
   const line = `POST /pins/${cidOf(choices.content)}`
-  return planVersion(world, choices, 'cid', () => world.home.ask(choices.user, line, { query: versionQuery(choices) }))
+  return planVersion(world, choices, 'cid', () => world.home.write(choices, line, versionQuery(choices)))
 }
 
 export const pinPath: Action = (world, choices) => {
@@ -46,7 +46,7 @@ export const pinPath: Action = (world, choices) => {
   const hasAlbum = model.versions(nameOf(choices)).some(({ content }) => content === 'album')
   if (!hasAlbum) return undefined
 
-  const send = () => home.ask(choices.user, `POST /pins/ipfs/${cidOf('album')}/red`, { query: versionQuery(choices) })
+  const send = () => home.write(choices, `POST /pins/ipfs/${cidOf('album')}/red`, versionQuery(choices))
   return extend(planVersion(world, { ...choices, content: 'red' }, 'cid', send), {
     mayRefuse: { 'the user may not read the folder': choices.user === 'ci' },
   })
