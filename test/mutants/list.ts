@@ -27,6 +27,7 @@ import { raftElectionMutants } from './raft-elections.ts'
 import { raftLogMutants } from './raft-log.ts'
 import { raftMembershipMutants } from './raft-membership.ts'
 import { requestMutants } from './requests.ts'
+import { routeMutants } from './routes.ts'
 import { soundLogMutants } from './sound-log.ts'
 import { storageFailureMutants } from './storage-failures.ts'
 import { storageMutants } from './storage.ts'
@@ -52,6 +53,7 @@ export const mutants: readonly Mutant[] = [
   ...upgradeMutants,
   ...mistakeMutants,
   ...userMutants,
+  ...routeMutants,
   ...releaseMutants,
   ...reconciliationMutants,
   ...uncertaintyMutants,
