@@ -90,11 +90,12 @@ describe('endpoints/pins.ts', () => {
     expect((await post('/pins/%E0%A4%A')).status).toBe(400)
   })
 
-  it('POST /pins/{cid} ignores a body, whatever its type', async () => {
+  it('POST /pins/{cid} takes an empty body, and refuses options in it', async () => {
     const request = { method: 'POST', headers: { 'content-type': 'application/json' } }
 
     expect((await send(`${url}/pins/${cid}`, request)).status).toBe(200)
-    expect((await send(`${url}/pins/${cid}`, { ...request, body: 'x=1' })).status).toBe(200)
+    expect((await send(`${url}/pins/${cid}`, { ...request, body: '{}' })).status).toBe(200)
+    expect((await send(`${url}/pins/${cid}`, { ...request, body: 'visibility=private' })).status).toBe(400)
   })
 
   it.each(['ipfs', 'ipld'])('POST and DELETE /pins/%s/{cid} do the same as /pins/{cid}', async (namespace) => {
