@@ -20,9 +20,6 @@ const OWNER: Edits = {
   'packages/api/src/upload/pin-list.ts': {
     line: ['request.owner === onlyOwner', 'true'],
   },
-  'packages/api/src/gateway/signed-urls.ts': {
-    link: ['ownedBy(record, onlyOwner)', 'record'],
-  },
   'packages/api/src/access/owner-cluster.ts': {
     unpin: ['checkOwner(owned, options?.owner)', 'options?.owner ?? owner'],
     'unpin-all': ['checkOwner(owned, options?.owner)', 'options?.owner && checkOwner(owned, options.owner)'],
