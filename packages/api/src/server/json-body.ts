@@ -5,11 +5,13 @@ import { InvalidRequestError, messageOf } from '@pinset/interface'
 const knownFields = new WeakMap<Json<unknown>, readonly string[]>()
 
 /** @throws {InvalidRequestError} when the text is neither empty nor JSON. */
-export function parseJson(text: string): unknown {
+export function parseJson(text: string, route: RouteDefinition | undefined): unknown {
   try {
     return text === '' ? undefined : JSON.parse(text)
   } catch {
-    throw new InvalidRequestError('the body is not JSON; options belong in the URL')
+    throw new InvalidRequestError(
+      route?.body === null ? 'this endpoint takes no body; put its options into the URL' : 'the body is not JSON',
+    )
   }
 }
 

@@ -64,7 +64,9 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
 
   app.register(async (json) => {
     json.removeAllContentTypeParsers()
-    json.addContentTypeParser('*', { parseAs: 'string' }, async (_request: unknown, text: string) => parseJson(text))
+    json.addContentTypeParser('*', { parseAs: 'string' }, async ({ route }: FastifyRequest, text: string) =>
+      parseJson(text, route),
+    )
     for (const endpoint of definition.endpoints) {
       if (hasJsonBody(endpoint)) json.route(toRoute(endpoint))
     }
