@@ -224,7 +224,8 @@ describe('the option owner', () => {
 
       // An import refuses each line by itself.
       const isImport = route === REST.pinMany && user === 'alice'
-      expect([status, text]).toEqual(isImport ? [200, expect.stringContaining('another owner')] : [403, text])
+      expect(status, text).toBe(isImport ? 200 : 403)
+      expect(text).toMatch(/another owner|only your own pins|only the scope/u)
     }
     expect(await requestsOfBob()).toEqual(before)
     expect(uploads).toEqual([])
