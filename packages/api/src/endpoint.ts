@@ -129,6 +129,8 @@ export interface ApiDefinition {
   readonly routes?: RouteTable
   /** The setting in `config.json` that has its address, for messages. */
   readonly setting: string
+  /** Its lists do not say which pins are private. A header in each response tells this to an import. */
+  readonly omitsVisibility?: boolean
   /** @default false: unknown options are refused */
   readonly ignoresUnknownOptions?: boolean
   /**

@@ -52,6 +52,7 @@ export function createIpfsProxy(
 
   const definition: ApiDefinition = {
     setting: 'api.ipfsProxy',
+    omitsVisibility: true,
     endpoints,
     // `withKuboOptions` or Kubo checks them.
     ignoresUnknownOptions: true,

@@ -25,6 +25,7 @@ export function createPinningService(components: ApiComponents, init?: ApiInit):
       ...endpointsOf({ token: USERS.token }, { token: USER_HANDLERS.token }),
     ],
     setting: 'api.pinningService',
+    omitsVisibility: true,
     failure: ({ status, code, message }) => ({
       status,
       json: { error: { reason: REASONS[code] ?? code.replace('ERR_', ''), details: message } },

@@ -98,6 +98,12 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   app.setNotFoundHandler(notFoundHandler(definition))
 
   // Hooks of the same kind run in this order.
+  if (definition.omitsVisibility === true) {
+    app.addHook('onRequest', (_request, reply, done) => {
+      reply.header('x-pinset-omits-visibility', 'true')
+      done()
+    })
+  }
   app.register(requestContext)
   app.register(metrics, options)
   app.register(connections, options)

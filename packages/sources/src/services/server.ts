@@ -88,7 +88,8 @@ export class Server {
    * Yields a long body. A call without a path reads the URL itself.
    *
    * @throws {StatusError} when the status is 300 or higher.
-   * @throws {SourceError} when the server cannot be reached, or the body is too long, too slow or cut off.
+   * @throws {SourceError} when the server cannot be reached, or the body is too long, too slow or cut off. Also
+   *   for the IPFS proxy and the Pinning Service API of a Pinset, whose private pins would become public here.
    */
   async *stream(call: string, limits = LIST): AsyncGenerator<Uint8Array> {
     const { maxBytes, timeoutMs } = limits
@@ -98,6 +99,11 @@ export class Server {
     const init = { method, headers: this.#headers, allowsPrivate: true, maxBytes, retries: RETRIES, onPause, signal }
 
     using response = await request(url, init)
+    if ('x-pinset-omits-visibility' in response.headers) {
+      throw new SourceError(
+        `${this.name} is a Pinset, but this port does not say which pins are private; give the URL of its REST API (port 9094)`,
+      )
+    }
     if (response.status >= 300) throw new StatusError(response.status, `${this.name} ${this.#explain(response)}`)
 
     const endMs = performance.now() + timeoutMs
