@@ -10,6 +10,7 @@ import {
 import type { Cluster, Logger, PeerId } from '@pinset/interface'
 import * as peerModule from '@pinset/peer'
 import { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -78,6 +79,14 @@ export class TestPeer implements AsyncDisposable {
     const url = this.urls[request.api ?? (path.startsWith('/api/v0/') ? 'ipfsProxy' : 'api')]
     const headers = { ...request.headers, authorization: `Bearer ${this.tokens[user]}` }
     return send(`${url}${path}`, { ...request, method, headers })
+  }
+
+  /** Gives `ci` a token as from `pinset users add --scope add --public`, until the result is disposed. */
+  readonly letCiPublish = async (): Promise<Disposable> => {
+    const { ci } = this.tokens
+    const user = { name: randomUUID(), scope: 'add', owner: 'alice', expireAtMs: null, visibility: 'public' } as const
+    this.tokens.ci = (await this.cluster.users.add(user)).token
+    return { [Symbol.dispose]: () => void Object.assign(this.tokens, { ci }) }
   }
 
   /** Sends the request of an outsider to the public gateway. */

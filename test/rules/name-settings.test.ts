@@ -44,7 +44,10 @@ type PinByCid = (cid: string, name: string) => Promise<unknown>
 /** Each pins with no other option than the name. */
 const PINS: Record<string, PinByCid> = {
   'POST /pins': (cid, name) => must('alice', `POST /pins/${cid}?name=${name}`),
-  'a user who only adds': (cid, name) => must('ci', `POST /pins/${cid}?name=${name}`),
+  async 'a user who only adds'(cid, name) {
+    using _ = await peer.letCiPublish()
+    await must('ci', `POST /pins/${cid}?name=${name}`)
+  },
   'a pin with a key': (cid, name) => alice.pin(cid, { name }, { idempotencyKey: newKey() }),
   'proxy pin add': (cid, name) => must('alice', `POST /api/v0/pin/add?arg=${cid}&name=${name}`),
   'Pinning Service': (cid, name) =>
@@ -222,6 +225,7 @@ describe('the settings of a name', () => {
   })
 
   it('stay for a token that only adds', async () => {
+    using _ = await peer.letCiPublish()
     await upload('guarded', 'one', 'keep=3')
     await upload('guarded', 'two', 'visibility=public', 'ci')
     await upload('guarded', 'secret')

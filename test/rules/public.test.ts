@@ -499,6 +499,7 @@ describe('a public direct pin', () => {
 
 describe('a token that only adds', () => {
   it('publishes no private pin, whoever has the wish', async () => {
+    using _ = await peer.letCiPublish()
     await peer.add('alice', 'name=home&visibility=public', { a: 'a home page' })
     const { '': cid } = await peer.add('alice', 'name=bills', { a: 'a bill' })
     const header = multipart([{ path: 'header.car', content: blocksToCar([cid], []) }])
@@ -513,6 +514,7 @@ describe('a token that only adds', () => {
   })
 
   it('cannot prepare a name that publishes the uploads of its owner', async () => {
+    using _ = await peer.letCiPublish()
     const { '': own } = await peer.add('ci', 'name=tax&visibility=public', { a: 'bait' })
     const { '': later } = await peer.add('alice', 'name=tax', { a: 'a tax return' })
     expect([await isPublic(own), await isPublic(later)]).toEqual([true, false])

@@ -146,6 +146,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
         ifNewest !== undefined && ifNewest !== (newest?.content ?? 'none') && !isRepeated,
       'the name has another source': source !== undefined && source !== (settings.source ?? source) && !isRepeated,
       'an empty version would replace content': empties && isGuarded && newest.content !== 'absent',
+      'the user may not publish': user === 'ci' && publishes && !isRepeated,
       'the user may not change the retention':
         user === 'ci' && newest !== undefined && (keep ?? 0) !== (settings.keep ?? 0),
     },
@@ -166,6 +167,10 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
         settings.source === undefined &&
         newest !== undefined,
       'the version is empty': empties,
+      'the version has lost most of its bytes':
+        way === 'upload' && newest?.content === 'archive' && !isRepeated && !choices.allowEmpty,
+      'a pin of outside content would be public':
+        user === 'ci' && way === 'cid' && (content === 'absent' || !model.isWanted(content)),
       'the same content comes from another source': source !== undefined && isRepeated,
       'the user may only add': user === 'ci' && (setsOptions || visibility === 'public'),
       'only a name has versions': isUnnamed(name) && (keep ?? ifNewest ?? source ?? choices.partial) !== undefined,

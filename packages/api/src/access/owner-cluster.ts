@@ -34,13 +34,16 @@ import {
 } from './owner-view.ts'
 import { allAsOwn, pinOwn, writeIf } from './owner-writes.ts'
 
+type Caller = Pick<User, 'owner' | 'scope' | 'visibility'>
+
 /** Creates the cluster for one request of this user. Methods that the user may not call throw `ForbiddenError`. */
-export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User, 'owner' | 'scope'>): Cluster {
+export function createOwnerCluster(cluster: Cluster, user: Caller): Cluster {
+  const { owner, scope } = user
   const owned = { cluster, owner }
   return {
     ...peerMethods(owned),
-    ...pinMethods(owned, scope),
-    ...versionMethods(owned, scope),
+    ...pinMethods(owned, user),
+    ...versionMethods(owned, user),
     ...removedMethods(owned, scope),
     get invitations() {
       return needsAdmin()
@@ -90,13 +93,17 @@ function peerMethods(owned: Owned): ClusterPeers {
   }
 }
 
-function pinMethods(owned: Owned, scope: Scope): ClusterPins {
+function pinMethods(owned: Owned, { scope, visibility }: Caller): ClusterPins {
   const { cluster, owner } = owned
   const mayChange = scope === 'pin'
 
   return {
     checkPinOptions: (options) => cluster.checkPinOptions(restrictOrigins(options)),
-    pin: async (request, options) => (mayChange ? pinOwn : addRequest)(owned, restrictOrigins(request), options),
+    async pin(given, options) {
+      const request = restrictOrigins(given)
+      if (mayChange) return await pinOwn(owned, request, options)
+      return await addRequest(owned, request, { ...options, defaultVisibility: visibility })
+    },
     pinMany(requests, options) {
       checkMayChange(scope, 'import a list')
       if (options?.adopt === true) needsAdmin()
@@ -135,13 +142,13 @@ function pinMethods(owned: Owned, scope: Scope): ClusterPins {
   }
 }
 
-function versionMethods(owned: Owned, scope: Scope): ClusterVersions {
+function versionMethods(owned: Owned, { scope, visibility }: Caller): ClusterVersions {
   const { cluster, owner: onlyOwner } = owned
   return {
     async addVersion(given, options = {}) {
       const request = { ...restrictOrigins(given), owner: checkOwner(owned, given.owner) }
       return await writeIf(owned, request.cid, options, (condition) =>
-        cluster.addVersion(request, { ...condition, onlyAdds: scope !== 'pin' }),
+        cluster.addVersion(request, { ...condition, onlyAdds: scope !== 'pin', defaultVisibility: visibility }),
       )
     },
     async rollback(target, options) {

@@ -99,7 +99,8 @@ function readCall(request: FastifyRequest, route: RouteDefinition, options: Opti
     token: request.token,
     isAnonymous: request.isAnonymous,
     signal: request.abortController.signal,
-    cluster: onlyOwner === undefined ? cluster : createOwnerCluster(cluster, { owner, scope }),
+    cluster:
+      onlyOwner === undefined ? cluster : createOwnerCluster(cluster, { owner, scope, visibility: user?.visibility }),
     settings: options,
     routes: definition.routes ?? {},
   }

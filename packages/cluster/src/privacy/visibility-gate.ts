@@ -81,12 +81,13 @@ export class VisibilityGate {
    * The request with the visibility that `logPin` would record. Writes nothing, so call it before other changes that a
    * refusal must prevent.
    *
-   * @throws {RefusedError} when a public name or a token that only adds would publish private content.
+   * @throws {RefusedError} when a public name or a token that only adds could publish private content.
    * @throws {SecretFilesError} when content would become public, and may have files such as `.env`.
    */
   async admit(request: PinRequest, options: PinWriteOptions = {}): Promise<PinRequest> {
     const visibility = await this.#decide(request, options)
     if (visibility === 'public' && options.onlyAdds === true) await this.#checkNoPrivatePin(request, options)
+    if (visibility !== 'private' && !mayPublish(options)) await this.#checkPublicAlready(request, options)
     return { ...request, visibility }
   }
 
@@ -132,7 +133,7 @@ export class VisibilityGate {
   async #decidePin(
     request: ListedPin,
     verdict: Verdict = 'undecided',
-    options: AbortOptions = {},
+    options: PinWriteOptions = {},
   ): Promise<PinVisibility | undefined> {
     const wish = findWish(request)
     if (wish?.visibility === 'private' || verdict === 'foreign') return wish?.visibility
@@ -181,6 +182,7 @@ export class VisibilityGate {
     if (wish === undefined) {
       if (own.length > 0 && !isPublic) return 'private'
       if (options.isNew !== true && own.some(({ name }) => name === request.name)) return KEEP_OR_HIDE
+      if (!mayPublish(options)) return 'private'
       wish = options.defaultVisibility ?? (await consensus.defaultVisibility({ signal }))
     }
     if (wish !== 'public') return 'private'
@@ -194,15 +196,21 @@ export class VisibilityGate {
   async #checkNoPrivatePin(request: PinRequest, { signal }: AbortOptions): Promise<void> {
     const records = await this.#findPins(request, { consistency: 'linearizable', signal })
     const own = records.flatMap((record) => ownedBy(record, request.owner ?? '') ?? [])
-    if (own.some(({ pin }) => visibilityOf(pin) === 'private')) {
-      throw new RefusedError(
-        'this token can only add, so it cannot publish a private pin; use a token with the scope "pin"',
-      )
-    }
+    if (own.some(({ pin }) => visibilityOf(pin) === 'private')) throw cannotPublishPrivate()
+  }
+
+  /** @throws {RefusedError} unless a public pin has all blocks of the request. */
+  async #checkPublicAlready(request: PinRequest, { signal }: AbortOptions): Promise<void> {
+    const records = await this.#findPins(request, { consistency: 'linearizable', signal })
+    const covering = records.filter(({ pin }) => pin.mode === 'recursive' || request.mode === 'direct')
+    if (!covering.some(({ pin }) => visibilityOf(pin) === 'public')) throw cannotPublish(request)
   }
 
   /** The step from private to public. Nobody can take back what an outsider has read. */
   async #publish(request: PinRequest, options: PinWriteOptions): Promise<'public'> {
+    // These refusals come first, because the search below names private files.
+    if (options.onlyAdds === true && options.isUpload !== true) throw cannotPublishPrivate()
+    if (!mayPublish(options)) throw cannotPublish(request)
     if (request.allowSecrets === true) return 'public'
 
     const paths = options.paths?.length ? options.paths : [await this.#findSource(request, options)]
@@ -235,6 +243,26 @@ export class VisibilityGate {
 
     return `an earlier pin already publishes this content; its owner can hide it with \`pinset pin set ${cid.toString()} --private\`. This request was refused`
   }
+}
+
+/**
+ * Any new public pin can link to private blocks, and its own blocks may arrive after every check. So a token that must
+ * not read may publish only if an administrator has made its uploads public.
+ */
+function mayPublish({ onlyAdds, defaultVisibility }: PinWriteOptions): boolean {
+  return onlyAdds !== true || defaultVisibility === 'public'
+}
+
+function cannotPublish(request: PinRequest): RefusedError {
+  return new RefusedError(
+    `this token can only add private content, and ${subjectOf(request)} would be public; use a token with the scope "pin", or from \`pinset users add NAME --scope add --public\``,
+  )
+}
+
+function cannotPublishPrivate(): RefusedError {
+  return new RefusedError(
+    'this token can only add, so it cannot publish a private pin or its files; use a token with the scope "pin"',
+  )
 }
 
 function findWish(request: ListedPin): Wish | undefined {

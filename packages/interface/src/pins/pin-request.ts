@@ -108,9 +108,12 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly paths?: readonly string[] | undefined
   /** A feature of the cluster writes for itself, so it may add requests of a reserved owner. No API passes this on. */
   readonly isFeature?: boolean | undefined
-  /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
+  /**
+   * The caller has the scope `add`. The write must not change the retention or the visibility of what exists. It makes
+   * new content public only if `defaultVisibility` is `public`.
+   */
   readonly onlyAdds?: boolean | undefined
-  /** For an upload: see `User.visibility`. It never publishes a private pin of the owner. */
+  /** See `User.visibility`. It never publishes a private pin of the owner. */
   readonly defaultVisibility?: Visibility | undefined
   /**
    * The request before it was completed from the pinset. `idempotencyKey` belongs to this request, because a repetition
