@@ -32,6 +32,22 @@ export const uploadMutants: readonly Mutant[] = [
     test: { file: UPLOADS, name: 'replaces no content' },
   },
   {
+    id: 'content-upload-accepts-a-shrunken-version',
+    file: 'packages/cluster/src/versions/empty-version.ts',
+    find: 'after >= before / 2',
+    replace: 'after >= 0',
+    harm: 'A folder without its largest disk replaces the last complete version.',
+    test: { file: 'test/rules/symlinks.test.ts', name: 'replaces nothing' },
+  },
+  {
+    id: 'content-upload-leaves-out-a-broken-link',
+    file: 'packages/cli/src/add/source.ts',
+    find: 'attempt(() => reading(link.source, (path) => fs.statSync(path)))',
+    replace: 'reading(link.source, (path) => fs.statSync(path))',
+    harm: 'A link to a missing disk counts as a deleted file, so the version replaces complete ones.',
+    test: { file: 'test/rules/symlinks.test.ts', name: 'cannot follow' },
+  },
+  {
     id: 'content-gc-takes-removed-content-first',
     file: 'packages/ipfs-node/src/blockstore/collect-garbage.ts',
     find: 'id, NOT hadPin FROM',

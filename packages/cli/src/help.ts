@@ -10,7 +10,7 @@ const MAX_UNGROUPED_OPTIONS = 6
 /** The groups after "Options:", in their order. An option has the same group in every command. */
 const OPTION_GROUPS: Readonly<Record<string, string>> = {
   'Less common options:':
-    '--replication-min --replication-max --allocations --metadata --mode --owner --new-source --allow-empty --wrap-with-directory --format --no-pin --successor',
+    '--replication-min --replication-max --allocations --metadata --mode --owner --new-source --allow-empty --dereference-symlinks --wrap-with-directory --format --no-pin --successor',
   'Options for scripts:':
     '--quiet --quieter --if-newest --if-modified-index --no-status --no-wait --wait-limit --wait-timeout --peers --secret',
   'Options that change the blocks, and so the CIDs:':

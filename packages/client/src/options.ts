@@ -159,7 +159,7 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
    */
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
   /**
-   * Add the version although it is empty, and the newest version is not.
+   * Add the version although it is empty, or has lost most of the bytes of the newest version.
    *
    * @default false
    */

@@ -7,7 +7,7 @@ import { type FileAttributes, isErrno } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import ignore from 'ignore'
 import fs, { type Stats } from 'node:fs'
-import { basename, resolve } from 'node:path'
+import { basename, dirname, resolve } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import { cannotRead } from '../files/read-files.ts'
@@ -34,6 +34,8 @@ export interface Found {
   /** The path in the upload. */
   readonly path: string
   readonly stats: Stats
+  /** The entry is a symbolic link, and `stats` are those of its target. */
+  readonly isFollowed?: boolean
   /** Undefined: the user has named this path. */
   readonly parent?: Found
 }
@@ -46,6 +48,8 @@ export class UnreadableError extends Error {
 export interface SourceOptions {
   /** Patterns in the syntax of `.gitignore`, relative to each named folder. */
   readonly exclude: readonly string[]
+  /** Take the targets of symbolic links instead of the links. */
+  readonly followsLinks?: boolean
   /** Directories that are left out of other directories, with what they are. */
   readonly ownDirectories: readonly { readonly stats: Stats; readonly what: string }[]
 }
@@ -59,9 +63,10 @@ export type OnOmit = (why: Omission, text: string) => void
 /**
  * Returns an entry for each path. Like `grep -r`, follows a symbolic link only if it is one of the paths.
  *
+ * @param options.followsLinks - a broken link counts as a path that cannot be read.
  * @throws {CommandError} when a path cannot be read, is the root directory, or has the name of another path.
  */
-export function findPaths(paths: readonly string[]): Found[] {
+export function findPaths(paths: readonly string[], { followsLinks = false } = {}): Found[] {
   const names = new Set<string>()
   return paths.map((path) => {
     const name = basename(resolve(path))
@@ -70,7 +75,7 @@ export function findPaths(paths: readonly string[]): Found[] {
     names.add(name)
 
     try {
-      const stats = fs.statSync(path, { throwIfNoEntry: false }) ?? fs.lstatSync(path)
+      const stats = fs.statSync(path, { throwIfNoEntry: followsLinks }) ?? fs.lstatSync(path)
       return { name: fromText(name), source: fromText(path.replace(/\/+$/u, '')), path: fromText(name), stats }
     } catch (error) {
       throw new CommandError(`${cannotRead(path, error).message}; nothing was added`, { cause: error })
@@ -91,9 +96,11 @@ export class Source {
   /**
    * The entries of a directory, sorted by name.
    *
-   * @throws {UnreadableError} before the first entry, when the directory cannot be listed.
+   * @throws {UnreadableError} before the first entry, when the directory cannot be listed, or contains itself.
    */
   list(directory: Found, onOmit: OnOmit): Iterable<Found> {
+    if (this.#options.followsLinks === true) checkNoLoop(directory)
+
     const names = reading(directory.source, (path) => fs.readdirSync(path, 'latin1')).sort()
     return this.#entries(directory, names, onOmit)
   }
@@ -153,9 +160,10 @@ export class Source {
       const source = `${directory.source}/${name}`
       const path = `${directory.path}/${name}`
 
-      let stats: Stats
+      let found: Found
       try {
-        stats = reading(source, (native) => fs.lstatSync(native))
+        found = { name, source, path, stats: reading(source, (native) => fs.lstatSync(native)), parent: directory }
+        if (this.#options.followsLinks === true && found.stats.isSymbolicLink()) found = followLink(found)
       } catch (error) {
         if (!this.#isExcluded(path, false)) {
           reportFailure(error as UnreadableError, { source, parent: directory }, onOmit)
@@ -163,9 +171,10 @@ export class Source {
         continue
       }
 
+      const { stats } = found
       if (this.#isExcluded(path, stats.isDirectory())) continue
       const what = this.#unwanted(stats)
-      if (what === undefined) yield { name, source, path, stats, parent: directory }
+      if (what === undefined) yield found
       else onOmit('skipped', `left out ${toText(source)}: it is ${what}`)
     }
   }
@@ -186,6 +195,33 @@ export class Source {
     }
     return this.#matcher.ignores(toText(path.slice(path.indexOf('/') + 1)) + (isDirectory ? '/' : ''))
   }
+}
+
+/** @throws {UnreadableError} without a cause, because a missing target must not count as a deleted file. */
+function followLink(link: Found): Found {
+  const stats = attempt(() => reading(link.source, (path) => fs.statSync(path)))
+  if (stats !== undefined) return { ...link, stats, isFollowed: true }
+
+  throw new UnreadableError(
+    `cannot follow ${toText(link.source)} to ${Buffer.from(targetOfSymlink(link)).toString()}; repair the link, or use --exclude`,
+  )
+}
+
+function checkNoLoop({ source, stats, parent }: Found): void {
+  for (let above = parent; above !== undefined; above = above.parent) {
+    if (isSameFile(above.stats, stats)) {
+      throw new UnreadableError(
+        `cannot follow ${toText(source)}: it leads back to ${toText(above.source)}; leave it out with --exclude`,
+      )
+    }
+  }
+}
+
+/** The absolute path to which an entry leads. For a broken link: the path that it names. Undefined if it is gone. */
+export function findRealPath({ source }: Found): string | undefined {
+  const resolveLinks = (path: string): string => reading(path, (native) => fs.realpathSync.native(native, 'latin1'))
+  const readTarget = (): string => reading(source, (native) => fs.readlinkSync(native, 'latin1'))
+  return attempt(() => resolveLinks(source)) ?? attempt(() => resolve(resolveLinks(dirname(source)), readTarget()))
 }
 
 /**
@@ -228,7 +264,7 @@ function isSameFile(one: Stats, other: Stats): boolean {
 export const NOT_A_FILE = 'neither a file nor a directory'
 
 /** An entry of a directory. It has no `stats` if they could not be read. */
-type Listed = Pick<Found, 'source' | 'parent'> & Partial<Pick<Found, 'stats'>>
+type Listed = Pick<Found, 'isFollowed' | 'source' | 'parent'> & Partial<Pick<Found, 'stats'>>
 
 /** Reports an entry that could not be read, either as vanished or as unreadable. */
 export function reportFailure(error: UnreadableError, entry: Listed, onOmit: OnOmit): void {
@@ -244,10 +280,11 @@ function isGone(error: unknown): boolean {
 }
 
 /**
- * Files also disappear when their disk is unmounted, or when the named folder is moved away. Those files are missing.
+ * Files also disappear when their disk is unmounted, or when the named folder or the target of a link is moved away.
+ * Those files are missing.
  */
-function wasDeleted({ parent, stats }: Listed): boolean {
-  if (parent === undefined) return false
+function wasDeleted({ isFollowed, parent, stats }: Listed): boolean {
+  if (parent === undefined || isFollowed === true) return false
   const wasMountPoint = stats?.isDirectory() === true && stats.dev !== parent.stats.dev
   if (wasMountPoint) return false
 
@@ -261,8 +298,8 @@ function wasDeleted({ parent, stats }: Listed): boolean {
 }
 
 /** @throws {UnreadableError} when the entry is gone, or cannot be reached. */
-function presentStats({ source, parent }: Found): Stats {
-  return reading(source, (path) => (parent === undefined ? fs.statSync(path) : fs.lstatSync(path)))
+function presentStats({ isFollowed = false, source, parent }: Found): Stats {
+  return reading(source, (path) => (parent === undefined || isFollowed ? fs.statSync(path) : fs.lstatSync(path)))
 }
 
 /**

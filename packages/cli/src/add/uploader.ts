@@ -11,6 +11,7 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 
 import type { Context } from '../context.ts'
 import { transferReporter } from '../views/progress.ts'
+import { AddedSymlinks } from './added-symlinks.ts'
 import { BlockSender } from './block-sender.ts'
 import {
   estimateDataBytes,
@@ -41,6 +42,7 @@ const MAX_ESTIMATED_ENTRIES = 500
 export interface UploaderInit {
   readonly unixfs: UnixfsOptions
   readonly exclude: readonly string[]
+  readonly followsLinks: boolean
   readonly isWrapped: boolean
   /** Also print the entries that the peer has from an earlier upload of these paths. */
   readonly printsAll: boolean
@@ -61,6 +63,7 @@ export interface Counts {
 export interface Uploaded extends Counts {
   /** Empty if nothing could be read. */
   readonly roots: readonly AddedRoot[]
+  readonly symlinks?: AddedSymlinks
 }
 
 /** The state of an upload that outlives an attempt. */
@@ -101,10 +104,10 @@ export class Uploader {
    */
   constructor(context: Context, paths: readonly string[], init: UploaderInit) {
     resolveOptions(init.unixfs)
-    this.uploads = init.isWrapped ? [findPaths(paths)] : paths.map((path) => findPaths([path]))
+    this.uploads = init.isWrapped ? [findPaths(paths, init)] : paths.map((path) => findPaths([path], init))
     this.#context = context
     this.#init = init
-    this.#source = new Source({ exclude: init.exclude, ownDirectories: ownDirectories(context) })
+    this.#source = new Source({ ...init, ownDirectories: ownDirectories(context) })
     this.#report = transferReporter(context, 'adding')
   }
 
@@ -214,7 +217,8 @@ export class Uploader {
     })
 
     const { signal } = sender
-    const events = this.#events(upload, counts)
+    const symlinks = new AddedSymlinks(paths)
+    const events = this.#events(upload, counts, symlinks)
     const pause = (): Promise<void> | undefined =>
       this.#pause(signal, async () => {
         cache.saveIfDue()
@@ -230,6 +234,7 @@ export class Uploader {
       const { skipped, vanished } = counts
       if (skipped > MAX_NAMED) this.#note(`left out ${skipped - MAX_NAMED} more sockets, pipes or devices`)
       if (vanished > MAX_NAMED) this.#note(`left out ${vanished - MAX_NAMED} more files that were deleted meanwhile`)
+      symlinks.leaving.warnOfMissingContent(this.#context)
       if (built === undefined) return { ...counts, roots: [] }
 
       // With the id, the last request promises that the root links to the blocks of all parts.
@@ -239,7 +244,7 @@ export class Uploader {
       const only = isWrapped ? undefined : paths[0]
       const contentBytes = only?.stats.isFile() === true ? counts.bytes : 0
       const root = { ...added, path: toText(only?.path ?? ''), contentBytes, dagBytes: built.dagBytes }
-      return { ...counts, roots: [root] }
+      return { ...counts, roots: [root], symlinks }
     } catch (error) {
       signal.throwIfAborted()
       throw error
@@ -267,7 +272,7 @@ export class Uploader {
   }
 
   /** Counts the entries of one attempt, and collects those that have to be printed. */
-  #events(upload: Upload, counts: Counts & Record<Omission, number>): WalkEvents {
+  #events(upload: Upload, counts: Counts & Record<Omission, number>, symlinks: AddedSymlinks): WalkEvents {
     const { isWrapped, print, printsAll } = this.#init
     return {
       onOmit: (why, text) => {
@@ -282,7 +287,9 @@ export class Uploader {
         counts.bytes += bytes
         this.#report(this.#doneBytes + counts.bytes, this.#totalBytes)
       },
-      onEntry: ({ path, stats }, entry, state) => {
+      onEntry: (found, entry, state) => {
+        const { path, stats } = found
+        if (stats.isSymbolicLink()) symlinks.add(found)
         if (!stats.isDirectory()) counts.files += 1
         if (print === undefined || !(isWrapped || path.includes('/'))) return
 

@@ -43,7 +43,8 @@ const OPTIONS = {
   ...IF_NEWEST_OPTION,
   ...OWNER_OPTION,
   '--new-source': 'add a version although the name came from another folder or machine',
-  '--allow-empty': 'add a version although the file or folder is empty now',
+  '--allow-empty': 'add a version although it is empty now, or has lost most of its bytes',
+  '--dereference-symlinks': 'add the files and folders that symbolic links point to, instead of the links',
   // Scripts that were written for ipfs-cluster-ctl use these two. With -r, they get its output: a line for each file.
   '-r, --recursive': { about: '', isHidden: true },
   '-H, --hidden': { about: '', isHidden: true },
@@ -152,7 +153,7 @@ async function uploadAll(
           `${name || root.cid.toString()} is sharded: its parts are spread over ${countText(root.allocations.length, 'peer')}`,
         )
       }
-      if (flags.pin && isForPerson(context, flags)) await noteVersion(context, root, flags, before)
+      if (flags.pin && isForPerson(context, flags)) await noteVersion(context, root, flags, before, uploaded)
     }
   }
   context.io.interrupt.removeEventListener('abort', onInterrupt)
@@ -267,6 +268,7 @@ async function* uploads(
   const uploader = new Uploader(context, paths, {
     unixfs: unixfsOptions(flags),
     exclude: flags.exclude ?? [],
+    followsLinks: flags.dereferenceSymlinks === true,
     isWrapped,
     printsAll: flags.recursive === true || !isForPerson(context, flags),
     print: isHidden ? undefined : (entries) => printAdded(context, entries, flags),
@@ -305,6 +307,7 @@ async function noteVersion(
   root: AddedRoot,
   flags: AddFlags,
   before: readonly ListedRequest[],
+  { symlinks }: Uploaded,
 ): Promise<void> {
   const all = await context.names.requests({ cid: root.cid })
   const request = all.find(({ id }) => id === root.requestId)
@@ -334,6 +337,7 @@ async function noteVersion(
 
   if (parts.length > 0) context.note(parts.join('; '))
   noteStronger(context, flags, request, all)
+  if (isPublic(request)) symlinks?.all.warnOfGateway(context)
 }
 
 function failIfIncomplete({ unreadable, changed }: Counts): void {

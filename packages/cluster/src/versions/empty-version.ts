@@ -1,4 +1,7 @@
-/** An empty version usually comes from a failed build, or from a disk that is not mounted. It must replace nothing. */
+/**
+ * An empty or much smaller version usually comes from a failed build, or from a disk that is not mounted. It must
+ * replace nothing.
+ */
 import {
   type AbortOptions,
   type NameConditions,
@@ -6,8 +9,8 @@ import {
   RefusedError,
   type VersionWriteOptions,
 } from '@pinset/interface'
-import { nameKey } from '@pinset/model'
-import { isEmptyDag } from '@pinset/unixfs'
+import { attempt, bytesText, nameKey } from '@pinset/model'
+import { decodeNode, isEmptyDag } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
 import { findNewest } from './read-name.ts'
@@ -17,6 +20,8 @@ type Components = Pick<VersionComponents, 'content'>
 
 /** A broken IPFS node delays a pin by CID for at most this time. */
 const READ_TIMEOUT_MS = 5000
+/** Small content often loses half of its size by an ordinary edit. */
+const MIN_LOST_BYTES = 1_000_000
 
 interface NextVersion {
   readonly name: string
@@ -41,6 +46,40 @@ export async function checkNotEmpty(
   throw new RefusedError(
     `the new version of ${name} is empty, so it was not added; check its source, whose disk may not be mounted. If it should be empty, upload it with \`pinset add --allow-empty\` or the option allow-empty`,
   )
+}
+
+/**
+ * Checks only the uploads of users. Other writers cannot allow a smaller version, so their names would stay behind.
+ *
+ * @param newestBytes - undefined until a peer has reported the size of the newest version.
+ * @throws {RefusedError} when the upload has less than half of the bytes of the newest version.
+ * @throws {IpfsError} when the upload cannot be read.
+ */
+export async function checkNotShrunken(
+  components: Components,
+  { name, cid, newest }: NextVersion,
+  newestBytes: number | undefined,
+  { allowEmpty, isFeature, isUpload, signal }: VersionWriteOptions,
+): Promise<void> {
+  const isUploadOfUser = isUpload === true && isFeature !== true
+  if (!isUploadOfUser || allowEmpty === true || cid.equals(newest)) return
+
+  const before = newestBytes ?? (await tryRead((limited) => readDagBytes(components, newest, limited), signal))
+  if (before === undefined || before < MIN_LOST_BYTES) return
+
+  const after = await readDagBytes(components, cid, signal)
+  if (after === undefined || after >= before / 2 || before - after < MIN_LOST_BYTES) return
+
+  throw new RefusedError(
+    `the new version of ${name} has ${bytesText(after)} instead of ${bytesText(before)}, so it was not added; check its source, where a disk may not be mounted, or a link may have replaced a folder. If the size is right, upload it with \`pinset add --allow-empty\` or the option allow-empty`,
+  )
+}
+
+/** The size that the first block declares. Undefined if it is no file or folder. */
+async function readDagBytes({ content }: Components, cid: CID, signal?: AbortSignal): Promise<number | undefined> {
+  using reader = await content.openStored(cid, { signal })
+  const block = await reader.getBlock(cid)
+  return attempt(() => decodeNode(cid, block))?.dagBytes
 }
 
 /**
@@ -76,12 +115,20 @@ function isNextEmpty(
 
 /** False also if no member can send the content now. */
 async function isKnownToBeEmpty(components: Components, cid: CID, signal?: AbortSignal): Promise<boolean> {
+  return (await tryRead((limited) => isStoredDagEmpty(components, cid, limited), signal)) ?? false
+}
+
+/** Undefined if no member can send the content now. */
+async function tryRead<Value>(
+  read: (signal: AbortSignal) => Promise<Value>,
+  signal?: AbortSignal,
+): Promise<Value | undefined> {
   const timeout = AbortSignal.timeout(READ_TIMEOUT_MS)
   try {
-    return await isStoredDagEmpty(components, cid, signal ? AbortSignal.any([signal, timeout]) : timeout)
+    return await read(signal ? AbortSignal.any([signal, timeout]) : timeout)
   } catch {
     signal?.throwIfAborted()
-    return false
+    return undefined
   }
 }
 

@@ -21,7 +21,7 @@ import { requestIdOf } from '@pinset/model'
 import { explainNoLeader } from '../catch-up.ts'
 import { checkSettings } from '../checks/validate-pin.ts'
 import { decide, type Decision, hasFactors } from './decide-version.ts'
-import { checkNotEmpty } from './empty-version.ts'
+import { checkNotEmpty, checkNotShrunken } from './empty-version.ts'
 import { choosesSettings, countVersions, type ReadName, readName, type Wanted } from './read-name.ts'
 import { checkNotRenaming } from './rename.ts'
 import { checkSuccessor, setSuccessor, type VersionComponents } from './request-store.ts'
@@ -167,7 +167,7 @@ async function commit(
 /** Refuses a version that probably belongs to something else. Retention would remove the real versions. */
 async function checkSameContent(
   components: VersionComponents,
-  { kind, given, name, settings, newest }: ReadName,
+  { kind, given, name, settings, newest, newestPin }: ReadName,
   next: NameSettings | undefined,
   options: Options,
 ): Promise<void> {
@@ -183,7 +183,11 @@ async function checkSameContent(
 
   // Clients of IPFS Cluster and Kubo cannot allow an empty version. They choose none of these settings.
   const isGuarded = next !== undefined && (next.source !== '' || next.keep > 0 || next.visibility === 'public')
-  if (isGuarded) await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
+  if (!isGuarded) return
+
+  const version = { name, cid: given.cid, newest: newest.cid }
+  await checkNotEmpty(components, version, options)
+  await checkNotShrunken(components, version, newestPin?.bytes, options)
 }
 
 /**

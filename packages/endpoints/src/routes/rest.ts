@@ -236,7 +236,7 @@ export const CONTENT = {
     query: {
       ...PIN_OPTIONS,
       ...VERSION_OPTIONS,
-      'allow-empty': about('Add the version although it is empty, and the newest one is not', FLAG),
+      'allow-empty': about('Add the version although it is empty, or has lost most of its bytes', FLAG),
       'expected-bytes': about(
         'About how many new bytes the upload has; by default `Content-Length`, minus the size of the newest version. If they cannot fit, the upload is refused, and nothing is deleted for it',
         number(0, Number.MAX_SAFE_INTEGER),

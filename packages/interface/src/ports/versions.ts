@@ -87,7 +87,7 @@ export interface VersionWriteOptions extends Pick<
   | 'shards'
   | 'signal'
 > {
-  /** Add the version although it has no byte of data, and the newest version has some. */
+  /** Add the version although it is empty, or has lost most of the bytes of the newest version. */
   readonly allowEmpty?: boolean | undefined
   /**
    * Reads a block of the version from its source, to find out whether the version is empty.
