@@ -228,6 +228,12 @@ describe('initPeer() with ifMissing', () => {
     expect(await readFile(join(root, 'cluster.key'), 'utf8')).toBe(secret)
   })
 
+  it('refuses a wrong secret, before `pinset up` stops the running peer for it', async () => {
+    await found(root)
+    const mode = { kind: 'list', peers: ['a', 'b', 'c'], secret: 'short' } as const
+    await expect(initPeer({ directory: root, ifMissing: true, mode })).rejects.toThrow('secret')
+  })
+
   it('replaces an invitation that the peer has not used', async () => {
     const { peerId } = await joinWith(invite(1))
     expect(await joinWith(invite(2))).toMatchObject({ peerId, isNew: false })

@@ -14,6 +14,7 @@ import {
   pinOptionsOf,
   versionCount,
 } from '../options/arguments.ts'
+import { someOf } from '../options/names.ts'
 import type { PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
 import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
@@ -59,9 +60,8 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
 
   const found = await names.findWhole(what, { isChange: true })
   const before = await requestsOf(names, found, flags)
-  const changed: ListedRequest[] = []
   // The newest version comes last, because its retention may remove the others.
-  for (const { id } of before.toReversed()) changed.push((await client.changeRequest(id, change)).request)
+  const changed = await changeEach(context, before.toReversed(), change)
 
   const labelled = changed.map((request) => ({ request, cid: request.cid, label: versionText(request) }))
   const reasons = await findStillPublic(context, flags.private === true ? labelled : [])
@@ -86,6 +86,25 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
 
   failIfStillPublic(reasons)
   if (flags.private === true && !context.json) await noteKubos(context)
+}
+
+/** The peer may refuse one version for its content. Its error does not mention the versions before. */
+async function changeEach(
+  context: Context,
+  requests: readonly ListedRequest[],
+  change: RequestChange,
+): Promise<readonly ListedRequest[]> {
+  const changed: ListedRequest[] = []
+  for (const request of requests) {
+    try {
+      changed.push((await context.client.changeRequest(request.id, change)).request)
+    } catch (error) {
+      const labels = someOf(changed.map((each) => versionText(each)))
+      if (labels.length > 0) context.note(`changed ${labels.join(', ')}; stopped at ${versionText(request)}`)
+      throw error
+    }
+  }
+  return changed
 }
 
 async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Promise<readonly ListedRequest[]> {

@@ -7,10 +7,9 @@ import {
   publicationText,
   volunteerCommand,
 } from '@pinset/endpoints'
-import { messageOf } from '@pinset/interface'
+import { isErrno, messageOf } from '@pinset/interface'
 import { ownerToName } from '@pinset/model'
-import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -31,11 +30,13 @@ interface KeyFlags {
 /**
  * Publishes a name or the list of pins with IPNS, and prints where others find it.
  *
- * @throws {CommandError} when `--key` cannot be read or the file of `--export-key` exists; nothing is published then.
+ * @throws {CommandError} when `--key` cannot be read or `--export-key` cannot be written; nothing is published then.
  */
 export async function publishIpns(context: Context, what: NewPublication, flags: KeyFlags): Promise<void> {
-  if (flags.exportKey !== undefined && existsSync(flags.exportKey)) {
-    throw new CommandError(`cannot save the key, because ${flags.exportKey} exists; give the path of a new file`)
+  if (flags.exportKey !== undefined) {
+    // Only a write shows that the folder exists, may be written, and has room.
+    await writeKeyFile(flags.exportKey, Buffer.alloc(1))
+    await rm(flags.exportKey)
   }
 
   const privateKey = flags.key && (await bytesFrom(flags.key, context.io, 'key')).toString('base64')
@@ -114,9 +115,13 @@ export async function findPublication(context: Context, text: string): Promise<P
  * @throws {CommandError} when the file cannot be written, or exists. It may have another key.
  */
 export async function saveKey(context: Context, { ipnsName }: PublicationStatus, file: string): Promise<void> {
-  const key = Buffer.from(await context.client.exportKey(ipnsName), 'base64')
-  await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause: unknown) => {
-    throw new CommandError(`cannot save the key (${messageOf(cause)}); give the path of a new file`, { cause })
-  })
+  await writeKeyFile(file, Buffer.from(await context.client.exportKey(ipnsName), 'base64'))
   if (!context.json) context.note(`saved the key in ${file}; keep it secret`)
+}
+
+async function writeKeyFile(file: string, key: Uint8Array): Promise<void> {
+  await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause: unknown) => {
+    const reason = isErrno(cause, 'EEXIST') ? `, because ${file} exists` : ` (${messageOf(cause)})`
+    throw new CommandError(`cannot save the key${reason}; give the path of a new file`, { cause })
+  })
 }

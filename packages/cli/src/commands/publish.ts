@@ -1,9 +1,10 @@
 /** `pinset publish`. */
 import type { DomainStatus, PeerInfo } from '@pinset/client'
-import { DOMAIN, PUBLICATION, publicationText } from '@pinset/endpoints'
+import { DOMAIN, domainInUseText, parseDomain, PUBLICATION, publicationText } from '@pinset/endpoints'
+import type { OwnedName } from '@pinset/interface'
 import { checkWebsite, isLoopback, ownerToName } from '@pinset/model'
 
-import { CommandError } from '../command-error.ts'
+import { CommandError, refusal } from '../command-error.ts'
 import type { Command, Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { ALLOW_SECRETS_OPTION, collected, OWNER_OPTION } from '../options/arguments.ts'
@@ -85,7 +86,8 @@ async function listPublished(context: Context, flags: PublishFlags): Promise<voi
 }
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
-  const { domain: hosts = [], replace, allowSecrets } = flags
+  const { replace, allowSecrets } = flags
+  const hosts = (flags.domain ?? []).map(parseDomain)
   const { client, options } = context
   const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
   const { name, owner, cid } = request
@@ -99,6 +101,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
       'add a host name, such as --domain www.example.org, or --domain site.localhost to try it, or --ipns',
     )
   }
+  if (hosts.length > 0 && replace !== true) await checkDomainsAreFree(context, hosts, request)
 
   const published: DomainStatus[] = []
   if (flags.ipns === true) await publishIpns(context, { name, owner, allowSecrets }, flags)
@@ -116,10 +119,19 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
 
   const warning = await checkWebsite(cid, client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) }))
   if (warning !== undefined) context.note(`warning: ${name} ${warning}`)
+  await (await import('../files/published-symlinks.ts')).warnOfSymlinks(context, cid, CHECK_WAIT_MS)
   if (context.json || hosts.length === 0) return
 
   const peers = await Array.fromAsync(client.peers())
   for (const line of nextSteps(published, peers)) context.note(line)
+}
+
+/** The peer checks each domain again, but by then an earlier argument has made the name public. */
+async function checkDomainsAreFree({ client }: Context, hosts: readonly string[], site: OwnedName): Promise<void> {
+  for await (const present of client.domains()) {
+    const isOtherSite = present.owner !== site.owner || present.name !== site.name
+    if (isOtherSite && hosts.includes(present.domain)) throw refusal(domainInUseText(present.domain, present))
+  }
 }
 
 function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[]): readonly string[] {

@@ -79,6 +79,7 @@ class Remover {
 
     const removals = await this.#findAll(wanted)
     const successor = await this.#findSuccessor()
+    if (successor !== undefined) checkSuccessor(removals, successor)
 
     const removed: Removed[] = []
     for (const removal of removals) {
@@ -280,6 +281,26 @@ class Remover {
     // A later version has this content.
     if (rest.some((other) => other.name === name && other.owner === owner && other.createdMs >= createdMs)) return text
     return `${text}; to bring it back: ${undelete(undoOptions(removed, newest), isSimple && name !== '' ? name : cid)}`
+  }
+}
+
+/** The peer checks each pin again, but by then the earlier pins have got their successor. */
+function checkSuccessor(removals: readonly Removal[], successor: ListedRequest): void {
+  const requests = removals.flatMap((each) => {
+    if (each.kind === 'old') return []
+    return each.kind === 'request' ? each.request : each.requests
+  })
+
+  const label = versionText(successor)
+  if (requests.some(({ id }) => id === successor.id)) {
+    throw new CommandError(
+      `nothing was removed, because ${label} cannot be its own successor; name only the other pins`,
+    )
+  }
+  if (successor.mode === 'direct' && requests.some(({ mode }) => mode === 'recursive')) {
+    throw refusal(
+      `nothing was removed, because the cluster keeps only the first block of the successor; pin ${label} recursively first`,
+    )
   }
 }
 

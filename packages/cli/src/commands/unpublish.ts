@@ -40,6 +40,12 @@ export const UNPUBLISH: Command = {
     if (text === undefined) return await unpublishIpns(context, LIST_NAME, flags)
 
     const { domains, endsIpns } = await select(context, text, flags)
+    if (!endsIpns && flags.exportKey !== undefined) {
+      throw new CommandError(
+        'this ends no IPNS name, so there is no key to save; add --ipns, or leave out --export-key',
+      )
+    }
+
     // This comes first, because it is refused without a choice about the key.
     if (endsIpns) await unpublishIpns(context, text, flags)
 

@@ -139,6 +139,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   if (options.ifMissing === true && exists) {
     await checkDirectoryVersion(directory.path, OPERATION_VERSION)
     const { peerId } = await readIdentity(directory)
+    if (options.mode?.kind === 'list') parseBootstrap(options.mode)
     if (options.mode?.kind === 'join') await inviteAgain(directory, tokenToInvitation(options.mode.token))
     const nothing = { movedAside: null, keepsContent: false, replacedPeerId: null, ipfsHint: null }
     return { peerId, directory: directory.path, isNew: false, ...nothing }

@@ -1,6 +1,6 @@
 /** The domains under which names are published. */
 import { type Extension, refused } from '@pinset/consensus/internal'
-import type { Domain } from '@pinset/endpoints'
+import { type Domain, MAX_DOMAIN_BYTES } from '@pinset/endpoints'
 import { type ChangeOutcome, PIN_LIMITS, USER_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
@@ -8,10 +8,10 @@ import * as z from 'zod'
 
 import { pinset as pb } from '../../generated/messages.js'
 
-/** Each peer keeps all domains in memory. The limit of the length is from RFC 1035, section 2.3.4. */
-export const DOMAIN_LIMITS = Object.freeze({ maxDomains: 10_000, maxDomainBytes: 253 })
+/** Each peer keeps all domains in memory. */
+export const DOMAIN_LIMITS = Object.freeze({ maxDomains: 10_000 })
 
-const host = field.text({ min: 1, max: DOMAIN_LIMITS.maxDomainBytes })
+const host = field.text({ min: 1, max: MAX_DOMAIN_BYTES })
 const domain = z.object({
   domain: host,
   owner: field.text({ max: USER_LIMITS.maxNameBytes }),

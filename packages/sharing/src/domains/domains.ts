@@ -1,13 +1,20 @@
 /** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `Consensus.logPin`. */
 import type { Website } from '@pinset/api'
 import { ANY_DENY_RULE, readDenylist } from '@pinset/cluster'
-import type { Domain, DomainResult, DomainStatus, ServedVersion } from '@pinset/endpoints'
+import {
+  type Domain,
+  domainInUseText,
+  type DomainResult,
+  type DomainStatus,
+  hostToDomain,
+  parseDomain,
+  type ServedVersion,
+} from '@pinset/endpoints'
 import {
   type AbortOptions,
   InvalidRequestError,
   NoLeaderError,
   NotFoundError,
-  type OwnedName,
   RefusedError,
   type WriteOptions,
 } from '@pinset/interface'
@@ -18,7 +25,6 @@ import type { PeerParts } from '../feature.ts'
 import { checkPublishable, makePublic } from '../versions/make-public.ts'
 import { DENIED } from '../versions/name-problems.ts'
 import { DOMAIN_EXTENSION, DOMAIN_LIMITS, DOMAINS } from './domain-table.ts'
-import { hostToDomain, parseDomain } from './host-name.ts'
 
 /** `domain` may have capital letters, letters outside ASCII, and a dot at its end. */
 interface NewDomain extends Domain {
@@ -89,7 +95,9 @@ export class Domains {
 
     // The domain comes first, so that a refused call makes nothing public.
     const written = await consensus.logChange(DOMAIN_EXTENSION, { kind: 'publish', domain, replace }, options)
-    if (written.outcome.kind === 'refused') throw inUse(domain.domain, consensus.all(DOMAINS).get(domain.domain))
+    if (written.outcome.kind === 'refused') {
+      throw new RefusedError(domainInUseText(domain.domain, consensus.all(DOMAINS).get(domain.domain)))
+    }
 
     const revision = (await makePublic(this.#peer, { owner, name, allowSecrets }, options)) ?? written.revision
     return { domain: await this.#describe(domain), revision }
@@ -158,10 +166,4 @@ function duringHold(status: DomainStatus): DomainStatus {
 
 function notPublished(host: string): NotFoundError {
   return new NotFoundError(`${host} is not a published domain; \`pinset publish\` lists the domains`)
-}
-
-function inUse(host: string, present: OwnedName | undefined): RefusedError {
-  const name = present === undefined ? 'another name' : JSON.stringify(present.name)
-  const owner = present?.owner ? ` of ${present.owner}` : ''
-  return new RefusedError(`${host} already serves ${name}${owner}; use --replace to serve this name instead`)
 }

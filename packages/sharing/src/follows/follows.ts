@@ -1,6 +1,14 @@
 /** Keeps the follows. The leader polls each source in a job of its own. */
 import { checkText } from '@pinset/cluster'
-import { type Follow, followOwner, followsName, type FollowStatus, LIST_NAME, type NewFollow } from '@pinset/endpoints'
+import {
+  type Follow,
+  followOwner,
+  followsName,
+  type FollowStatus,
+  LIST_NAME,
+  type NewFollow,
+  hostToDomain,
+} from '@pinset/endpoints'
 import {
   type AbortOptions,
   InvalidRequestError,
@@ -18,7 +26,6 @@ import { declareCall } from '@pinset/protocol'
 import { hideSecrets, openSource, parseGateway } from '@pinset/sources'
 import * as z from 'zod'
 
-import { hostToDomain } from '../domains/host-name.ts'
 import type { KnownRecord, PeerParts } from '../feature.ts'
 import { jobResults, LeaderJobs, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.ts'
 import { parseListPath } from '../public-list/list-paths.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { hostToDomain, parseDomain } from './host-name.ts'
+import { hostToDomain, parseDomain } from '../src/sharing/host-name.ts'
 
 describe('parseDomain', () => {
   it.each([

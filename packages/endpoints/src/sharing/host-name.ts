@@ -1,11 +1,9 @@
 /** Host names as people type them, and as requests send them. */
-import { InvalidRequestError } from '@pinset/interface'
+import { InvalidRequestError, type OwnedName } from '@pinset/interface'
 import { TEXT_LIMITS } from '@pinset/model'
-import { isIP } from 'node:net'
-import { domainToASCII } from 'node:url'
 
-import { DOMAIN_LIMITS } from './domain-table.ts'
-
+/** RFC 1035, section 2.3.4. */
+export const MAX_DOMAIN_BYTES = 253
 /** RFC 1123, section 2.1. */
 const LABEL = /^(?!-)[a-z\d-]{1,63}(?<!-)$/u
 const EXAMPLE = 'give a host name such as www.example.org'
@@ -27,16 +25,16 @@ export function parseDomain(text: string): string {
 
   const host = text.replace(/^[a-z]+:\/\//iu, '').replace(/[/?#].*$/su, '')
   const withoutPort = host.replace(/:\d*$/u, '')
-  const domain = domainToASCII(withoutPort).replace(/\.$/u, '')
-  if (isIP(host) !== 0 || isIP(domain) !== 0 || host.startsWith('[')) {
+  const domain = URL.parse(`http://${withoutPort}:80`)?.hostname.replace(/\.$/u, '') ?? ''
+  if (URL.canParse(`http://[${host}]`) || /^\d+(?:\.\d+){3}$/u.test(domain) || host.startsWith('[')) {
     throw refusal('it is an IP address; to try a site without DNS, use a name such as site.localhost')
   }
 
   const labels = domain.split('.')
   if (labels[0] === '*') throw refusal('Pinset has no wildcards; publish the name under each host name')
-  // `domainToASCII` also accepts percent signs, backslashes and tabs.
+  // A URL may also have percent signs, backslashes and tabs.
   const isWellFormed = !/[%\\\s]/u.test(host) && labels.every((each) => LABEL.test(each))
-  if (!isWellFormed || domain.length > DOMAIN_LIMITS.maxDomainBytes) {
+  if (!isWellFormed || domain.length > MAX_DOMAIN_BYTES) {
     throw refusal(`${EXAMPLE}, with letters, digits and hyphens`)
   }
   if (withoutPort !== text) throw refusal(`give only the host name, ${domain}`)
@@ -52,4 +50,11 @@ export function parseDomain(text: string): string {
 /** The domain in the header `Host` of a request. Browsers send it in Punycode. */
 export function hostToDomain(host: string): string {
   return host.toLowerCase().replace(/\.?(?::\d*)?$/u, '')
+}
+
+/** The refusal of a domain that serves another name. */
+export function domainInUseText(host: string, present: OwnedName | undefined): string {
+  const name = present === undefined ? 'another name' : JSON.stringify(present.name)
+  const owner = present?.owner ? ` of ${present.owner}` : ''
+  return `${host} already serves ${name}${owner}; use --replace to serve this name instead`
 }
