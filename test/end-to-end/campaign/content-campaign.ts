@@ -226,7 +226,8 @@ class Campaign {
       mkdirSync(dirname(join(path, file)), { recursive: true })
       writeFileSync(join(path, file), bytes)
     }
-    const flags = ['--replication', String(FACTOR)]
+    // A random version may lose most of its bytes.
+    const flags = ['--replication', String(FACTOR), '--allow-empty']
     if (poolBytes === undefined) flags.push('--allocations', namesOf(targets, ','))
     // A pool has no room for a version that shares no blocks.
     if (poolBytes === undefined ? random.chance(0.5) : poolBytes === POOL.wholeBytes) flags.push('--raw-leaves')
