@@ -87,8 +87,8 @@ describe('a token that only adds', () => {
 })
 
 describe('a token that only adds, and has public uploads', () => {
-  it.each(Object.entries(BY_ADDRESS))('publishes no private content by its address: %s', async (_, way) => {
-    using _token = await peer.letCiPublish()
+  it.each(Object.entries(BY_ADDRESS))('publishes no private content by its address: %s', async (_name, way) => {
+    using _ = await peer.letCiPublish()
     await expectRefusal(way)
   })
 
