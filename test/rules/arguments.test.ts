@@ -1,5 +1,4 @@
 /** A command checks all its arguments before its first write. */
-import type { Command } from 'commander'
 import { readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, onTestFailed } from 'vitest'
@@ -143,7 +142,7 @@ async function readState(): Promise<unknown> {
   }
 }
 
-function listCommands(group: Command): string[] {
+function listCommands(group: ReturnType<typeof createProgram>): string[] {
   return group.commands.flatMap((each) =>
     each.commands.length === 0 ? each.name() : listCommands(each).map((name) => `${each.name()} ${name}`),
   )
