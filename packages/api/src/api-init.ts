@@ -55,8 +55,10 @@ export const API_DEFAULTS = {
   maxUploadBytes: 2 ** 40,
   /** An upload fails after this time without data. */
   uploadIdleMs: 60_000,
-  /** The connection is closed after the client has read nothing for this time. */
+  /** A client that has read nothing for this time loses its connection if its slot in a limit is needed. */
   slowReaderMs: 30_000,
+  /** After this time, the client loses its connection in any case. */
+  maxReaderPauseMs: 3_600_000,
   /** After this time without output, the response to an upload gets an empty line. */
   heartbeatMs: 10_000,
   /** Time for a request that is not a stream. */

@@ -40,7 +40,14 @@ describe('connections.ts', () => {
 
   const post = (path: string): string => `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000\r\n`
   const upload = `${post('/add')}Content-Type: multipart/form-data; boundary=b\r\n\r\n`
-  const impatient = { headersMs: 50, lingerMs: 50, deadlineMs: 50, slowReaderMs: 50, uploadIdleMs: 50 }
+  const impatient = {
+    headersMs: 50,
+    lingerMs: 50,
+    deadlineMs: 50,
+    slowReaderMs: 50,
+    maxReaderPauseMs: 50,
+    uploadIdleMs: 50,
+  }
 
   it.each([
     ['nothing', '', ''],

@@ -345,7 +345,7 @@ describe('send-response.ts', () => {
   )
 
   it('the connection and the view are closed when a client reads nothing', async () => {
-    await using fixture = await startApi({ slowReaderMs: 50 })
+    await using fixture = await startApi({ slowReaderMs: 50, maxReaderPauseMs: 50 })
     const { url } = fixture
     await repeatPinsForEver()
     const socket = connect(Number(new URL(url).port), '127.0.0.1')

@@ -46,7 +46,7 @@ describe('the public gateway with an upload limit', () => {
   it('sends the headers at once, and does not take a waiting visitor for a slow reader', async () => {
     const allowed = Promise.withResolvers<void>()
     const acquire = (): Promise<void> => allowed.promise.then(() => delay(100))
-    await using gateway = await startGateway({ slowReaderMs: 20 }, { turnBytes: 5000, acquire })
+    await using gateway = await startGateway({ slowReaderMs: 20, maxReaderPauseMs: 20 }, { turnBytes: 5000, acquire })
     const bytes = randomBytes(12_000)
 
     const response = await fetch(`${gateway.url}/ipfs/${(await gateway.add(bytes)).toString()}`)
@@ -55,7 +55,10 @@ describe('the public gateway with an upload limit', () => {
   })
 
   it('still closes the connection of a visitor who reads nothing', async () => {
-    await using gateway = await startGateway({ slowReaderMs: 50 }, { turnBytes: 5000, acquire: () => setImmediate() })
+    await using gateway = await startGateway(
+      { slowReaderMs: 50, maxReaderPauseMs: 50 },
+      { turnBytes: 5000, acquire: () => setImmediate() },
+    )
     const builder = createBuilder({}, (block) => shared.storeBlocks([block]))
     const { cid } = await builder.file([Buffer.alloc(16 << 20)])
     const destroy = vi.spyOn(ServerResponse.prototype, 'destroy')

@@ -39,6 +39,7 @@ function createLimit(max: number, state: string, things: string): (reply: Fastif
     }
 
     shares.take(caller)
+    reply.limits.push(shares)
     reply.onClose(() => shares.release(caller))
   }
 }

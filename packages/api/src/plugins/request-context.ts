@@ -2,7 +2,7 @@
 import type { RouteDefinition } from '@pinset/endpoints'
 import { fastifyPlugin } from 'fastify-plugin'
 
-import type { Caller } from '../limits/shares.ts'
+import type { Caller, Shares } from '../limits/shares.ts'
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -21,6 +21,8 @@ declare module 'fastify' {
      */
     onClose: (listener: () => void) => void
     closeListeners: (() => void)[]
+    /** The limits in which this response has a slot. */
+    limits: Pick<Shares, 'allows'>[]
   }
 }
 
@@ -32,6 +34,7 @@ export const requestContext = fastifyPlugin(async (app) => {
   app.decorateRequest('route')
   app.decorateRequest('caller')
   app.decorateReply('closeListeners')
+  app.decorateReply('limits')
 
   // One method for all replies. V8 puts a function that is assigned to a property into the old generation, and the
   // whole request would follow it.
@@ -44,6 +47,7 @@ export const requestContext = fastifyPlugin(async (app) => {
     request.route = request.routeOptions.config.route
     reply.headers(DEFAULT_HEADERS)
     reply.closeListeners = []
+    reply.limits = []
     reply.raw.on('close', () => {
       while (reply.closeListeners.length > 0) reply.closeListeners.pop()?.()
     })

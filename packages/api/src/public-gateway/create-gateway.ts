@@ -127,7 +127,10 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
 
       const responding = respond({ raw, signal }, components, subdomainHosts, policy)
       const response = (await responding.catch((error: unknown) => refuse(error, components, signal))) as ApiResponse
-      if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(caller, signal))
+      if (method === 'GET' && isDownload(response)) {
+        reply.onClose(await downloads.acquire(caller, signal))
+        reply.limits.push(downloads)
+      }
       return await sendResponse(reply, response, sending)
     },
   })

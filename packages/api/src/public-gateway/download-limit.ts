@@ -25,6 +25,11 @@ export class DownloadLimit {
     this.#shares = new Shares(max)
   }
 
+  /** Whether a response to this caller could begin at once. */
+  allows(caller: Caller): boolean {
+    return this.#shares.allows(caller)
+  }
+
   /**
    * Resolves when the response may begin. Call the result once, when the response has ended.
    *
