@@ -1,7 +1,7 @@
 /** The HTTP API of a peer. */
 export type { ApiInit } from './api-init.ts'
 export { createApi } from './create-api.ts'
-export { createWaitingApi } from './create-waiting-api.ts'
+export { createWaitingApi, type StartWait } from './create-waiting-api.ts'
 export { createIpfsProxy } from './ipfs-proxy/create-ipfs-proxy.ts'
 export { createPinningService } from './pinning-service/create-pinning-service.ts'
 export { createGateway } from './public-gateway/create-gateway.ts'

@@ -73,9 +73,9 @@ export class Http {
     ...[endpoint, input, body]: Request<Path, Query, Body, Item>
   ): Promise<Result<Item>> {
     const deadline = new AbortController()
-    const timer = setTimeout(() => {
-      deadline.abort(new DOMException(`no response within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
-    }, this.#init.timeoutMs)
+    const { timeoutMs } = this.#init
+    const abort = (): void => deadline.abort(new DOMException(`no response within ${timeoutMs} ms`, 'TimeoutError'))
+    const timer = endpoint.deadline === 'none' ? undefined : setTimeout(abort, timeoutMs)
     const signal = input?.signal === undefined ? deadline.signal : AbortSignal.any([input.signal, deadline.signal])
 
     try {

@@ -26,7 +26,8 @@ export interface ClientInit {
   /** @default the global `fetch` */
   readonly fetch?: Fetch
   /**
-   * Time limit of requests that are not streams.
+   * Time limit of a request. Streams have none, and neither has work that grows with the data: `countPins`,
+   * `rebalance`, `undelete`, `addFollow` and `rmFollow`. End these with a signal.
    *
    * @default 120000
    */

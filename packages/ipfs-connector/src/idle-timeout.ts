@@ -2,16 +2,24 @@
  * Ends a call if the IPFS node does nothing for too long. Time in which the node waits for this process does not count.
  */
 export class IdleTimeout {
-  limitMs: number
+  /** True until the node has taken the last item of `sent`. */
+  isSending = false
+  readonly #limitMs: number
   readonly #onIdle: () => void
   #holds = 0
   #timer: NodeJS.Timeout | undefined
   #hasEnded = false
 
   constructor(limitMs: number, onIdle: () => void) {
-    this.limitMs = limitMs
+    this.#limitMs = limitMs
     this.#onIdle = onIdle
-    this.#listen()
+    this.restart()
+  }
+
+  /** Call this when the node has shown that it works. */
+  restart(): void {
+    clearTimeout(this.#timer)
+    if (this.#holds === 0 && !this.#hasEnded) this.#timer = setTimeout(this.#onIdle, this.#limitMs)
   }
 
   end(): void {
@@ -32,7 +40,8 @@ export class IdleTimeout {
   }
 
   /** Wraps items for the node. Until there is an item, the node waits. */
-  async *sent<Item>(items: AsyncIterable<Item>, limitAfterMs = this.limitMs): AsyncGenerator<Item> {
+  async *sent<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item> {
+    this.isSending = true
     this.#hold()
     try {
       for await (const item of items) {
@@ -43,7 +52,7 @@ export class IdleTimeout {
           this.#hold()
         }
       }
-      this.limitMs = limitAfterMs
+      this.isSending = false
     } finally {
       this.#release()
     }
@@ -56,11 +65,6 @@ export class IdleTimeout {
 
   #release(): void {
     this.#holds -= 1
-    this.#listen()
-  }
-
-  #listen(): void {
-    clearTimeout(this.#timer)
-    if (this.#holds === 0 && !this.#hasEnded) this.#timer = setTimeout(this.#onIdle, this.limitMs)
+    this.restart()
   }
 }

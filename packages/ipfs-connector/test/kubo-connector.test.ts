@@ -11,6 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { watchTimeLimits } from '../../../test/peers/time-limits.ts'
 import { startClosingServer } from '../../ipfs-node/test/test-servers.ts'
 import { IdleTimeout } from '../src/idle-timeout.ts'
 import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
@@ -253,6 +254,46 @@ describe('KuboConnector with a node that misbehaves', () => {
       /got no answer/,
     )
     expect(given).toBeLessThan(64)
+  })
+
+  describe.each<[string, (ipfs: KuboConnector) => Promise<unknown>]>([
+    ['dag/stat', (ipfs) => ipfs.has([MISSING])],
+    ['repo/gc', (ipfs) => ipfs.collectGarbage()],
+    ['dag/import', (ipfs) => collect(ipfs.add(streamOf([file('large', 'a terabyte')])))],
+    ['pin/add', (ipfs) => collect(ipfs.add(streamOf([file('large', 'a terabyte')])))],
+  ])('the silent work of %s', (command, work) => {
+    const RESULT = '{"Stats":{"BlockCount":2,"BlockBytesCount":999}}'
+
+    it('may take any time while the node responds to other calls', async () => {
+      const passLimits = watchTimeLimits(60_000)
+      let working: ServerResponse | undefined
+      let probes = 0
+      const ipfs = await nodeThat((request, response) => {
+        request.resume().on('end', () => {
+          if (request.url?.includes(command) === true) {
+            working = response
+            passLimits()
+            return
+          }
+
+          if (working !== undefined && probes++ === 0) working.end(RESULT)
+          response.end(RESULT)
+        })
+      })
+
+      await expect(work(ipfs)).resolves.toBeDefined()
+    })
+
+    it('ends when the node is frozen', async () => {
+      let isFrozen = false
+      const respond: RequestListener = (request, response) => {
+        isFrozen ||= request.url?.includes(command) === true
+        request.resume().on('end', () => isFrozen || response.end(RESULT))
+      }
+      const ipfs = await nodeThat(respond, { responseTimeoutMs: 50, stallMs: 50 })
+
+      await expect(work(ipfs)).rejects.toThrow(/got no answer/u)
+    })
   })
 
   it('explains that an address does not belong to an IPFS node', async () => {

@@ -146,6 +146,27 @@ describe('calls', () => {
     await expect(ipfs.id()).rejects.toThrow(StoppedError)
   })
 
+  it('let an upload wait for a long garbage collection @long', async () => {
+    const node = await nodes.start({ maxBytes: 1_000_000 })
+    const { garbage } = must(node.running)
+    const upload = (stallMs: number): Promise<unknown> => {
+      const ipfs = connectTo(node.api, { stallMs })
+      onTestFinished(() => ipfs.stop())
+      return collect(ipfs.add(streamOf([{ path: 'f', content: streamOf([randomBytes(600_000)]) }])))
+    }
+    await upload(60_000)
+
+    // This collection goes on only when its caller reads.
+    const collection = garbage.collect({ signal: new AbortController().signal })
+    expect((await collection.next()).done).toBe(false)
+    const uploading = upload(1500).catch((error: unknown) => error)
+    // A silent node shows that enough time has passed.
+    await expect(connectTo(await listen(() => {}), { responseTimeoutMs: 3000 }).id()).rejects.toThrow(/no answer/u)
+
+    await collect(collection)
+    expect(await uploading).toMatchObject([{ path: 'f' }])
+  })
+
   it('make siblings members, and give the node only their tunnels and their direct addresses', async () => {
     const [node, builtIn, kubo] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start(), nodes.start()])
     const { access, peering } = must(node.running)

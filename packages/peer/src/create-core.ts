@@ -1,11 +1,13 @@
 /** Wires the core of a peer: the transport, consensus on top of it, and the RPC client. */
 import { mdns } from '@libp2p/mdns'
+import type { StartWait } from '@pinset/api'
 import type { Allocate } from '@pinset/consensus'
 import { createPinsetMachine, PinsetConsensus } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
-import type { Rpc } from '@pinset/interface'
+import type { AbortOptions, Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
 import { type Clock, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
+import { waitBriefly } from '@pinset/resources'
 import type { LevelEnvironment } from '@pinset/storage'
 import { createTransport, type Transport, type UploadLimit } from '@pinset/transport'
 
@@ -16,7 +18,10 @@ import type { PeerOptions } from './peer-options.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { VERSION } from './version.ts'
 
-interface CoreComponents {
+/** Shorter than the time that `pinset up` and the service managers give to a start. */
+const SLOW_OPEN_MS = 20_000
+
+interface CoreComponents extends Pick<CoreStartOptions, 'onWaiting'> {
   /** Has the databases. */
   readonly environment: LevelEnvironment
   readonly uploadLimit: UploadLimit | undefined
@@ -36,13 +41,13 @@ export interface Core {
   readonly storage: OpenedDirectory['storage']
   readonly clock: Clock
   /** Listens, and takes part in the cluster. Waits for a leader only if the state is lost. */
-  start(options: CoreStartOptions): Promise<void>
+  start(options: AbortOptions): Promise<void>
 }
 
 export interface CoreStartOptions {
   readonly signal: AbortSignal | undefined
-  /** Called before the peer waits for a snapshot, with the addresses on which it listens. */
-  readonly onWaiting: (addresses: readonly string[]) => Promise<void>
+  /** Called when the start may take any time, with the addresses on which the peer listens. */
+  readonly onWaiting: (wait: StartWait, addresses: readonly string[]) => Promise<void>
 }
 
 /**
@@ -51,7 +56,7 @@ export interface CoreStartOptions {
  * @param owned - gets each part that has to be stopped.
  */
 export async function createCore(
-  { environment, uploadLimit, allocate, onMayCreateCluster }: CoreComponents,
+  { environment, uploadLimit, allocate, onMayCreateCluster, onWaiting }: CoreComponents,
   options: PeerOptions,
   owned: Owned,
 ): Promise<Core> {
@@ -59,8 +64,10 @@ export async function createCore(
   const electionTimeoutMs = parseDuration(config.cluster.electionTimeout)
 
   const machine = createPinsetMachine({ extensions: EXTENSIONS })
-  const opened = await openDirectory({ environment, logger, machine, advise }, owned)
-  const { storage, addressBook, clock, steadyMs, random, saveOutvoted } = opened
+  const opening = openDirectory({ environment, logger, machine, advise }, owned)
+  // After a failure, the caller can close the databases only once they are open.
+  if (!(await waitBriefly(opening, SLOW_OPEN_MS))) await onWaiting('database', []).finally(() => opening)
+  const { storage, addressBook, clock, steadyMs, random, saveOutvoted } = await opening
   const joining = await planJoining(storage, options)
 
   const transport = await createTransport(
@@ -112,7 +119,7 @@ export async function createCore(
   )
   joining.cleanUpWhenJoined(consensus)
 
-  async function start({ signal, onWaiting }: CoreStartOptions): Promise<void> {
+  async function start({ signal }: AbortOptions): Promise<void> {
     // Consensus knows the members, so it decides who may connect.
     await transport.start(consensus.admission)
     // An announced address may have the port of a router.
@@ -121,7 +128,7 @@ export async function createCore(
     }
 
     owned.push(() => consensus.stop())
-    if (!consensus.hasState()) await onWaiting(transport.listenAddresses())
+    if (!consensus.hasState()) await onWaiting('snapshot', transport.listenAddresses())
     await consensus.start({ signal })
     await consensus.leadAlone()
   }

@@ -90,6 +90,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
       uploadLimit,
       allocate: (pin) => allocator.allocate(pin),
       onMayCreateCluster: () => ended.resolve('founds'),
+      onWaiting: start.onWaiting,
     },
     options,
     owned,

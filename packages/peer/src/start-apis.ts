@@ -9,6 +9,7 @@ import {
   createIpfsProxy,
   createPinningService,
   createWaitingApi,
+  type StartWait,
 } from '@pinset/api'
 import { apiAddress, type Config, DEFAULT_GATEWAY, isOpenAddress, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
@@ -86,15 +87,15 @@ export async function startApis(options: StartOptions): Promise<{ readonly api: 
 }
 
 /**
- * Listens on the address of the REST API while the peer waits for a snapshot.
+ * Listens on the address of the REST API while the peer waits for its database or for a snapshot.
  *
  * @returns the URL for programs on this machine.
  */
-export async function startWaitingApi(options: ListenOptions): Promise<string> {
+export async function startWaitingApi(wait: StartWait, options: ListenOptions): Promise<string> {
   const { host, port: wanted } = apiAddress(options.config.api.listen)
   const tls = findTlsFiles(options, host)
-  const url = await listenOn(options, 'api', wanted, (port) => createWaitingApi({ host, port, tls }))
-  return tls === null ? url : await startOne(createWaitingApi({ port: 0 }), options.owned)
+  const url = await listenOn(options, 'api', wanted, (port) => createWaitingApi(wait, { host, port, tls }))
+  return tls === null ? url : await startOne(createWaitingApi(wait, { port: 0 }), options.owned)
 }
 
 /** Null: this listener uses no TLS. */

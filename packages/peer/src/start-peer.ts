@@ -13,6 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 import { writeSignInFile } from './auth/sign-in-file.ts'
 import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
+import type { CoreStartOptions } from './create-core.ts'
 import { createPeer, type Peer } from './create-peer.ts'
 import { describeFounder, initPeer } from './offline/init-peer.ts'
 import type { PeerOptions } from './peer-options.ts'
@@ -48,7 +49,10 @@ export interface StartPeerOptions {
    * @default none
    */
   readonly env?: Environment
-  /** Called when the peer has lost its state. It runs and votes, but its start ends only after a leader's snapshot. */
+  /**
+   * Called when the start may take any time: the peer opens a large database, or it has lost its state. In the second
+   * case it runs and votes, but its start ends only after a leader's snapshot.
+   */
   readonly onWaiting?: (() => Promise<void>) | undefined
   /** Aborts the start. */
   readonly signal?: AbortSignal
@@ -254,8 +258,9 @@ async function startParts(init: PartsInit, signal: AbortSignal | undefined): Pro
     await writeFileAtomic(directory.run, `${JSON.stringify(run, null, 2)}\n`)
     owner.push(() => rm(directory.run, { force: true }))
   }
-  const onWaiting = async (addresses: readonly string[]): Promise<void> => {
-    await writeRunFile({ api: await startWaitingApi({ ...init, owned: untilState }) }, addresses, untilState)
+  const onWaiting: CoreStartOptions['onWaiting'] = async (wait, addresses) => {
+    await stopAll(untilState.splice(0), logger)
+    await writeRunFile({ api: await startWaitingApi(wait, { ...init, owned: untilState }) }, addresses, untilState)
     await init.onWaiting?.()
   }
 

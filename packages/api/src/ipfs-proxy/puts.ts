@@ -16,7 +16,6 @@ const OLD_FORMATS = new Map([
   ['protobuf', 'dag-pb'],
   ['cbor', 'dag-cbor'],
 ])
-const FETCH_LINKS_MS = 600_000
 const TOO_LARGE = `produced block is over ${MAX_BLOCK_BYTES} bytes: big blocks can't be exchanged with other peers`
 
 /**
@@ -102,10 +101,10 @@ function asImportable(block: Block): Block {
 
 /**
  * Gets the blocks that a new block links to. A garbage collection may have deleted the new block, so it is not read
- * from the node.
+ * from the node. The read of each block has its own time limit.
  */
 async function fetchLinks({ content }: Cluster, root: Block, signal: AbortSignal): Promise<void> {
-  using reader = new PathReader(content, AbortSignal.any([signal, AbortSignal.timeout(FETCH_LINKS_MS)]))
+  using reader = new PathReader(content, signal)
   await reader.resolve(root.cid.toString())
   const getBlock = async (cid: CID): Promise<Uint8Array> => (cid === root.cid ? root.bytes : await reader.getBlock(cid))
   for await (const _ of distinctBlocks(getBlock, root.cid)) {

@@ -3,12 +3,12 @@ import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED, PIN_LIMITS } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
+import { UNTIL_DONE } from '../rpc/methods.ts'
+
 const { jsonCid: cid, list, peerId } = field
 const count = field.int()
 const peers = list(peerId, PIN_LIMITS.maxReplicationFactor)
 const uploadId = field.text({ max: 4096 })
-/** A Kubo reads whole DAGs for these calls. */
-const SLOW = { timeoutMs: 24 * 3_600_000 }
 
 const room = z.object({ peerId, roomBytes: count, usedBytes: count, capacityBytes: count })
 /** The space of a member that can take pins. See `Space`. */
@@ -29,14 +29,14 @@ export const MEASURE = declareCall(
   'pool.measure',
   list(cid, MAX_CIDS_ASKED),
   list(count.nullable(), MAX_CIDS_ASKED),
-  SLOW,
+  UNTIL_DONE,
 )
 
 const storeRequest = z.object({ uploadId, hasRoots: z.boolean(), isFeature: z.boolean(), expectedBytes: count })
 export type StoreRequest = ValueOf<typeof storeRequest>
 
 /** A bulk upload of a CAR file. The member gathers what its roots lack, and protects them until `END_UPLOAD`. */
-export const STORE = declareCall('pool.store', storeRequest, z.object({ blocks: count, blockBytes: count }), SLOW)
+export const STORE = declareCall('pool.store', storeRequest, z.object({ blocks: count, blockBytes: count }), UNTIL_DONE)
 
 const uploadEnd = z.object({ uploadId, minRevision: count, isCovered: z.boolean() })
 /** `isCovered`: pins contain all blocks of the upload. */

@@ -28,7 +28,8 @@ export const MAX_CHANGED_PINS = 512
 export const MAX_PROVENANCES = 1024
 
 const MAX_ADDRESSES = 256
-const ONE_DAY = { timeoutMs: 24 * 3_600_000 }
+/** For work that grows with the data. The call ends when the member or its IPFS node no longer responds. */
+export const UNTIL_DONE = { timeoutMs: Infinity }
 
 /** Divides a list into parts that fit into one message each. */
 export function splitList<Item>(items: readonly Item[], size = MAX_CIDS_PER_REQUEST): readonly (readonly Item[])[] {
@@ -239,7 +240,7 @@ const changes = list(z.object({ peerId, pins: field.int({ min: -(2 ** 40), max: 
 const plan = z.object({ pins: count, copies: count, bytes: count, unknownSizes: count, changes })
 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
-export const REBALANCE = declareCall('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, ONE_DAY)
+export const REBALANCE = declareCall('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, UNTIL_DONE)
 
 /** See `sampleDag`. Null: the member cannot read this content from its own disk. */
 export const SAMPLE = declareCall('allocation.sample', cid, list(count, SAMPLE_BLOCKS).nullable(), {
@@ -252,12 +253,12 @@ export const TRANSFER = declareCall('cluster.transfer', peerId.nullable(), peerI
 const garbage = z.object({ blocks: count, cids: list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() })
 
 /** Deletes unpinned content. */
-export const COLLECT_GARBAGE = declareCall('ipfs.collectGarbage', z.null(), garbage, ONE_DAY)
+export const COLLECT_GARBAGE = declareCall('ipfs.collectGarbage', z.null(), garbage, UNTIL_DONE)
 
 const verification = z.object({ blocks: count, repaired: count, lost: list(cid, MAX_DAMAGED_LISTED), missing: count })
 
 /** Checks the content of these pins, or of all pins. */
-export const VERIFY = declareCall('ipfs.verify', cids, verification, ONE_DAY)
+export const VERIFY = declareCall('ipfs.verify', cids, verification, UNTIL_DONE)
 
 /** Sends a CID, and returns a recursive public pin that contains it, if the member knows one. */
 export const PUBLIC_PARENT = declareCall('ipfs.public-parent', cid, cid.nullable())
@@ -273,7 +274,7 @@ export const PUBLIC_PINS = declareCall(
 export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()))
 
 /** The same for whole DAGs. A Kubo has to walk them. */
-export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), { timeoutMs: 600_000 })
+export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), UNTIL_DONE)
 
 /**
  * Pins up to this size are measured and fetched many at a time. A larger pin gets an attempt of its own, which shows

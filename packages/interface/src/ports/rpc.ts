@@ -24,7 +24,7 @@ export interface RpcMethod<Request, Response> {
   readonly policy: RpcPolicy
   readonly request: Codec<Request>
   readonly response: Codec<Response>
-  /** How long the caller waits, unless its signal is aborted earlier. */
+  /** How long the caller waits, unless its signal is aborted earlier. Infinity: as long as the connection lasts. */
   readonly timeoutMs: number
   /** The handler responds at once. So a pending call fails as soon as the member is known to be gone. */
   readonly isQuick?: boolean

@@ -155,7 +155,12 @@ export class CallClient {
 
     try {
       // The node reports an error without waiting for the rest of the upload.
-      return call.finish(await socket.next()) as CallResult<'importBlocks'>
+      let frame = await socket.next()
+      while (!Buffer.isBuffer(frame) && frame.kind === 'progress') {
+        idleTimeout.restart()
+        frame = await socket.next()
+      }
+      return call.finish(frame) as CallResult<'importBlocks'>
     } catch (err) {
       throw sourceError === undefined ? this.#explain(err, options) : sourceError.reason
     }

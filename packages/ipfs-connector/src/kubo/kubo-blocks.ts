@@ -13,7 +13,7 @@ import { raceSignal } from 'race-signal'
 
 import type { SourceOptions } from '../content/node-content.ts'
 import { supplyEmptyBlock } from './kubo-empty-blocks.ts'
-import { KuboError, READ_DAG_MS, type RpcClient } from './rpc-client.ts'
+import { KuboError, type RpcClient } from './rpc-client.ts'
 
 /** The bytes of a sound block, or why there are none. */
 export type BlockRead = Uint8Array | 'missing' | 'corrupt'
@@ -88,7 +88,7 @@ export class KuboBlocks {
       try {
         await (blocks
           ? this.#rpc.value('block/stat', { query, signal })
-          : this.#rpc.value('dag/stat', { query: { ...query, progress: false }, idleTimeoutMs: READ_DAG_MS, signal }))
+          : this.#rpc.value('dag/stat', { query: { ...query, progress: false }, worksSilently: true, signal }))
         return true
       } catch (err) {
         // Kubo cannot find or decode a block.
@@ -100,7 +100,7 @@ export class KuboBlocks {
 
   /** Whether the content itself keeps Kubo from pinning it offline. False if Kubo may succeed the next time. */
   async cannotPin({ cid, mode }: Omit<WantedPin, 'name'>, signal: AbortSignal | undefined): Promise<boolean> {
-    const call = { query: { arg: cid.toString(), offline: true, progress: false }, idleTimeoutMs: READ_DAG_MS, signal }
+    const call = { query: { arg: cid.toString(), offline: true, progress: false }, worksSilently: true, signal }
     const fault = await this.#rpc.value('dag/stat', call).then(() => undefined, findFault)
     return fault === 'unusable' || (fault === 'incomplete' && mode === 'recursive')
   }

@@ -53,7 +53,7 @@ import { covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './ku
 import { KuboSwarm } from './kubo-swarm.ts'
 import { importToKubo } from './kubo-uploads.ts'
 import { protectWanted } from './kubo-wanted.ts'
-import { KuboError, READ_DAG_MS, RpcClient } from './rpc-client.ts'
+import { KuboError, RpcClient } from './rpc-client.ts'
 import { StorageLimit } from './storage-limit.ts'
 
 export interface KuboConnectorInit extends ConnectorInit {
@@ -167,7 +167,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
     const cids: CID[] = []
     let blocks = 0
-    const call = { query: { 'stream-errors': true }, idleTimeoutMs: READ_DAG_MS, signal: options.signal }
+    const call = { query: { 'stream-errors': true }, worksSilently: true, signal: options.signal }
     const lines = this.#rpc.values<{ Key?: { '/': string }; Error?: string }>('repo/gc', call)
     let failure: string | undefined
     try {

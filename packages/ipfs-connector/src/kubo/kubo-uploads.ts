@@ -27,8 +27,6 @@ import type { KuboLeases } from './kubo-leases.ts'
 import type { KuboPins } from './kubo-pins.ts'
 import { KuboError, type RpcCall, type RpcClient } from './rpc-client.ts'
 
-/** Kubo sends nothing while it reads a DAG. */
-const READ_DAG_MS = 3_600_000
 /** More roots get a chain of wrappers, so that no block is too large. */
 const ROOTS_PER_WRAPPER = 10_000
 
@@ -50,10 +48,15 @@ interface ImportLine {
  * With `pin-roots`, Kubo delays garbage collection until it has pinned the wrapper. But it would wait for a missing
  * block without a limit. So a DAG that may be incomplete is checked first.
  *
+ * @param options.isOneBlock - Kubo has no DAG to read, so a long silence means that the block is lost.
  * @throws {IncompleteDagError} when a block is missing, or a collection has deleted it meanwhile.
  * @throws {InvalidRequestError} when a block does not match its hash.
  */
-export async function importToKubo(components: KuboUploadsComponents, upload: BlockImport): Promise<ImportedBlocks> {
+export async function importToKubo(
+  components: KuboUploadsComponents,
+  upload: BlockImport,
+  { isOneBlock = false } = {},
+): Promise<ImportedBlocks> {
   const { rpc, pins, leases, stallMs: idleTimeoutMs } = components
   const { isComplete, signal } = upload
   const pinName = pins.leaseName()
@@ -72,7 +75,7 @@ export async function importToKubo(components: KuboUploadsComponents, upload: Bl
     query: { 'pin-roots': isComplete, stats: true },
     body: { contentType: `multipart/form-data; boundary=${boundary}`, bytes: encodeUpload(files(), boundary) },
     idleTimeoutMs,
-    idleAfterBodyMs: isComplete ? READ_DAG_MS : idleTimeoutMs,
+    worksSilently: isComplete && !isOneBlock,
     signal,
   })
   const stats = await statsOf(rpc, lines)
@@ -102,7 +105,7 @@ export async function protectBlock(
   let lease: Lease | undefined
   const roots = (): CID[] => [CID.createV1(RAW, cid.multihash)]
   await importAndLease(
-    (upload) => importToKubo(components, upload),
+    (upload) => importToKubo(components, upload, { isOneBlock: true }),
     { sections: Readable.from([]), roots, isComplete: true, signal },
     (each) => {
       lease = each
@@ -129,7 +132,7 @@ async function callOffline(
   query: RpcCall['query'],
   signal: AbortSignal,
 ): Promise<void> {
-  const call = { query: { ...query, offline: true }, idleTimeoutMs: READ_DAG_MS, signal }
+  const call = { query: { ...query, offline: true }, worksSilently: true, signal }
   try {
     await repeatWithEmptyBlocks(rpc, () => rpc.value(command, call), signal)
   } catch (err) {

@@ -16,8 +16,6 @@ import type { Dispatcher } from 'undici'
 import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
 import { IdleTimeout } from '../idle-timeout.ts'
 
-/** The idle timeout while Kubo reads whole DAGs, because it sends nothing meanwhile. */
-export const READ_DAG_MS = 24 * 3_600_000
 const MAX_LINE_CHARACTERS = 1 << 20
 const MAX_ERROR_BYTES = 64 << 10
 
@@ -34,11 +32,10 @@ export interface RpcCall {
    */
   readonly idleTimeoutMs?: number
   /**
-   * The idle timeout after the whole body is sent.
-   *
-   * @default idleTimeoutMs
+   * Kubo reads whole DAGs for this call, and sends nothing meanwhile. So after the body, the call may take any time, as
+   * long as Kubo responds to other calls.
    */
-  readonly idleAfterBodyMs?: number
+  readonly worksSilently?: boolean
   /** A possible reason for an idle timeout, added to the error message. */
   readonly idleHint?: string
   readonly signal?: AbortSignal | undefined
@@ -129,17 +126,19 @@ export class RpcClient {
    * @throws {KuboError} when Kubo reports an error. A wrong path and a full disk have their usual classes instead.
    */
   async *bytes(command: string, call: RpcCall): AsyncGenerator<Buffer> {
-    const { query = {}, body, idleTimeoutMs = this.#idleTimeoutMs, idleAfterBodyMs, idleHint, signal } = call
+    const { query = {}, body, idleTimeoutMs = this.#idleTimeoutMs, worksSilently = false, idleHint, signal } = call
     using running = this.#begin(signal)
-    const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () =>
-      running.abort(silence(this.#name(command), idleTimeout.limitMs, idleHint)),
-    )
+    const giveUp = (): void => running.abort(silence(this.#name(command), idleTimeoutMs, idleHint))
+    const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () => {
+      if (!worksSilently || idleTimeout.isSending) giveUp()
+      else this.value('version', { signal: running.signal }).then(() => idleTimeout.restart(), giveUp)
+    })
 
     try {
       const request = {
         command: `${command}?${toSearch(query)}`,
         headers: body === undefined ? {} : { 'content-type': body.contentType },
-        body: body && idleTimeout.sent(body.bytes, idleAfterBodyMs),
+        body: body && idleTimeout.sent(body.bytes),
       }
       const response = await this.#request(request, running)
       if (response.statusCode !== 200) throw await this.#refusal(command, response)
@@ -192,7 +191,7 @@ export class RpcClient {
   /** Loads undici, which a peer with the built-in node may never need. */
   async #createPool(): Promise<Dispatcher> {
     const { Pool } = await import('undici')
-    // `IdleTimeout` limits the waits, because the limit may change during a call.
+    // `IdleTimeout` limits the waits, because a silent call may go on.
     const options = { allowH2: false, headersTimeout: 0, bodyTimeout: 0 }
     const pool =
       this.#url === undefined

@@ -72,6 +72,8 @@ export function createBlockHandlers(
       for (const lease of request.leases) leases.release(lease)
     },
     async importBlocks({ lease, expectedBytes }, call) {
+      // The upload may wait for space, and a collection takes longer in a larger store.
+      call.report(() => (node.garbage.isCollecting ? {} : undefined))
       if (expectedBytes !== undefined) await store.space.admitUpload(expectedBytes)
 
       using _ = await node.blockLists.admitBlocks()

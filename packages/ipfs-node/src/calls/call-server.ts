@@ -20,8 +20,11 @@ import { raceSignal } from 'race-signal'
 export interface Call {
   /** Aborted when the caller cancels the call, or its connection ends. */
   readonly signal: AbortSignal
-  /** Sends the progress twice a second and once at the end, so that the caller sees that the node is alive. */
-  report(progress?: () => CallProgress): void
+  /**
+   * Sends the progress twice a second and once at the end, so that the caller sees that the node is alive. Sends
+   * nothing while the progress is undefined.
+   */
+  report(progress?: () => CallProgress | undefined): void
   /** Sends data. Resolves when the caller can take more. */
   write(bytes: Uint8Array): Promise<void>
   /**
@@ -143,8 +146,11 @@ class Connection {
     let sendProgress: (() => void) | undefined
     const call: Call = {
       signal: controller.signal,
-      report(progress = () => ({})) {
-        sendProgress = () => socket.send({ kind: 'progress', id, progress: progress() })
+      report(readProgress = () => ({})) {
+        sendProgress = () => {
+          const progress = readProgress()
+          if (progress !== undefined) socket.send({ kind: 'progress', id, progress })
+        }
         timer = setInterval(sendProgress, PROGRESS_MS)
       },
       write: (bytes) => socket.write(bytes),

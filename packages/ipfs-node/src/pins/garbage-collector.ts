@@ -91,6 +91,10 @@ export class GarbageCollector {
     return this.#isAllowed
   }
 
+  get isCollecting(): boolean {
+    return this.#collection !== undefined
+  }
+
   /** Call this when the node has all pins that it should have. */
   allow(): void {
     this.#isAllowed = true

@@ -4,10 +4,11 @@ import { attempt } from '@pinset/model'
 
 import { request, type SourceResponse } from '../network/http.ts'
 
+const MIB = 1 << 20
 /** The leader parses JSON on the thread of Raft, so a response must be small. */
-const SHORT = { maxBytes: 1 << 20, timeoutMs: 10 * 60_000 }
+const SHORT = { maxBytes: MIB, maxMsPerMiB: 10 * 60_000 }
 /** Enough for ten million pins. */
-const LIST = { maxBytes: 8 * 2 ** 30, timeoutMs: 12 * 3_600_000 }
+const LIST = { maxBytes: 8 * 2 ** 30, maxMsPerMiB: 3_600_000 }
 const RETRIES = 8
 
 export interface SourceOptions {
@@ -91,7 +92,7 @@ export class Server {
    * @throws {SourceError} when the server cannot be reached, or the body is too long, too slow or cut off.
    */
   async *stream(call: string, limits = LIST): AsyncGenerator<Uint8Array> {
-    const { maxBytes, timeoutMs } = limits
+    const { maxBytes, maxMsPerMiB } = limits
     const [method = '', path] = call.split(' ')
     const url = path === undefined ? this.url : new URL(this.name.replace(/\/(?:api\/v0|pins)$/u, '') + path)
     const { signal, onPause } = this.#options
@@ -100,13 +101,7 @@ export class Server {
     using response = await request(url, init)
     if (response.status >= 300) throw new StatusError(response.status, `${this.name} ${this.#explain(response)}`)
 
-    const endMs = performance.now() + timeoutMs
-    for await (const chunk of response.body) {
-      if (performance.now() > endMs) {
-        throw new SourceError(`${this.name} needs more than ${timeoutMs / 60_000} minutes for one response`)
-      }
-      yield chunk
-    }
+    yield* this.#requireProgress(response.body, maxMsPerMiB)
 
     const hasEnd =
       response.status === 204 || 'content-length' in response.headers || 'transfer-encoding' in response.headers
@@ -114,6 +109,24 @@ export class Server {
       throw new SourceError(
         `${this.name} sends no length, so the list may be cut off; download it, check it, and import the file`,
       )
+    }
+  }
+
+  /** Fails if the source sends almost nothing. The time that the reader needs does not count. */
+  async *#requireProgress(body: AsyncIterable<Uint8Array>, maxMsPerMiB: number): AsyncGenerator<Uint8Array> {
+    let part = { bytes: 0, waitedMs: 0 }
+    let askedMs = performance.now()
+
+    for await (const chunk of body) {
+      part.bytes += chunk.length
+      part.waitedMs += performance.now() - askedMs
+      if (part.waitedMs > maxMsPerMiB) {
+        throw new SourceError(`${this.name} needs more than ${maxMsPerMiB / 60_000} minutes for 1 MiB; try again later`)
+      }
+      if (part.bytes >= MIB) part = { bytes: 0, waitedMs: 0 }
+
+      yield chunk
+      askedMs = performance.now()
     }
   }
 

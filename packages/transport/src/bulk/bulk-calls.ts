@@ -21,6 +21,7 @@ import type { ProtocolContext } from '../protocol-context.ts'
 import { decodeResponse, encodeRequest } from '../rpc/rpc-calls.ts'
 import { unknownMethod } from '../rpc/rpc-errors.ts'
 import { decodeBody } from '../rpc/rpc-server.ts'
+import { startTimeLimit } from '../rpc/time-limit.ts'
 import { BulkStream, type Chunks } from './bulk-stream.ts'
 import type { BulkTransport } from './secure-tunnels.ts'
 import { type Direction, Sessions } from './sessions.ts'
@@ -162,8 +163,8 @@ async function readRequest(stream: BulkStream, bytes: number, maxBytes: number):
   return body
 }
 
-function abortAfter(stream: BulkStream, peer: PeerId, timeoutMs: number): NodeJS.Timeout {
-  return setTimeout(() => {
+function abortAfter(stream: BulkStream, peer: PeerId, timeoutMs: number): NodeJS.Timeout | undefined {
+  return startTimeLimit(timeoutMs, () => {
     stream.abort(new DOMException(`${peer} did not answer within ${timeoutMs / 1000} s`, 'TimeoutError'))
-  }, timeoutMs)
+  })
 }

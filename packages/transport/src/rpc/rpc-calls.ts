@@ -18,6 +18,7 @@ import type { ProtocolContext } from '../protocol-context.ts'
 import { type Call, RpcChannel } from './rpc-channel.ts'
 import { errorToFailure, failureToError, RemoteError } from './rpc-errors.ts'
 import type { RpcServer } from './rpc-server.ts'
+import { startTimeLimit } from './time-limit.ts'
 
 export class RpcCalls {
   readonly #context: ProtocolContext
@@ -61,9 +62,9 @@ export class RpcCalls {
     const body = encodeRequest(method, request, this.#context.limits.maxBodyBytes)
     const call: Call = { peer, method, body, response: Promise.withResolvers(), cancel: null }
 
-    const timer = setTimeout(() => {
+    const timer = startTimeLimit(method.timeoutMs, () => {
       this.#giveUp(call, new DOMException(`${peer} did not answer within ${method.timeoutMs / 1000} s`, 'TimeoutError'))
-    }, method.timeoutMs)
+    })
     const onAbort = (): void => this.#giveUp(call, signal?.reason as Error)
     signal?.addEventListener('abort', onAbort)
     this.#calls.add(call)

@@ -8,6 +8,7 @@ import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { failureToError } from './rpc-errors.ts'
+import { NO_LIMIT_MS } from './time-limit.ts'
 
 /**
  * A call that waits for its response. It has no `AbortSignal`, because creating one takes longer than the rest of a
@@ -81,7 +82,8 @@ export class RpcChannel {
     }
 
     const id = this.#takeId()
-    const request = rpcFrame.encode({ kind: 'request', id, method: method.name, timeoutMs: method.timeoutMs, body })
+    const timeoutMs = Math.min(method.timeoutMs, NO_LIMIT_MS)
+    const request = rpcFrame.encode({ kind: 'request', id, method: method.name, timeoutMs, body })
     if (!this.#frames.send(request)) {
       if (this.isOpen) throw new OverloadedError(`${peer} does not read its requests fast enough`)
       throw unreachable(peer, null)

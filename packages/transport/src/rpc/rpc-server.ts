@@ -23,6 +23,7 @@ import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 import { errorToFailure, RemoteError, unknownMethod } from './rpc-errors.ts'
+import { startTimeLimit } from './time-limit.ts'
 
 interface Served {
   readonly policy: RpcMethod<unknown, unknown>['policy']
@@ -39,8 +40,6 @@ interface Session {
 }
 
 type Request = Extract<RpcFrame, { kind: 'request' }>
-
-const MAX_TIMEOUT_MS = 24 * 60 * 60 * 1000
 
 export class RpcServer {
   readonly #context: ProtocolContext
@@ -133,9 +132,8 @@ export class RpcServer {
   async #serve(session: Session, request: Request): Promise<void> {
     const { peer } = session.other
     const call = new AbortController()
-    const timer = setTimeout(
-      () => call.abort(new DOMException('the deadline of the caller has passed', 'TimeoutError')),
-      Math.min(request.timeoutMs, MAX_TIMEOUT_MS),
+    const timer = startTimeLimit(request.timeoutMs, () =>
+      call.abort(new DOMException('the deadline of the caller has passed', 'TimeoutError')),
     )
 
     session.calls.set(request.id, call)

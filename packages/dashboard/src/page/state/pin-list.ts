@@ -102,6 +102,8 @@ export class PinList {
   }
 
   handle({ kind }: ClusterEvent): void {
+    // After a lost connection, a search may wait for a response that never comes.
+    if (kind === 'begin' && this.filter.value.kind !== 'everything') this.#begin(this.#before)
     if (kind === 'begin' || kind === 'pin' || kind === 'unpin') this.#changeSoon()
   }
 
@@ -129,7 +131,9 @@ export class PinList {
     const startMs = performance.now()
 
     try {
-      const page = await this.#readPage(AbortSignal.any([wanted, limit]))
+      // A search may read all pins, so it has no time limit.
+      const isSearch = this.filter.value.kind !== 'everything'
+      const page = await this.#readPage(isSearch ? wanted : AbortSignal.any([wanted, limit]))
       if (wanted.aborted) return
 
       this.#readMs = performance.now() - startMs
