@@ -59,7 +59,7 @@ describe('long work', () => {
     await using slow = await startPeer()
     await slow.shutDown()
     const passLimits = watchTimeLimits(20_000)
-    const work = pause(LevelEnvironment.prototype, 'readFile')
+    const work = pause(LevelEnvironment.prototype, 'open')
     const starting = slow.start()
     await until(() => work.calls > 0)
 

@@ -162,6 +162,12 @@ export class GarbageCollector {
     const goal = { expiredMs: -Infinity, neededBytes, uploadBytes, sparesRemoved }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
     const isDue = this.#running !== undefined || isPromising
+    // A collection that a person has started may free the space, and the next collection would then find nothing.
+    if (isDue && this.#running === undefined && this.#collection !== undefined) {
+      await this.#collection
+      return true
+    }
+
     const free = (): Promise<boolean> => Promise.race([this.#freed.promise, this.#start(goal)])
     if (isDue && (await free())) return true
 
