@@ -34,7 +34,7 @@ const FOREIGN_WORDS = [
   },
   {
     packages: ['dag', 'ipfs-connector', 'ipfs-node'],
-    words: /`pinset (?:pin|recover|status|verify)\b|--origin|--public|CHECK_THE_CID/u,
+    words: /`pinset (?:pin|recover|status|verify)\b|--origin|--public|CHECK_THE_CID|ROUTING_IS_OFF/u,
     remedy: 'give a code and facts, and choose the advice in packages/cluster/src/status/pin-advice.ts',
   },
   { packages: [...RAFT_LIBRARY, 'consensus'], words: /ipns/iu, remedy: 'IPNS names belong to packages/sharing' },

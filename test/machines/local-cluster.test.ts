@@ -25,7 +25,10 @@ describe.skipIf(!canMakeMachines())('the cluster of `npm start`', () => {
       if (line.includes('pinset ready')) break
     }
     const local = ['--data', join(data, 'peer-1')]
-    expect(await pinset(['pin', 'add', cidOf('nobody'), ...local], { host })).toMatchObject({ code: 0, stderr: '' })
+    expect(await pinset(['pin', 'add', cidOf('nobody'), ...local], { host })).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('Routing is off'),
+    })
 
     // A peer that does ask a server proves that the test sees packets, and that there was enough time.
     await peer.must('init', '--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0')

@@ -3,11 +3,11 @@
  * cluster, and run in order.
  */
 import { CommitOutcomeUnknownError, type ListedRequest, type MemberStatus } from '@pinset/interface'
-import type { Browser, Locator, Page } from 'playwright-core'
+import type { Browser, Locator, Page, Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from '../end-to-end/browser.ts'
-import { type TestCluster, type TestPeer, until, type UserName } from '../peers/index.ts'
+import { cidText, type TestCluster, type TestPeer, until, type UserName } from '../peers/index.ts'
 import { hang, override } from '../peers/overrides.ts'
 import { findShards, randomFiles, startPool } from '../peers/pool.ts'
 
@@ -47,6 +47,35 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
   afterEach(async () => {
     await page.close()
     expect(complaints).toEqual([])
+  })
+
+  it('says at once that routing is off, when it pins a CID that no machine has', async () => {
+    const cid = await cidText('only in the IPFS network')
+    await open('alice')
+    await page.getByRole('searchbox').fill(cid)
+    await page.getByLabel('Name of the new pin').fill('outside')
+    await page.getByRole('button', { name: 'Pin it' }).click()
+
+    await shows(/no machine has it yet. Routing is off.*pinset config ipfs.routing default/u)
+    await peer.client('alice').unpin(cid)
+  })
+
+  it('lets a search through all names take any time', async () => {
+    await page.clock.install()
+    await open('alice')
+    const asked = Promise.withResolvers<Route>()
+    await page.route(/search=needle/u, asked.resolve)
+    await page.getByRole('searchbox').fill('needle')
+    const route = await asked.promise
+
+    // Shorter steps let the stream of events stay open.
+    for (const name of ['needle-1', 'needle-2', 'needle-3']) {
+      await add(name, name)
+      await page.clock.runFor(12_000)
+    }
+    await route.continue()
+    await shows('needle-3')
+    expect(route.request().failure()).toBeNull()
   })
 
   it('makes all versions of a name private, and the later ones', async () => {

@@ -3,7 +3,7 @@
  * part of the pinset, a round lists all pins instead, which costs much less for each pin.
  */
 import { PIN_STATUS } from '@pinset/endpoints'
-import { CHECK_THE_CID, type GlobalPinInfo } from '@pinset/interface'
+import { CHECK_THE_CID, type GlobalPinInfo, ROUTING_IS_OFF } from '@pinset/interface'
 import { cidText, countCopies, countProgress, countText, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -220,7 +220,7 @@ class ListWait {
     const mayFitLater = info.allocations.length > 0 && lacking.some(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
     const hasFailed = isRemoved || (!mayFitLater && lacking.every(({ error }) => error !== ''))
 
-    const errors = new Set(lacking.map(({ error }) => error.replace(CHECK_THE_CID, 'Name a source with --origin')))
+    const errors = new Set(lacking.map(({ error }) => withListAdvice(error)))
     // Without any copy, all peers usually have the same problem.
     const problems = copies === 0 ? [...errors].filter(Boolean).sort() : problemsOf(info)
     const reason = isRemoved ? 'the pin was removed' : problems.join('; ') || 'the peers still fetch it'
@@ -256,4 +256,10 @@ function* splitCids(cids: Iterable<string>): Generator<readonly string[]> {
     characters = 0
   }
   if (batch.length > 0) yield batch
+}
+
+/** The usual advice is for a single CID that a person has typed. */
+function withListAdvice(error: string): string {
+  const advice = 'Name a source with --origin'
+  return error.replace(CHECK_THE_CID, advice).replace(ROUTING_IS_OFF, `${advice}, because ipfs.routing is off`)
 }

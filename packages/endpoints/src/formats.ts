@@ -243,6 +243,8 @@ const PIN_STATUS_SCHEMA = renamed({
   away: optional(AWAY_PEERS.schema),
   /** Addition: only for a sharded pin. Then the peers above are those of its weakest shard. */
   shards: optional(SHARD_COUNTS.schema),
+  /** Addition: the content has no known source, and the responding peer does not search the IPFS network. */
+  needs_routing: optional(z.boolean()),
 })
 
 /** The status of a pin on each peer. Like a pin, it is written without its schema, and a test compares the results. */
@@ -260,6 +262,7 @@ export const PIN_STATUS: Json<Omit<GlobalPinInfo, 'revision'>> = {
     peer_map: Object.fromEntries(info.peers.map((peer) => [peer.peerId, statusToJson(peer)])),
     away: info.away && AWAY_PEERS.write(info.away),
     shards: info.shards && SHARD_COUNTS.write(info.shards),
+    needs_routing: info.needsRouting,
   }),
 }
 

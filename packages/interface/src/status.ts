@@ -177,6 +177,8 @@ export interface GlobalPinInfo {
   readonly away?: readonly AwayPeer[] | undefined
   /** Only for a sharded pin. Then `allocations`, `peers` and `away` are those of its weakest shard. */
   readonly shards?: ShardCounts | undefined
+  /** No member is known to have the content, the pin has no origins, and the responding peer has routing off. */
+  readonly needsRouting?: boolean | undefined
   /** The revision of the pinset that was read. Only known on the peer that has read it. */
   readonly revision?: number
 }

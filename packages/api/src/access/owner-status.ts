@@ -110,7 +110,11 @@ async function narrowToOwner(
 
     const { cid, name, allocations, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
     const known = { ...(visibility && { visibility }), ...(bytes !== undefined && { bytes }) }
-    const peers = { peers: info.peers, ...(info.away && { away: info.away }) }
+    const peers = {
+      peers: info.peers,
+      ...(info.away && { away: info.away }),
+      ...(info.needsRouting && { needsRouting: true }),
+    }
     const own = { cid, name, allocations, origins, metadata, createdMs, ...known, ...peers, revision }
     if (info.shards === undefined && pin.shards === undefined) return own
 

@@ -6,7 +6,7 @@ import type { Flags } from '../command.ts'
 import type { Context } from '../context.ts'
 import { duration, integer } from '../options/arguments.ts'
 import { pinText } from '../output/format.ts'
-import { noteUndecided } from '../views/pin-notes.ts'
+import { noteRoutingOff, noteUndecided } from '../views/pin-notes.ts'
 import { printStatus } from '../views/status-list.ts'
 import { waitForStatus } from '../wait.ts'
 
@@ -36,7 +36,10 @@ export async function waitAndPrint(
   flags: WaitFlags,
   { pin, revision, target }: { readonly pin: Pin; readonly revision: number; readonly target: 'pinned' | 'unpinned' },
 ): Promise<void> {
-  if (target === 'pinned') noteUndecided(context, pin)
+  if (target === 'pinned') {
+    noteUndecided(context, pin)
+    if (flags.status || flags.wait === true) await noteRoutingOff(context, pin, revision)
+  }
 
   // A pin is complete when it has reached its lower replication factor.
   const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : -1)

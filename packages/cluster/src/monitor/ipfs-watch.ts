@@ -55,6 +55,8 @@ const REFRESH_WAIT_MS = 1_000
 export class IpfsWatch implements Startable {
   /** See `IpfsState.routingError`. */
   routingError: string | undefined
+  /** See `IpfsState.isRoutingOff`. */
+  isRoutingOff = false
   /** See `IpfsState.isAlone`. */
   isAlone = false
   readonly #components: IpfsWatchComponents
@@ -189,7 +191,8 @@ export class IpfsWatch implements Startable {
 
     this.#ageStorage()
     try {
-      const { identity, store, storage, routingError, isAlone = false } = await this.#components.ipfs.state(options)
+      const state = await this.#components.ipfs.state(options)
+      const { identity, store, storage, routingError, isRoutingOff = false, isAlone = false } = state
       if (storage !== undefined) {
         this.#storage = storage
         this.#storageAgeMs = 0
@@ -197,6 +200,7 @@ export class IpfsWatch implements Startable {
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
       this.routingError = routingError
+      this.isRoutingOff = isRoutingOff
       this.isAlone = isAlone
       return { identity, error: '' }
     } catch (error) {

@@ -2,8 +2,9 @@
  * Chooses what a person should do about a pin that does not arrive. An IPFS node and its tracker give only a code and
  * facts, because the cause is often on another member. No advice makes content public.
  */
-import { CHECK_THE_CID, type GlobalPinInfo, OVER_QUOTA, type PinInfo } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import { IDENTITY } from '@pinset/dag'
+import { CHECK_THE_CID, type GlobalPinInfo, OVER_QUOTA, type PinInfo, ROUTING_IS_OFF } from '@pinset/interface'
+import { FETCHING_STATUSES, nameOf } from '@pinset/model'
 
 const ADD_AGAIN = 'add the same files again with `pinset add`'
 
@@ -11,8 +12,13 @@ const ADD_AGAIN = 'add the same files again with `pinset add`'
  * Adds the advice to the error of each peer.
  *
  * @param options.isLocal - the other members were not asked.
+ * @param options.isRoutingOff - of this peer.
  */
-export function withAdvice(info: GlobalPinInfo, { isLocal }: { readonly isLocal: boolean }): GlobalPinInfo {
+export function withAdvice(
+  given: GlobalPinInfo,
+  { isLocal, isRoutingOff = false }: { readonly isLocal: boolean; readonly isRoutingOff?: boolean },
+): GlobalPinInfo {
+  const info = isRoutingOff && !isLocal && needsSearch(given) ? { ...given, needsRouting: true } : given
   if (info.peers.every(({ errorCode }) => errorCode === undefined)) return info
 
   const peers = info.peers.map((peer) => {
@@ -20,6 +26,17 @@ export function withAdvice(info: GlobalPinInfo, { isLocal }: { readonly isLocal:
     return advice === undefined ? peer : { ...peer, error: `${peer.error.replace(/\.$/u, '')}. ${advice}` }
   })
   return { ...info, peers }
+}
+
+/** Whether only a search in the IPFS network can bring the content. A pin gets its size from a complete copy. */
+function needsSearch({ cid, peers, visibility = 'public', origins, bytes }: GlobalPinInfo): boolean {
+  const hasSource = bytes !== undefined || origins.length > 0 || cid.multihash.code === IDENTITY
+  if (hasSource || visibility !== 'public') return false
+
+  const hasArrived = peers.some(({ status, progress }) => status === 'pinned' || progress !== undefined)
+  const isWaiting = ({ status, errorCode }: PinInfo): boolean =>
+    errorCode === 'ERR_NOT_ARRIVED' || FETCHING_STATUSES.includes(status)
+  return !hasArrived && peers.some(isWaiting)
 }
 
 function chooseAdvice(peer: PinInfo, info: GlobalPinInfo, isLocal: boolean): string | undefined {
@@ -44,5 +61,6 @@ function chooseAdvice(peer: PinInfo, info: GlobalPinInfo, isLocal: boolean): str
   if (visibility === 'undecided') return 'The pin waits until the peers know whether its content is private.'
   if (visibility === 'private') return `The pin is private, and no peer has a complete copy; ${ADD_AGAIN}.`
   if (origins.length > 0 && !isLost) return 'Check that the origins of the pin are running, and have this CID.'
-  return wasStored ? `No peer has a complete copy; ${ADD_AGAIN}.` : CHECK_THE_CID
+  if (wasStored) return `No peer has a complete copy; ${ADD_AGAIN}.`
+  return info.needsRouting === true ? ROUTING_IS_OFF : CHECK_THE_CID
 }

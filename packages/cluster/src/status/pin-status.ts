@@ -57,6 +57,8 @@ export interface StatusComponents {
   readonly reports: Pick<MemberReports, 'ask'>
   readonly awayCopies: Pick<AwayCopies, 'describe'>
   readonly rpc: Pick<Rpc, 'call'>
+  /** Only for the advice. */
+  readonly watch?: { readonly isRoutingOff: boolean }
 }
 
 /** A CID and its entry in the pinset. */
@@ -161,7 +163,9 @@ class Listing {
         if (hasStatus(info, statuses) || shards.some((shard) => hasStatus(shard, unfinished))) infos.push(info)
       }
     }
-    return infos.map((info) => withAdvice(info, { isLocal }))
+
+    const isRoutingOff = this.#components.watch?.isRoutingOff === true
+    return infos.map((info) => withAdvice(info, { isLocal, isRoutingOff }))
   }
 
   async *#pages(): AsyncGenerator<Page> {

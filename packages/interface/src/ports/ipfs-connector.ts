@@ -29,6 +29,8 @@ export interface IpfsState {
   readonly storage: IpfsStorage | undefined
   /** The reasons, if all routing servers and the DHT have failed lately. A Kubo does not tell. */
   readonly routingError?: string | undefined
+  /** The node has neither a routing server nor the DHT. A Kubo does not tell. */
+  readonly isRoutingOff?: boolean | undefined
   /** The node has no routing, and is connected only to members. A Kubo does not tell. */
   readonly isAlone?: boolean | undefined
 }
@@ -424,6 +426,10 @@ export const MAX_NEIGHBOURS_LISTED = 1000
 
 /** The advice for a public pin without origins, whose content no member has ever had. */
 export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
+
+/** Replaces `CHECK_THE_CID` on a peer without routing. */
+export const ROUTING_IS_OFF =
+  'Routing is off, so this peer does not search the IPFS network. Run `pinset config ipfs.routing default` and restart the peer, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
 
 /** The error of a pin begins with this text if the peer has no space for it. */
 export const DOES_NOT_FIT = 'The pin does not fit on this peer.'

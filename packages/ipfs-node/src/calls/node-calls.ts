@@ -53,8 +53,9 @@ export function createStoreHandlers(
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
       const { indexId, count } = pins.table.countChanges()
       const health = { instance, damagedPins, damagedBlocks, pinChanges: { indexId, atStart, now: count } }
-      const isAlone = !routing.hasSources && libp2p.getPeers().every((peer) => access.isMember(peer.toString()))
-      return { identity: id(), store: health, storage, routingError: routing.error, isAlone }
+      const isRoutingOff = !routing.hasSources
+      const isAlone = isRoutingOff && libp2p.getPeers().every((peer) => access.isMember(peer.toString()))
+      return { identity: id(), store: health, storage, routingError: routing.error, isRoutingOff, isAlone }
     },
     reconciled(request) {
       if (request.instance !== instance) throw new IpfsError('The IPFS node has restarted; reconcile it again.')

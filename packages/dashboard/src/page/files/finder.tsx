@@ -1,4 +1,5 @@
 /** Finds pins, and pins a CID that was pasted. */
+import { ROUTING_IS_OFF } from '@pinset/interface'
 import { parseContentAddress } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
@@ -74,10 +75,16 @@ function PinAddress({ text, onDone }: { readonly text: string; readonly onDone: 
   const status = cluster.status.value
   const pin = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault()
-    const message = `${name.trim() || shortId(address)} is pinned`
+    const title = name.trim() || shortId(address)
     const gateway = parseContentAddress(text.trim())?.gateway
     const options = { name: name.trim(), ...(gateway !== undefined && { origins: [gateway] }) }
-    if (await notices.report(client.pin(address, options), message)) onDone()
+    const pinning = client.pin(address, options)
+    if (!(await notices.report(pinning, `${title} is pinned`))) return
+    onDone()
+
+    const written = await pinning
+    const info = await client.status(written.pin.cid, { minRevision: written.revision }).catch(() => undefined)
+    if (info?.needsRouting === true) notices.show(`${title} is pinned, but no machine has it yet. ${ROUTING_IS_OFF}`)
   }
 
   return (
