@@ -8,13 +8,15 @@
  * ```
  *
  * A peer that ends, or is killed, leaves the others running; the script says how to start it again, and ends with the
- * last one. The first start makes the peers with the same commands that an operator types; later ones find them and
- * keep everything.
+ * last one. The first start makes the peers with the same commands that an operator types; a later start runs the
+ * peers in the directory that are members now, whoever has made them.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { stopPeer } from '../packages/cli/src/connection/stop-peer.ts'
@@ -24,7 +26,12 @@ import { quoted } from '../packages/cli/src/output/format.ts'
 const FIRST_API_PORT = 9094
 const FIRST_CLUSTER_PORT = 9096
 const PORT_STEP = 100
-const READY_TIMEOUT_MS = 60_000
+const DEFAULT_PEERS = 3
+const MAX_VOTERS = 5
+const POLL_MS = 50
+const EXPLAIN_AFTER_MS = 20_000
+/** After this time, a cluster with a leader no longer waits for its other peers. */
+const LATE_PEER_MS = 60_000
 const STOP_TIMEOUT_MS = 20_000
 const ANSWER_TIMEOUT_MS = 2_000
 /** Log level of warnings. */
@@ -34,7 +41,7 @@ const LEADER = new Set(['This peer leads', 'Another peer leads'])
 
 const usage = `npm start -- [--peers N] [--data DIR] [--ports fixed|any]
 
-  --peers N      number of peers, from 1 to 9 (default 3)
+  --peers N      create the missing ones of peer-1 to peer-N, up to 9 (default: 3 at the first start)
   --data DIR     directory for the data of the peers (default .pinset)
   --ports fixed  new peers use ports 9094, 9194, … (API), 9096, 9196, … (cluster) and 9098, 9198, … (gateway), the first one's IPFS node at 4001 (default)
   --ports any    new peers use free ports and keep them; existing peers keep their ports
@@ -46,7 +53,7 @@ if (values.help) {
   process.stdout.write(usage)
   process.exit(0)
 }
-const count = Number(values.peers)
+const count = Number(values.peers ?? DEFAULT_PEERS)
 if (!Number.isInteger(count) || count < 1 || count > 9) {
   fail(`--peers must be a number from 1 to 9, not "${values.peers}"`)
 }
@@ -54,9 +61,9 @@ if (values.ports !== 'fixed' && values.ports !== 'any') fail(`--ports must be "f
 
 const root = resolve(values.data)
 const pinset = join(import.meta.dirname, '..', 'packages', 'cli', 'bin', 'pinset.js')
-const children = new Map<number, ChildProcess>()
+const children = new Map<string, ChildProcess>()
 /** Peers that have logged that there is no leader, and have no leader yet. */
-const leaderless = new Set<number>()
+const leaderless = new Set<string>()
 let isUp = false
 let stopping = false
 /** True if a peer has logged that another program uses its port. */
@@ -66,40 +73,33 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => v
 // After its window was closed, a terminal accepts no output. The peers must still be stopped.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
 
-const running = await alreadyRunning()
-if (running.length > 0) {
-  const names = running.map(({ name }) => name).join(', ')
-  const pids = running.map(({ pid }) => pid).join(' ')
-  fail(`already running, perhaps in another terminal: ${names}; stop with: kill ${pids}`)
+const startedMs = performance.now()
+const isFresh = listPeers().length === 0
+say(`${isFresh ? `making ${count === 1 ? 'one peer' : `${count} peers`}` : 'starting the peers'} in ${shown(root)}`)
+if (isFresh) init(1)
+
+// Only a running cluster knows its members, because a peer can be added or removed while it is off.
+const elsewhere = await askPeers()
+for (const peer of listPeers()) {
+  if (!elsewhere.some(({ name }) => name === peer)) start(peer)
 }
-const fresh = !existsSync(join(directoryOf(1), 'config.json'))
-say(
-  fresh
-    ? `making ${count === 1 ? 'one peer' : `${count} peers`} in ${shown(root)}`
-    : `starting the peers in ${shown(root)}`,
-)
-const started = performance.now()
-const isNew = (peer: number): boolean => !existsSync(join(directoryOf(peer), 'config.json'))
-if (isNew(1)) init(1)
-await start(1)
-const others = Array.from({ length: count - 1 }, (_, position) => position + 2)
-// The invitation comes from the running first peer.
-const invitation = others.some(isNew) ? run(['invite', '--data', directoryOf(1)]) : ''
-for (const peer of others.filter(isNew)) init(peer, invitation)
-await Promise.all(others.map(start))
-await allReady()
+let cluster = await waitForCluster()
+if (isFresh || values.peers !== undefined) cluster = await addMissingPeers(cluster)
+await stopNonMembers(cluster)
+
+if (children.size === 0) {
+  const pids = elsewhere.map(({ pid }) => pid).join(' ')
+  fail(`already running, perhaps in another terminal: ${namesOf(elsewhere)}; stop with: kill ${pids}`)
+}
 isUp = true
-say(
-  `${count} ${count === 1 ? 'peer is' : 'peers are'} ready after ${((performance.now() - started) / 1000).toFixed(1)} s\n`,
-)
-process.stdout.write(whatToTry())
+printCluster(cluster)
 
 function parse() {
   try {
     return parseArgs({
       options: {
         data: { type: 'string', default: join(import.meta.dirname, '..', '.pinset') },
-        peers: { type: 'string', default: '3' },
+        peers: { type: 'string' },
         ports: { type: 'string', default: 'fixed' },
         help: { type: 'boolean', short: 'h', default: false },
       },
@@ -110,14 +110,36 @@ function parse() {
   }
 }
 
-function directoryOf(peer: number): string {
-  return join(root, `peer-${peer}`)
+/** A peer has the name of its directory here. */
+function directoryOf(peer: string): string {
+  return join(root, peer)
+}
+
+/** The peers in the directory. Those of this script come first. */
+function listPeers(): string[] {
+  const peers = (existsSync(root) ? readdirSync(root) : []).filter((name) =>
+    existsSync(join(root, name, 'config.json')),
+  )
+  return peers.sort((a, b) => Number(b.startsWith('peer-')) - Number(a.startsWith('peer-')) || a.localeCompare(b))
+}
+
+async function addMissingPeers(present: Cluster): Promise<Cluster> {
+  const numbers = Array.from({ length: count }, (_, position) => position + 1)
+  const missing = numbers.filter((number) => !listPeers().includes(`peer-${number}`))
+  if (missing.length === 0) return present
+
+  const invitation = run(['invite', '--data', directoryOf(present.first.name)])
+  for (const number of missing) init(number, invitation)
+
+  const added = missing.map((number) => `peer-${number}`)
+  for (const peer of added) start(peer)
+  return await waitForCluster(added)
 }
 
 /** Runs `pinset init`. Every peer except the first needs an invitation. */
 function init(peer: number, invitation = ''): void {
   const any = values.ports === 'any'
-  const args = ['init', '--data', directoryOf(peer), '--name', `peer-${peer}`]
+  const args = ['init', '--data', directoryOf(`peer-${peer}`), '--name', `peer-${peer}`]
   args.push('--listen', `/ip4/127.0.0.1/tcp/${any ? 0 : FIRST_CLUSTER_PORT + (peer - 1) * PORT_STEP}`)
   args.push('--api', `127.0.0.1:${any ? 0 : FIRST_API_PORT + (peer - 1) * PORT_STEP}`)
   if (invitation !== '') args.push('--join', '-')
@@ -135,8 +157,9 @@ function run(args: readonly string[], input = ''): string {
   return done.stdout
 }
 
-/** Resolves when the peer is ready. */
-async function start(peer: number): Promise<void> {
+function start(peer: string): void {
+  if (stopping) return
+
   const directory = directoryOf(peer)
   // Use a separate process group. Then Ctrl-C reaches only this script, which stops the peers in its own order.
   const child = spawn(process.execPath, [pinset, 'start', '--data', directory], {
@@ -145,33 +168,21 @@ async function start(peer: number): Promise<void> {
     env: { ...process.env, PINSET_LOG: process.env['PINSET_LOG'] ?? 'info' },
   })
   children.set(peer, child)
-  const prefix = `peer-${peer} | `
-  if (child.stderr !== null) createInterface(child.stderr).on('line', (line) => journal(peer, line))
-  await new Promise<void>((done) => {
-    const timer = setTimeout(() => {
-      say(`peer-${peer} was not ready within ${READY_TIMEOUT_MS / 1000} s`)
-      void stop(1)
-    }, READY_TIMEOUT_MS)
-    if (child.stdout !== null) {
-      createInterface(child.stdout).on('line', (line) => {
-        process.stdout.write(`${prefix}${line}\n`)
-        clearTimeout(timer)
-        done()
-      })
-    }
-    // Use `close` and not `exit`, so that the last output of the peer is handled first. It may explain why the peer
-    // cannot start.
-    child.once('close', (code, signal) => {
-      clearTimeout(timer)
-      children.delete(peer)
-      leaderless.delete(peer)
-      if (stopping) return
-      say(`peer-${peer} has stopped (${signal ?? `exit code ${code}`})`)
-      if (portInUse) say('to start new peers on free ports: npm start -- --data NEW_DIRECTORY --ports any')
-      if (!isUp || children.size === 0) return void stop(1)
-      say(`${children.size} of ${count} peers are still running. To start peer-${peer} again, run in another terminal:`)
-      say(`  npx pinset start --data ${quoted(shown(directory))}`)
-    })
+  createInterface(child.stderr).on('line', (line) => journal(peer, line))
+  createInterface(child.stdout).on('line', (line) => process.stdout.write(`${peer} | ${line}\n`))
+
+  // Use `close` and not `exit`, so that the last output of the peer is handled first. It may explain why the peer
+  // cannot start.
+  child.once('close', (code, signal) => {
+    leaderless.delete(peer)
+    children.delete(peer)
+    if (stopping) return
+
+    say(`${peer} has stopped (${signal ?? `exit code ${code}`})`)
+    if (portInUse) say('to start new peers on free ports: npm start -- --data NEW_DIRECTORY --ports any')
+    if ((isFresh && !isUp) || children.size === 0) return void stop(1)
+    say(`the other peers are still running. To start ${peer} again, run in another terminal:`)
+    say(`  npx pinset start ${dataOption(peer)}`)
   })
 }
 
@@ -190,7 +201,7 @@ interface JournalLine {
  * Prints a line of a peer's log, which is JSON. While all peers are being stopped, their messages about each other are
  * left out.
  */
-function journal(peer: number, line: string): void {
+function journal(peer: string, line: string): void {
   if (stopping) return
   const entry = journalLine(line)
   if (entry !== null && !isShown(peer, entry)) return
@@ -199,7 +210,7 @@ function journal(peer: number, line: string): void {
   const details = [url, status, reason, err?.message, leader, term === undefined ? undefined : `term ${term}`]
   const given = details.filter((detail) => detail !== undefined && detail !== null && detail !== '')
   const text = given.length === 0 ? msg : `${msg} (${given.join(', ')})`
-  process.stderr.write(`peer-${peer} | ${text.replaceAll(/[\p{Cc}\u2028\u2029]/gu, ' ')}\n`)
+  process.stderr.write(`${peer} | ${text.replaceAll(/[\p{Cc}\u2028\u2029]/gu, ' ')}\n`)
 }
 
 /** Null if the line is not from the log, for example the reason why `pinset start` ends. */
@@ -216,7 +227,7 @@ function journalLine(line: string): JournalLine | null {
  * Shows errors. When all peers are ready, it also shows warnings and changes of the leader. "There is no leader" is
  * shown only once until there is a leader again.
  */
-function isShown(peer: number, { level = WARN, msg = '' }: JournalLine): boolean {
+function isShown(peer: string, { level = WARN, msg = '' }: JournalLine): boolean {
   if (process.env['PINSET_LOG'] !== undefined || level > WARN) return true
   if (!isUp) return false // Peers that start one after the other cannot reach each other for a while.
   if (msg === NO_LEADER) {
@@ -227,76 +238,171 @@ function isShown(peer: number, { level = WARN, msg = '' }: JournalLine): boolean
   return LEADER.has(msg) || level >= WARN
 }
 
-/** Resolves when every peer is a voter and has a leader. */
-async function allReady(): Promise<void> {
-  const deadline = Date.now() + READY_TIMEOUT_MS
-  for (let peer = 1; peer <= count; peer += 1) {
-    for (;;) {
-      const status = (await (await fetch(`${apiOf(peer)}/cluster`)).json()) as {
-        leader: string | null
-        members: { suffrage: string }[]
-      }
-      if (status.leader !== null && status.members.filter(({ suffrage }) => suffrage === 'voter').length >= count) break
-      if (Date.now() > deadline) {
-        say(`the peers did not agree on a leader within ${READY_TIMEOUT_MS / 1000} s`)
-        return stop(1)
-      }
-      await new Promise((wake) => setTimeout(wake, 50))
-    }
-  }
-}
-
-interface RunFile {
+/** A peer that responds: its `run.json`, and its response to `GET /cluster`. */
+interface RunningPeer {
+  readonly name: string
   readonly pid: number
   readonly peerId: string
   readonly api: string
   readonly gateway?: string
+  readonly addresses: readonly string[]
+  readonly status: {
+    readonly clusterId: string | null
+    readonly peerId: string
+    readonly relation: string
+    readonly leader: string | null
+    readonly members: readonly { peerId: string; name: string; suffrage: string; reachable: boolean }[]
+  }
+  /** It is a member, and has caught up with a leader. */
+  readonly isReady: boolean
 }
 
-function runFileOf(peer: number): RunFile {
-  return JSON.parse(readFileSync(join(directoryOf(peer), 'run.json'), 'utf8')) as RunFile
-}
-
-function apiOf(peer: number): string {
-  return runFileOf(peer).api
+interface Cluster {
+  /** A ready member, which gets the commands. */
+  readonly first: RunningPeer
+  readonly members: readonly RunningPeer[]
+  readonly nonMembers: readonly RunningPeer[]
 }
 
 /** Asks each peer, because a killed peer leaves its `run.json`. */
-async function alreadyRunning(): Promise<{ readonly name: string; readonly pid: number }[]> {
-  const found = []
-  for (let peer = 1; peer <= count; peer += 1) {
-    try {
-      const { pid, peerId, api } = runFileOf(peer)
-      const response = await fetch(`${api}/cluster`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })
-      if (((await response.json()) as { peerId: string }).peerId === peerId) found.push({ name: `peer-${peer}`, pid })
-    } catch {
-      // This peer does not run.
-    }
-  }
-  return found
+async function askPeers(): Promise<RunningPeer[]> {
+  const results = await Promise.allSettled(listPeers().map(askPeer))
+  return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
 }
 
-function whatToTry(): string {
+/** @throws when the peer does not run. */
+async function askPeer(name: string): Promise<RunningPeer> {
+  const read = (file: string): string => readFileSync(join(directoryOf(name), file), 'utf8').trim()
+  const runFile = JSON.parse(read('run.json')) as Omit<RunningPeer, 'name' | 'status' | 'isReady'>
+  // A removed peer accepts only this token. After a crash, another program may have its port.
+  process.kill(runFile.pid, 0)
+  const headers = { authorization: `Bearer ${read('local.token')}` }
+  const get = (path: string): Promise<Response> =>
+    fetch(`${runFile.api}${path}`, { headers, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })
+
+  const status = (await (await get('/cluster')).json()) as RunningPeer['status']
+  if (status.peerId !== runFile.peerId) throw new Error(`${name} does not respond`)
+
+  const isReady = status.relation === 'member' && status.leader !== null && (await get('/ready')).ok
+  return { ...runFile, name, status, isReady }
+}
+
+/**
+ * Resolves when the running members are ready. Without a leader, it says who is missing, and keeps waiting.
+ *
+ * @param added - these new peers must get their votes.
+ */
+async function waitForCluster(added: readonly string[] = []): Promise<Cluster> {
+  const sinceMs = performance.now()
+  let hasExplained = false
+
+  for (; ; await sleep(POLL_MS)) {
+    const peers = await askPeers()
+    const found = findCluster(peers)
+    const waitedMs = performance.now() - sinceMs
+    if (stopping) continue
+
+    if (found !== undefined) {
+      const late = [...children.keys()].filter((peer) => isLate(peer, found, added))
+      if (late.length === 0) return found
+      if (waitedMs < LATE_PEER_MS) continue
+
+      say(`not ready yet: ${late.join(', ')}; see \`npx pinset cluster status ${dataOption(found.first.name)}\``)
+      return found
+    }
+
+    const member = peers.find(({ status }) => status.relation === 'member') ?? peers[0]
+    if (member !== undefined && waitedMs > EXPLAIN_AFTER_MS && !hasExplained) {
+      hasExplained = true
+      noteSilentMembers(member, peers)
+      say(`waiting for a leader; \`npx pinset cluster status ${dataOption(member.name)}\` says what to do`)
+    }
+  }
+}
+
+/** Undefined: no member is ready. The directory may also have peers of other clusters. */
+function findCluster(peers: readonly RunningPeer[]): Cluster | undefined {
+  const own = peers.find(({ status }) => status.clusterId !== null)?.status.clusterId
+  const first = peers.find(({ isReady, status }) => isReady && status.clusterId === own)
+  if (first === undefined) return undefined
+
+  const members = peers.filter((peer) => first.status.members.some(({ peerId }) => peerId === peer.peerId))
+  return { first, members, nonMembers: peers.filter((peer) => !members.includes(peer)) }
+}
+
+function isLate(peer: string, { first, members, nonMembers }: Cluster, added: readonly string[]): boolean {
+  const nonMember = nonMembers.find(({ name }) => name === peer)
+  if (nonMember !== undefined) {
+    const isJoining = nonMember.isReady && nonMember.status.clusterId === first.status.clusterId
+    return isJoining || added.includes(peer) || existsSync(join(directoryOf(peer), 'invitation'))
+  }
+
+  const member = members.find(({ name }) => name === peer)
+  if (member?.isReady !== true) return true
+
+  const voters = first.status.members.filter(({ suffrage }) => suffrage === 'voter')
+  const hasVote = voters.some(({ peerId }) => peerId === member.peerId)
+  return added.includes(peer) && !hasVote && voters.length < MAX_VOTERS
+}
+
+async function stopNonMembers({ first, nonMembers }: Cluster): Promise<void> {
+  for (const { name, addresses } of nonMembers) {
+    const child = children.get(name)
+    if (child === undefined) continue
+
+    // This end needs no message.
+    await stopChild(name, child.removeAllListeners('close'))
+    children.delete(name)
+    say(`${name} is not a member of the cluster, so it stays off. To add it, run in two other terminals:`)
+    say(`  npx pinset start ${dataOption(name)}`)
+    say(`  npx pinset peers add ${addresses[0] ?? 'ADDRESS'} ${dataOption(first.name)}`)
+  }
+}
+
+function noteSilentMembers({ status }: RunningPeer, running: readonly RunningPeer[]): void {
+  for (const { peerId, name, reachable } of status.members) {
+    if (reachable || running.some((peer) => peer.peerId === peerId)) continue
+    say(`${name} is a member, but does not respond; start it with \`npx pinset start --data DIRECTORY\``)
+  }
+}
+
+function printCluster({ first, members }: Cluster): void {
+  noteSilentMembers(first, members)
+  if (elsewhere.length > 0) say(`already running in another terminal, and not stopped by Ctrl-C: ${namesOf(elsewhere)}`)
+
+  const ready = members.filter(({ isReady }) => isReady)
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
+  say(`${ready.length} ${ready.length === 1 ? 'peer is' : 'peers are'} ready after ${seconds} s\n`)
+  process.stdout.write(whatToTry(first, ready.slice(1)))
+}
+
+function whatToTry(first: RunningPeer, [second, third]: readonly RunningPeer[]): string {
   const isWindows = process.platform === 'win32'
-  const gateway = runFileOf(1).gateway?.replace('127.0.0.1', 'localhost')
+  const gateway = first.gateway?.replace('127.0.0.1', 'localhost')
   return [
-    `Web page: ${apiOf(1)}`,
-    `As an administrator: ${signInUrl(directoryOf(1))}`,
+    `Web page: ${first.api}`,
+    `As an administrator: ${signInUrl(directoryOf(first.name))}`,
     '',
     'Or try, in another terminal:',
     '',
     // The commands find the token in the data directory, unless PINSET_API names a peer.
     ...(process.env['PINSET_API'] ? [isWindows ? '  $env:PINSET_API=$null' : '  unset PINSET_API'] : []),
-    isWindows ? `  $env:PINSET_PATH='${directoryOf(1)}'` : `  export PINSET_PATH=${quoted(directoryOf(1))}`,
+    isWindows
+      ? `  $env:PINSET_PATH='${directoryOf(first.name)}'`
+      : `  export PINSET_PATH=${quoted(directoryOf(first.name))}`,
     '  npx pinset add README.md      add a file and pin it on all peers',
     '  npx pinset status             see on how many peers each pin is',
     '  npx pinset cluster status     see the peers, and which one leads',
-    ...(count === 1
-      ? []
-      : [
-          `  npx pinset --api ${apiOf(2)} status     ask another peer`,
-          `${`  kill ${runFileOf(count).pid}`.padEnd(32)}stop peer-${count}; the others go on`,
-        ]),
+    ...(second === undefined ? [] : [`  npx pinset --api ${second.api} status     ask another peer`]),
+    ...(third === undefined ? [] : [`${`  kill ${third.pid}`.padEnd(32)}stop ${third.name}; the others go on`]),
+    '',
+    'These peers are for trying Pinset: they share one disk, and other machines cannot reach them.',
+    ...(isRoutingOff(first.name)
+      ? [
+          'Their routing is off, so they do not search the IPFS network. To pin a CID from there, add --origin https://GATEWAY,',
+          'or run `npx pinset config ipfs.routing default` and start the peers again.',
+        ]
+      : []),
     '',
     ...(gateway === undefined ? [] : [`Public files are at ${gateway}/ipfs/CID`]),
     'Ctrl-C stops all peers. Run the same command again to continue.',
@@ -304,29 +410,47 @@ function whatToTry(): string {
   ].join('\n')
 }
 
+function isRoutingOff(peer: string): boolean {
+  const { ipfs } = JSON.parse(readFileSync(join(directoryOf(peer), 'config.json'), 'utf8')) as {
+    ipfs?: { routing?: string[]; dht?: string[] }
+  }
+  const isOff = (variable = '', list?: string[]): boolean => (variable === '' ? list?.length === 0 : variable === 'off')
+  return (
+    isOff(process.env['PINSET_IPFS_ROUTING'], ipfs?.routing) && isOff(process.env['PINSET_IPFS_DHT'], ipfs?.dht ?? [])
+  )
+}
+
 async function stop(code: number): Promise<void> {
   if (stopping) return
   stopping = true
   if (process.stderr.isTTY) process.stderr.write('\n') // The terminal has printed ^C. Continue in a new line.
   if (children.size > 0) say('stopping')
-  const ended = [...children].map(
-    ([peer, child]) =>
-      new Promise<void>((done) => {
-        child.once('exit', () => done())
-        if (child.exitCode !== null || child.signalCode !== null) done()
-        // A peer that is still starting takes no request.
-        void stopPeer(directoryOf(peer), { signal: AbortSignal.timeout(STOP_TIMEOUT_MS) })
-          .catch(() => false)
-          .then(() => child.kill('SIGTERM'))
-      }),
-  )
-  const late = setTimeout(() => {
-    say('a peer does not stop; killing it')
-    for (const child of children.values()) child.kill('SIGKILL')
-  }, STOP_TIMEOUT_MS)
-  await Promise.all(ended)
-  clearTimeout(late)
+  await Promise.all([...children].map(([peer, child]) => stopChild(peer, child)))
   process.exit(code)
+}
+
+async function stopChild(peer: string, child: ChildProcess): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null) return
+
+  const late = setTimeout(() => {
+    say(`${peer} does not stop; killing it`)
+    child.kill('SIGKILL')
+  }, STOP_TIMEOUT_MS)
+  // A peer that is still starting takes no request.
+  void stopPeer(directoryOf(peer), { signal: AbortSignal.timeout(STOP_TIMEOUT_MS) })
+    .catch(() => false)
+    .then(() => child.kill('SIGTERM'))
+
+  await once(child, 'exit')
+  clearTimeout(late)
+}
+
+function namesOf(peers: readonly RunningPeer[]): string {
+  return peers.map(({ name }) => name).join(', ')
+}
+
+function dataOption(peer: string): string {
+  return `--data ${quoted(shown(directoryOf(peer)))}`
 }
 
 function shown(path: string): string {

@@ -102,6 +102,54 @@ describe('local-cluster', () => {
     expect(await must(['pin', 'ls', ...peer])).toBe('')
   })
 
+  it('starts the cluster as it is now, after each change of its peers', { timeout: 600_000 }, async () => {
+    const root = join(data, 'changed')
+    const on = (name: string, ...args: string[]): Promise<string> => must([...args, '--data', join(root, name)])
+    const isRunning = (name: string): boolean => existsSync(join(root, name, 'run.json'))
+    const startByHand = async (name: string): Promise<ChildProcess> => {
+      const child = spawn(process.execPath, [PINSET, 'start', '--data', join(root, name)], { stdio: 'ignore' })
+      onTestFinished(async () => void (await stop(child)))
+      await until(`${name} runs`, async () => isRunning(name))
+      return child
+    }
+    let cluster = await start(root)
+    onTestFinished(async () => void (await stop(cluster)))
+    const restart = async (): Promise<void> => {
+      expect(await stop(cluster)).toBe(0)
+      cluster = await start(root)
+    }
+
+    // The first peer is removed, and an added peer runs in another terminal.
+    const anyPorts = ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0']
+    await on('dave', 'init', '--name', 'dave', ...anyPorts, '--secret', join(root, 'peer-1', 'cluster.key'))
+    const dave = await startByHand('dave')
+    await on('peer-2', 'peers', 'add', addressOf(join(root, 'dave')))
+    await on('peer-2', 'peers', 'rm', 'peer-1')
+    await restart()
+    expect(stderr).toContain('3 peers are ready')
+    expect(stdout).toContain(`export PINSET_PATH=${join(root, 'peer-2')}\n`)
+    expect(stdout).toContain('routing is off')
+    expect(isRunning('peer-1')).toBe(false)
+
+    // The advice adds the first peer again. Another peer is removed while it is off, and the added peer is off.
+    const [, address = ''] = /peer-1 is not a member.*?npx pinset peers add (\S+)/su.exec(stderr) ?? []
+    const first = await startByHand('peer-1')
+    await on('peer-2', 'peers', 'add', address)
+    await on('peer-3', 'down')
+    await on('peer-2', 'peers', 'rm', 'peer-3')
+    await Promise.all([dave, first].map(stop))
+    await restart()
+    expect(['peer-1', 'peer-2', 'peer-3', 'dave'].filter(isRunning)).toEqual(['peer-1', 'peer-2', 'dave'])
+    await on('dave', 'pin', 'add', cidOf('after the changes'))
+
+    // Deleted peers do not come back, whether they are members or not.
+    await stop(cluster)
+    for (const name of ['peer-1', 'peer-3']) rmSync(join(root, name), { recursive: true })
+    await restart()
+    expect(stderr).toMatch(/peer-1 is a member, but does not respond.*2 peers are ready/su)
+    expect(await on('peer-2', 'pin', 'ls')).toContain(cidOf('after the changes'))
+  })
+
   it.skipIf(!hasTerminal)('closing the terminal window stops the peers of npm start', async () => {
     await using terminal = await TestTerminal.open({ columns: 200 })
     const directory = join(data, 'window')
@@ -129,6 +177,12 @@ describe('local-cluster', () => {
     await until('the peer has stopped', async () => !existsSync(runFile))
   })
 })
+
+/** The multiaddr of a running peer, without its id. */
+function addressOf(directory: string): string {
+  const { addresses } = JSON.parse(readFileSync(join(directory, 'run.json'), 'utf8')) as { addresses: string[] }
+  return addresses[0]?.split('/p2p/')[0] ?? ''
+}
 
 function isAlive(pid: number): boolean {
   try {
