@@ -25,7 +25,7 @@ for (const file of files.trim().split('\n').filter(existsSync)) {
   const text = readFileSync(file, 'utf8')
   if (file.endsWith('.md')) checkLinks(file, text)
   if (file.startsWith('docs/guide/')) guideWords += text.match(/\S+/gu)?.length ?? 0
-  for (const [, test = ''] of text.matchAll(/^ *```sh (test\/.*)$/gmu)) {
+  for (const [, test = ''] of text.matchAll(/^ *```(?:sh|console) (test\/.*)$/gmu)) {
     if (!existsSync(test)) problems.push(`${file}: there is no test ${test}`)
   }
   const code = file.endsWith('.md') ? (text.match(/^ *```.*?^ *```$|`[^`\n]*`/gmsu) ?? []).join('\n') : text

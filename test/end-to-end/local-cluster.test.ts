@@ -2,12 +2,12 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { promisify, stripVTControlCharacters } from 'node:util'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
 import { cidOf, must, PINSET, pinset, until } from './harness.ts'
-import { blocksOf } from './pages.ts'
+import { blocksOf, compareOutput } from './pages.ts'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'local-cluster.ts')
 const START_TIMEOUT_MS = 120_000
@@ -81,22 +81,32 @@ describe('local-cluster', () => {
     expect(await stop(again)).toBe(0)
   })
 
-  it('runs the commands on the first screen of README.md', async () => {
+  it.skipIf(!hasTerminal)('runs the first commands of README.md, and gets the output that it shows', async () => {
     const home = join(data, 'clone')
-    const [, startDave = '', changes = ''] = blocksOf('README.md').map(({ text }) =>
-      text
-        .replaceAll(/939[46]/gu, '0')
-        .replaceAll('npx pinset', `env XDG_CACHE_HOME=/dev/null '${process.execPath}' '${PINSET}'`),
+    const [, pins = '', startDave = '', peers = ''] = blocksOf('README.md').map(({ text }) =>
+      text.replaceAll('npx pinset', `env XDG_CACHE_HOME=/dev/null '${process.execPath}' '${PINSET}'`),
     )
     const cluster = await start(join(home, '.pinset'))
     onTestFinished(async () => void (await stop(cluster)))
-    const dave = spawn('sh', ['-ec', startDave.replace(/\n(?=.* start )/u, '\nexec ')], { cwd: home })
+
+    const setUp = ['stty cols 120']
+    const type = async (command: string): Promise<string> => {
+      if (command.startsWith('export ')) setUp.push(command)
+      const options = { cwd: home, env: { PATH: process.env['PATH'], SHELL: '/bin/sh', TERM: 'xterm' } }
+      const typing = promisify(execFile)('script', ['-qec', [...setUp, command].join('\n'), '/dev/null'], options)
+      return withAnyLeader(stripVTControlCharacters((await typing).stdout))
+    }
+    await compareOutput(pins, type)
+
+    const onAnyPorts = startDave.replaceAll(/939[46]/gu, '0').replace(/\n(?=.* start )/u, '\nexec ')
+    const dave = spawn('sh', ['-ec', onAnyPorts], { cwd: home })
     onTestFinished(async () => void (await stop(dave)))
     await until('dave is ready', async () => existsSync(join(home, '.pinset', 'dave', 'run.json')))
 
-    const { stdout, stderr } = await promisify(execFile)('sh', ['-ec', changes], { cwd: home })
-    expect(stderr).toContain('hello: pinned on 3 of 3 peers')
-    expect(stdout).toMatch(/dave/u)
+    const addresses = ['peer-1', 'peer-2', 'peer-3', 'dave'].map((name) => addressOf(join(home, '.pinset', name)))
+    const withRealPorts = peers.replaceAll(/\/ip4\S+\/9(\d)96/gu, (_, peer: string) => addresses[Number(peer)] ?? '')
+    await compareOutput(withAnyLeader(withRealPorts), type)
+
     const peer = ['--data', join(home, '.pinset', 'peer-2')]
     await until('dave is removed', async () => !(await must(['peers', 'ls', ...peer])).includes('dave'))
     expect(await must(['pin', 'ls', ...peer])).toBe('')
@@ -177,6 +187,11 @@ describe('local-cluster', () => {
     await until('the peer has stopped', async () => !existsSync(runFile))
   })
 })
+
+/** On a busy computer, the peers may elect another leader. */
+function withAnyLeader(text: string): string {
+  return text.replace(/(?<=peer-\d +)leader/u, 'voter')
+}
 
 /** The multiaddr of a running peer, without its id. */
 function addressOf(directory: string): string {

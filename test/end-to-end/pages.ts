@@ -6,7 +6,7 @@
  * - "sh": types the commands on the machine `nas`.
  * - "sh office": types them on the machine `office`.
  * - "console": also compares the output. The character … means any text.
- * - "sh test/NAME": nothing, because the test with this name runs the commands.
+ * - "sh test/NAME" or "console test/NAME": nothing, because the test with this name runs the commands.
  * - "sh untested": nothing, for example because the commands need systemd.
  */
 import { spawn } from 'node:child_process'
@@ -54,6 +54,21 @@ export function blocksOf(page: string): readonly Block[] {
 /** The text that a reader copies from the output, and pastes for the word INVITATION. */
 export function findInvitation(output: string): string | undefined {
   return /pinset1[\w-]+/u.exec(output)?.[0]
+}
+
+/** Runs each command of a "console" block. Throws if the command does not print what the block shows. */
+export async function compareOutput(text: string, run: (command: string) => Promise<string>): Promise<void> {
+  for (const example of text.split(/^\$ /mu).slice(1)) {
+    const [command = '', ...lines] = example.split('\n')
+    const printed = await run(command)
+
+    let rest = printed.replaceAll(/\s+/gu, ' ')
+    for (const part of lines.join(' ').replaceAll(/\s+/gu, ' ').split('…')) {
+      const at = rest.indexOf(part.trim())
+      if (at === -1) throw new Error(`\`${command}\` does not print "${part.trim()}":\n${printed}`)
+      rest = rest.slice(at + part.trim().length)
+    }
+  }
 }
 
 /** All machines share one computer, so each new peer needs its own name and free ports. */
@@ -122,7 +137,7 @@ export class Machines extends TestCluster {
     if (this.#typed.has(key)) return
     this.#typed.add(key)
     try {
-      if (language === 'console') await this.#compare(machine, text)
+      if (language === 'console') await compareOutput(text, (command) => this.shell(machine, command))
       else await this.#run(machine, text)
     } catch (error) {
       throw new Error(`${page}:${line}: ${(error as Error).message}`, { cause: error })
@@ -137,19 +152,6 @@ export class Machines extends TestCluster {
         await machine.start({}, [...commands.split(' ').slice(1), '--foreground', '--name', machine.name, ...ANY_PORTS])
       } else if (commands.trim() !== '') {
         this.#invitation = findInvitation(await this.shell(machine, commands)) ?? this.#invitation
-      }
-    }
-  }
-
-  async #compare(machine: TestPeer, text: string): Promise<void> {
-    for (const example of text.split(/^\$ /mu).slice(1)) {
-      const [command = '', ...lines] = example.split('\n')
-      const printed = await this.shell(machine, command)
-      let rest = printed.replaceAll(/\s+/gu, ' ')
-      for (const part of lines.join(' ').replaceAll(/\s+/gu, ' ').split('…')) {
-        const at = rest.indexOf(part.trim())
-        if (at === -1) throw new Error(`\`${command}\` does not print "${part.trim()}":\n${printed}`)
-        rest = rest.slice(at + part.trim().length)
       }
     }
   }
