@@ -94,7 +94,7 @@ describe('local-cluster', () => {
       if (command.startsWith('export ')) setUp.push(command)
       const options = { cwd: home, env: { PATH: process.env['PATH'], SHELL: '/bin/sh', TERM: 'xterm' } }
       const typing = promisify(execFile)('script', ['-qec', [...setUp, command].join('\n'), '/dev/null'], options)
-      return withAnyLeader(stripVTControlCharacters((await typing).stdout))
+      return withoutTiming(stripVTControlCharacters((await typing).stdout))
     }
     await compareOutput(pins, type)
 
@@ -105,7 +105,7 @@ describe('local-cluster', () => {
 
     const addresses = ['peer-1', 'peer-2', 'peer-3', 'dave'].map((name) => addressOf(join(home, '.pinset', name)))
     const withRealPorts = peers.replaceAll(/\/ip4\S+\/9(\d)96/gu, (_, peer: string) => addresses[Number(peer)] ?? '')
-    await compareOutput(withAnyLeader(withRealPorts), type)
+    await compareOutput(withoutTiming(withRealPorts), type)
 
     const peer = ['--data', join(home, '.pinset', 'peer-2')]
     await until('dave is removed', async () => !(await must(['peers', 'ls', ...peer])).includes('dave'))
@@ -188,9 +188,9 @@ describe('local-cluster', () => {
   })
 })
 
-/** On a busy computer, the peers may elect another leader. */
-function withAnyLeader(text: string): string {
-  return text.replace(/(?<=peer-\d +)leader/u, 'voter')
+/** On a busy computer, the peers may elect another leader, and a new peer may have its vote already. */
+function withoutTiming(text: string): string {
+  return text.replace(/(?<=peer-\d +)leader/u, 'voter').replace('has a vote', 'gets a vote once it has caught up')
 }
 
 /** The multiaddr of a running peer, without its id. */
