@@ -13,8 +13,8 @@ describe('`pin add`', () => {
     expect(ran).toMatchObject({ code: 0, stderr: expect.stringMatching(ADVICE) })
   })
 
-  it('says that routing is off before it waits', async () => {
-    const ran = await peer.run(['pin', 'add', await cidText('awaited'), '--wait', '--wait-timeout', '50ms'])
+  it('says that routing is off at the beginning of a wait @long', async () => {
+    const ran = await peer.run(['pin', 'add', await cidText('awaited'), '--wait', '--wait-timeout', '3s'])
     expect(ran.stderr).toMatch(ADVICE)
   })
 

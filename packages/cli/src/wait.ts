@@ -23,6 +23,7 @@ import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { arrivedText, byName, commandText, pinCountsText } from './output/format.ts'
 import { cut } from './output/table.ts'
+import { noteRoutingOff } from './views/pin-notes.ts'
 import { lineReporter } from './views/progress.ts'
 import { type Arrived, countArrived, findFurthest, problemsOf } from './views/status-list.ts'
 import { findProblemPins } from './views/status-summary.ts'
@@ -107,6 +108,7 @@ export async function waitForStatus(
       const read = (asked: CID): Promise<GlobalPinInfo> =>
         client.status(asked, { minRevision: options.minRevision, peerTimeoutMs, signal })
       const info = (await findLeavingShard(leaving, read, options)) ?? (await read(cid))
+      if (polls === 1 && options.target === 'pinned') noteRoutingOff(context, info)
 
       const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)

@@ -1,3 +1,4 @@
+import { ROUTING_IS_OFF } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it } from 'vitest'
 
@@ -139,7 +140,16 @@ describe('commands/pin.ts', () => {
   })
 
   it('--allocations takes names of peers, and the command says when it has no effect', async () => {
-    const ran = await pinset(['pin', 'add', text, '--allocations', `p2,${PEERS[0]}`, '--replication', '1'])
+    const ran = await pinset([
+      'pin',
+      'add',
+      text,
+      '--allocations',
+      `p2,${PEERS[0]}`,
+      '--replication',
+      '1',
+      '--no-status',
+    ])
     expect(ran).toMatchObject({ code: 0, stderr: '' })
     expect((await records()).get(text)?.pin.userAllocations).toEqual([PEERS[2], PEERS[0]])
 
@@ -199,6 +209,7 @@ describe('commands/pin.ts', () => {
     expect(ran.code).toBe(0)
     expect(ran.stderr).toBe(
       [
+        `no peer has a copy yet. ${ROUTING_IS_OFF}`,
         `${text}: pinned on 0 of 3 peers`,
         `${text}: pinned on 0 of 3 peers, 7 blocks, 4.1 kB`,
         `${text}: pinned on 3 of 3 peers`,

@@ -36,17 +36,19 @@ export async function waitAndPrint(
   flags: WaitFlags,
   { pin, revision, target }: { readonly pin: Pin; readonly revision: number; readonly target: 'pinned' | 'unpinned' },
 ): Promise<void> {
-  if (target === 'pinned') {
-    noteUndecided(context, pin)
-    if (flags.status || flags.wait === true) await noteRoutingOff(context, pin, revision)
-  }
+  if (target === 'pinned') noteUndecided(context, pin)
 
   // A pin is complete when it has reached its lower replication factor.
   const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : -1)
   const wait = { target, limit, timeoutMs: flags.waitTimeout, minRevision: revision }
   const end = flags.wait === true ? await waitForStatus(context, pin, wait) : undefined
 
-  if (!flags.status) await context.print(PIN.write(pin), pinText(pin))
-  else await printStatus(context, end?.info ?? (await context.client.status(pin.cid, { minRevision: revision })))
+  if (flags.status) {
+    const info = end?.info ?? (await context.client.status(pin.cid, { minRevision: revision }))
+    await printStatus(context, info)
+    if (target === 'pinned') noteRoutingOff(context, info)
+  } else {
+    await context.print(PIN.write(pin), pinText(pin))
+  }
   if (end !== undefined) context.note(end.summary)
 }

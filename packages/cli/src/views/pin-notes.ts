@@ -1,6 +1,6 @@
 /** Tells people when a pin is not what they may expect. */
 import type { DomainStatus, ListedRequest } from '@pinset/client'
-import { type OwnedName, type Pin, ROUTING_IS_OFF } from '@pinset/interface'
+import { type GlobalPinInfo, type OwnedName, type Pin, ROUTING_IS_OFF } from '@pinset/interface'
 import { isSharded, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
@@ -10,8 +10,6 @@ import { commandText, dateText, replicationText, requestText, versionText } from
 
 /** A CID may have the requests of thousands of owners. */
 const MOST_NOTES = 3
-/** A peer that is switched off must not delay a note. */
-const PEER_TIMEOUT_MS = 200
 
 /** Says that `--allocations` has no effect, if all peers keep the pin. */
 export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pin | ListedRequest): void {
@@ -40,12 +38,9 @@ export function noteUndecided(context: Context, { visibility }: Pick<Pin, 'visib
   )
 }
 
-/** Says that nobody will search for the content of this pin. It never fails, because the pin is recorded. */
-export async function noteRoutingOff(context: Context, { cid, bytes }: Pin, minRevision: number): Promise<void> {
-  if (bytes !== undefined || context.json) return
-
-  const info = await context.client.status(cid, { minRevision, peerTimeoutMs: PEER_TIMEOUT_MS }).catch(() => undefined)
-  if (info?.needsRouting === true) context.note(`no peer has this content yet. ${ROUTING_IS_OFF}`)
+/** Says that this peer will not search for the content of a pin. */
+export function noteRoutingOff(context: Context, { needsRouting = false }: GlobalPinInfo): void {
+  if (needsRouting && !context.json) context.note(`no peer has a copy yet. ${ROUTING_IS_OFF}`)
 }
 
 /**
