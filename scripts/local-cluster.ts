@@ -280,10 +280,10 @@ async function askPeer(name: string): Promise<RunningPeer> {
   const get = (path: string): Promise<Response> =>
     fetch(`${runFile.api}${path}`, { headers, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })
 
+  // In this order, a ready peer shows the present members.
+  const isReady = (await get('/ready')).ok
   const status = (await (await get('/cluster')).json()) as RunningPeer['status']
   if (status.peerId !== runFile.peerId) throw new Error(`${name} does not respond`)
-
-  const isReady = status.relation === 'member' && status.leader !== null && (await get('/ready')).ok
   return { ...runFile, name, status, isReady }
 }
 

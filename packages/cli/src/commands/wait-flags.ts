@@ -46,7 +46,7 @@ export async function waitAndPrint(
   if (flags.status) {
     const info = end?.info ?? (await context.client.status(pin.cid, { minRevision: revision }))
     await printStatus(context, info)
-    if (target === 'pinned') noteRoutingOff(context, info)
+    if (target === 'pinned' && end === undefined) noteRoutingOff(context, info)
   } else {
     await context.print(PIN.write(pin), pinText(pin))
   }
