@@ -56,7 +56,8 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
     await page.getByLabel('Name of the new pin').fill('outside')
     await page.getByRole('button', { name: 'Pin it' }).click()
 
-    await shows(/no machine has it yet. Routing is off.*pinset config ipfs.routing default/u)
+    const notice = await page.getByText('no machine has it yet').first().textContent()
+    expect(notice).toMatch(/Routing is off.*pinset config ipfs.routing default/u)
     await peer.client('alice').unpin(cid)
   })
 

@@ -65,8 +65,12 @@ export async function createCore(
 
   const machine = createPinsetMachine({ extensions: EXTENSIONS })
   const opening = openDirectory({ environment, logger, machine, advise }, owned)
-  // After a failure, the caller can close the databases only once they are open.
-  if (!(await waitBriefly(opening, SLOW_OPEN_MS))) await onWaiting('database', []).finally(() => opening)
+  try {
+    if (!(await waitBriefly(opening, SLOW_OPEN_MS))) await onWaiting('database', [])
+  } finally {
+    // After a failure, the caller can close the databases only once they are open.
+    await opening
+  }
   const { storage, addressBook, clock, steadyMs, random, saveOutvoted } = await opening
   const joining = await planJoining(storage, options)
 
