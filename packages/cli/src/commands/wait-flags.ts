@@ -7,7 +7,7 @@ import type { Context } from '../context.ts'
 import { duration, integer } from '../options/arguments.ts'
 import { pinText } from '../output/format.ts'
 import { findOldestCheck, noteOldestCheck } from '../views/oldest-check.ts'
-import { noteUndecided } from '../views/pin-notes.ts'
+import { noteRoutingOff, noteUndecided } from '../views/pin-notes.ts'
 import { printStatus } from '../views/status-list.ts'
 import { waitForStatus } from '../wait.ts'
 
@@ -44,8 +44,13 @@ export async function waitAndPrint(
   const wait = { target, limit, timeoutMs: flags.waitTimeout, minRevision: revision }
   const end = flags.wait === true ? await waitForStatus(context, pin, wait) : undefined
 
-  if (!flags.status) await context.print(PIN.write(pin), pinText(pin))
-  else await printStatus(context, end?.info ?? (await context.client.status(pin.cid, { minRevision: revision })))
+  if (flags.status) {
+    const info = end?.info ?? (await context.client.status(pin.cid, { minRevision: revision }))
+    await printStatus(context, info)
+    if (target === 'pinned' && end === undefined) noteRoutingOff(context, info)
+  } else {
+    await context.print(PIN.write(pin), pinText(pin))
+  }
   if (end !== undefined && target === 'pinned') noteOldestCheck(context, findOldestCheck(end.info))
   if (end !== undefined) context.note(end.summary)
 }

@@ -1,6 +1,6 @@
 /** Tells people when a pin is not what they may expect. */
 import type { DomainStatus, ListedRequest } from '@pinset/client'
-import type { OwnedName, Pin } from '@pinset/interface'
+import { type GlobalPinInfo, type OwnedName, type Pin, ROUTING_IS_OFF } from '@pinset/interface'
 import { isSharded, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
@@ -36,6 +36,11 @@ export function noteUndecided(context: Context, { visibility }: Pick<Pin, 'visib
   context.note(
     'without that pin, this one may become public; to prevent that, first use `pinset pin set CID --private`',
   )
+}
+
+/** Says that this peer will not search for the content of a pin. */
+export function noteRoutingOff(context: Context, { needsRouting = false }: GlobalPinInfo): void {
+  if (needsRouting && !context.json) context.note(`no peer has a copy yet. ${ROUTING_IS_OFF}`)
 }
 
 /**
