@@ -202,6 +202,10 @@ describe('endpoints/pins.ts', () => {
     expect((await get(`/pins?min-revision=${revision()}`)).headers['x-pinset-revision']).toBe(revision())
   })
 
+  it('an endpoint refuses dry-run without a value, instead of making the change', async () => {
+    expect(json(await post('/names/prune?name=site&keep=1&dry-run'))['message']).toContain('dry-run=true')
+  })
+
   it('an endpoint refuses an unknown option and names the known options', async () => {
     await post(`/pins/${cid}`)
     const limited = await get(`/pins/${cid}?limit=2`)

@@ -247,7 +247,12 @@ describe('create-client.ts', () => {
           yield* rmPeer(...removal)
         },
     )
-    expect(await all(client.rmPeer(other.peerId))).toContainEqual({ pins: 3, copies: 0, queuedBytes: 0, checkedBytes: 0 })
+    expect(await all(client.rmPeer(other.peerId))).toContainEqual({
+      pins: 3,
+      copies: 0,
+      queuedBytes: 0,
+      checkedBytes: 0,
+    })
     expect(findMember()).toBeUndefined()
   })
 })

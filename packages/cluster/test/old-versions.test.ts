@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { releaseOldVersions } from '../src/release/old-versions.ts'
+import { beginRelease, verifyCopies } from '../src/release/verify-copies.ts'
 import { CHECK, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
@@ -56,6 +57,32 @@ describe('releaseOldVersions', () => {
       await Promise.allSettled([task])
     }
   }
+
+  it.each([
+    ['pinning', 1],
+    ['pin_error', 0],
+  ] as const)('skips shared blocks only if no holder fails to keep them: %s', async (status, bases) => {
+    const [second, third] = [memberOf('second'), memberOf('third')]
+    consensus.members.push(second, third)
+    const rpc = new FakeRpc()
+    for (const { peerId } of [HOLDER, second, third]) {
+      rpc.respond(peerId, STATUS, async () => [
+        await responseOf(NEW, () => (peerId === third.peerId ? status : 'pinned')),
+      ])
+    }
+    const asked: number[] = []
+    rpc.respond(HOLDER.peerId, CHECK, (items) => {
+      asked.push(...items.map((item) => item.bases.length))
+      return []
+    })
+
+    await verifyCopies(
+      { consensus, rpc },
+      [{ pin: pinOf('new'), oldVersion: pinOf('old'), release: beginRelease() }],
+      {},
+    )
+    expect(asked).toEqual([bases])
+  })
 
   it('removes the old version when the new one is verified', async () => {
     await replace('old', 'new')

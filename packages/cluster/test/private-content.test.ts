@@ -13,6 +13,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { clusterPins } from '../src/cluster-pins.ts'
 import type { ClusterComponents } from '../src/components.ts'
+import { Pool } from '../src/pool/pool.ts'
 import { PrivateContent } from '../src/privacy/private-content.ts'
 import { PrivateCopies } from '../src/privacy/private-copies.ts'
 import { hasAnnounced, listUploaders, UPLOADERS_EXTENSION } from '../src/privacy/uploaders.ts'
@@ -515,7 +516,8 @@ describe('PrivateContent.mayBePrivate', () => {
     })
     const init = { peerId: SELF.peerId, name: '', version: '', tags: {} }
     const gate = new VisibilityGate(parts as unknown as VisibilityGateComponents)
-    const pins = clusterPins({ ...parts, gate } as unknown as ClusterComponents, init)
+    const pool = new Pool(parts as never, SELF.peerId)
+    const pins = clusterPins({ ...parts, gate, pool } as unknown as ClusterComponents, init)
     const pin = (cid: CID) => pins.pin({ ...DEFAULT_PIN_OPTIONS, cid })
     const proposals = vi.spyOn(consensus, 'logPin')
     const reads = (['find', 'state', 'status'] as const).map((name) => vi.spyOn(consensus, name))

@@ -28,6 +28,9 @@ export function parseQuery(text: string, route: RouteDefinition, ignoresUnknown:
   for (const [name, value] of new URLSearchParams(text)) {
     if (name.startsWith('meta-') && name !== 'meta-' && Object.hasOwn(known, 'meta-*')) {
       metadata.unshift([name.slice('meta-'.length), value])
+    } else if (name === 'dry-run' && value === '') {
+      // If this counted as missing, the request would make the real change.
+      throw new InvalidRequestError('option dry-run needs a value; write dry-run=true')
     } else if (value !== '') {
       const property = route.properties.get(name)
       if (property !== undefined && !Object.hasOwn(query, property)) query[property] = read(name, known, value)

@@ -19,7 +19,7 @@ export interface VerifyCopiesComponents {
   readonly rpc: Pick<Rpc, 'call'>
 }
 
-/** One wish to give something up. A check counts if it began after this wish, however long the other checks take. */
+/** A pending removal of a version, a copy or a peer. Each check that began after its start counts until its end. */
 export interface Release {
   /** Stays the same while the release waits. */
   readonly id: number
@@ -140,18 +140,22 @@ async function verifyParts(
 
   // A check reads all bytes, so it begins only when it can succeed.
   const asked = parts.flatMap((part) => peersOf(part.pin).map((peerId) => ({ part, peerId })))
-  const reported = await copiesOf(asked, (peerId, page) => {
+  const failed = new Set<Part>()
+  const reported = await copiesOf(asked, async (peerId, page) => {
     const cids = page.map(({ pin }) => pin.cid)
-    return rpc.call(peerId, STATUS, cids, { signal })
+    const infos = await rpc.call(peerId, STATUS, cids, { signal })
+    for (const part of page.filter((_, at) => infos[at]?.status === 'pin_error')) failed.add(part)
+    return infos
   })
 
   const promising = [...reported].flatMap(([part, copies]) => (isEnough(part, copies) ? copies : []))
   const checked = await copiesOf(promising, (peerId, page) => {
-    const items = page.map(({ pin, release, bases }) => ({
-      cid: pin.cid,
-      releaseId: release.id,
-      maxAgeMs: release.ageMs(),
-      bases,
+    const items = page.map((part) => ({
+      cid: part.pin.cid,
+      releaseId: part.release.id,
+      maxAgeMs: part.release.ageMs(),
+      // A peer that has no room for the new version loses the shared blocks with the old version.
+      bases: failed.has(part) ? [] : part.bases,
     }))
     return rpc.call(peerId, CHECK, items, { signal })
   })

@@ -281,7 +281,7 @@ export const CHECK_BLOCKS = declareCall(
   'ipfs.check-blocks',
   z.object({ cids, checkedWithinMs: count, pin: cid.optional() }),
   batch(z.boolean()),
-  { timeoutMs: 600_000 },
+  UNTIL_DONE,
 )
 
 /**

@@ -45,7 +45,7 @@ const PAGE_PINS = 256
 const CONCURRENT_CHECKS = 4
 /** Limit of waiting checks, and of results in memory. Callers ask again. */
 const MAX_CHECKS = 10_000
-const PROGRESS_LOG_MS = 60_000
+const LOG_PAUSE_MS = 60_000
 
 export class Verifier {
   readonly #context: RowContext
@@ -54,6 +54,7 @@ export class Verifier {
   /** The checks that have passed, by `checkKey`. They do not expire, because the others of a release may take days. */
   readonly #passed = new LRUCache<string, true>({ max: MAX_CHECKS })
   #checkedBytes = 0
+  #failureLoggedMs = -Infinity
   /** For the log: `#checkedBytes` when the present run of checks began, and the time of the last line. */
   #run = { startBytes: 0, loggedMs: 0 }
 
@@ -216,7 +217,7 @@ export class Verifier {
 
   #countChecked(bytes: number): void {
     this.#checkedBytes += bytes
-    if (performance.now() - this.#run.loggedMs < PROGRESS_LOG_MS) return
+    if (performance.now() - this.#run.loggedMs < LOG_PAUSE_MS) return
 
     this.#run.loggedMs = performance.now()
     this.#context.logger.info('Checking copies, so that an old version, a moved copy or a peer can be removed', {
@@ -225,13 +226,22 @@ export class Verifier {
     })
   }
 
+  /** Callers repeat a failed check often, so the log gets one warning a minute. */
+  #logFailure({ cid }: Pin, err: unknown): void {
+    const { logger, stopping } = this.#context
+    if (stopping.aborted || performance.now() - this.#failureLoggedMs < LOG_PAUSE_MS) return
+
+    this.#failureLoggedMs = performance.now()
+    logger.warn('Cannot check a copy, so a removal may have to wait; check the IPFS node', { cid: cid.toString(), err })
+  }
+
   /** Runs a check in the background, unless a check with this key is running. Never rejects. */
   async #start(key: string, pin: Pin, run: () => Promise<unknown>): Promise<void> {
     if (this.#background.size === 0) this.#run = { startBytes: this.#checkedBytes, loggedMs: performance.now() }
 
     if (!this.#background.has(key) && this.#background.size < MAX_CHECKS && !this.#context.stopping.aborted) {
       const check = this.#limit(run)
-        .catch((err: unknown) => this.#context.logger.debug(`Cannot check ${pin.cid.toString()}`, { err }))
+        .catch((err: unknown) => this.#logFailure(pin, err))
         .finally(() => this.#background.delete(key))
       this.#background.set(key, check)
     }
