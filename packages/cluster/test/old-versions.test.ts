@@ -67,7 +67,7 @@ describe('releaseOldVersions', () => {
     const rpc = new FakeRpc()
     for (const { peerId } of [HOLDER, second, third]) {
       rpc.respond(peerId, STATUS, async () => [
-        await responseOf(NEW, () => (peerId === third.peerId ? status : 'pinned')),
+        { ...(await responseOf(NEW, () => (peerId === third.peerId ? status : 'pinned'))), ipfsPeerId: peerId },
       ])
     }
     const asked: number[] = []

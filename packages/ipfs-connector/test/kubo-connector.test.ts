@@ -239,9 +239,12 @@ describe('KuboConnector with a node that misbehaves', () => {
   it('no call waits forever: before the response, during the response, or while the node does not read an upload', async () => {
     const silent = await nodeThat(() => {}, { responseTimeoutMs: 50, stallMs: 50 })
     const halfway = await nodeThat((_, res) => void res.write('{"Cid":"'), { responseTimeoutMs: 50 })
-    const notReading = await nodeThat(({ url }, res) => void (url?.includes('/repo/stat') === true && res.end('{}')), {
-      stallMs: 50,
-    })
+    const notReading = await nodeThat(
+      withoutBlocks(({ url }, res) => void (url?.includes('/repo/stat') === true && res.end('{}'))),
+      {
+        stallMs: 50,
+      },
+    )
     let given = 0
     const endless = async function* (): AsyncGenerator<Uint8Array> {
       for (; ; given += 1) yield new Uint8Array(1 << 20)
@@ -268,7 +271,7 @@ describe('KuboConnector with a node that misbehaves', () => {
       const passLimits = watchTimeLimits(60_000)
       let working: ServerResponse | undefined
       let probes = 0
-      const ipfs = await nodeThat((request, response) => {
+      const respond: RequestListener = (request, response) => {
         request.resume().on('end', () => {
           if (request.url?.includes(command) === true) {
             working = response
@@ -279,7 +282,8 @@ describe('KuboConnector with a node that misbehaves', () => {
           if (working !== undefined && probes++ === 0) working.end(RESULT)
           response.end(RESULT)
         })
-      })
+      }
+      const ipfs = await nodeThat(withoutBlocks(respond))
 
       await expect(work(ipfs)).resolves.toBeDefined()
     })
@@ -290,7 +294,7 @@ describe('KuboConnector with a node that misbehaves', () => {
         isFrozen ||= request.url?.includes(command) === true
         request.resume().on('end', () => isFrozen || response.end(RESULT))
       }
-      const ipfs = await nodeThat(respond, { responseTimeoutMs: 50, stallMs: 50 })
+      const ipfs = await nodeThat(withoutBlocks(respond), { responseTimeoutMs: 50, stallMs: 50 })
 
       await expect(work(ipfs)).rejects.toThrow(/got no answer/u)
     })
@@ -362,3 +366,11 @@ describe('SilenceLimit', () => {
     }
   })
 })
+
+/** An upload first looks for stored blocks. This node has none. */
+function withoutBlocks(respond: RequestListener): RequestListener {
+  return (request, response) => {
+    if (request.url?.includes('/block/get') !== true) return respond(request, response)
+    response.writeHead(500).end('{"Message":"block was not found locally (offline): ipld: could not find node"}')
+  }
+}
