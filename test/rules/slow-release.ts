@@ -69,10 +69,8 @@ async function removeVersion(): Promise<SlowRelease> {
 async function measure(release: () => Promise<readonly number[]>): Promise<SlowRelease> {
   let disk = Promise.resolve()
   using reads = new PackReads((bytes) => {
-    disk = disk.then(async () => {
-      await delay((bytes / PASS_BYTES) * REAL_PASS_MS)
-      clock.hurry(Math.round((bytes / PASS_BYTES) * HOUR_MS))
-    })
+    const share = bytes / PASS_BYTES
+    disk = disk.then(() => delay(share * REAL_PASS_MS)).then(() => clock.hurry(Math.round(share * HOUR_MS)))
     return disk
   })
 

@@ -27,8 +27,9 @@ export function RemoveMachine({ member }: Props): JSX.Element {
   const run: Action = async (_, { signal, report }) => {
     try {
       report('Removing: checking the copies')
-      for await (const left of client.rmPeer(member.peerId, { signal }))
+      for await (const left of client.rmPeer(member.peerId, { signal })) {
         report(left.problem ?? `Removing: ${removalText(left)}`)
+      }
       notices.show(`${name} was removed`)
     } catch (error) {
       if (signal.aborted) {
