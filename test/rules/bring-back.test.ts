@@ -25,8 +25,8 @@ async function fillPool({ limits, copies, counts }: (typeof LAYOUTS)[keyof typeo
   const pool = await startPool(limits)
   const [peer] = pool.peers
   const flags = ['--replication', String(copies), '--private']
-  const add = async (name: string, folder: string): Promise<string> =>
-    (await peer.must(['add', '-Q', '--no-preserve', '--cid-version', '1', '--name', name, ...flags, folder])).trim()
+  const add = async (name: string, folder: string, asked = peer): Promise<string> =>
+    (await asked.must(['add', '-Q', '--no-preserve', '--cid-version', '1', '--name', name, ...flags, folder])).trim()
 
   const pins: { name: string; folder: string; root: string; files: Record<string, Buffer> }[] = []
   for (const [at, count] of counts.entries()) {
@@ -54,7 +54,7 @@ async function fillPool({ limits, copies, counts }: (typeof LAYOUTS)[keyof typeo
 }
 
 describe('removed pins @long', { timeout: 180_000 }, () => {
-  it.each(Object.entries(LAYOUTS))('come back in each way where they are: %s', async (title, layout) => {
+  it.each(Object.entries(LAYOUTS))('come back in each way where they are: %s', async (_, layout) => {
     await using pool = await fillPool(layout)
     const { peer, pins, flags, backup } = pool
     const before = pool.readDisks()
@@ -62,9 +62,8 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
       import: () => peer.must(['state', 'import', '--replace', '--yes', '--pins-only', backup]),
       undelete: ({ name }) => peer.must(['undelete', name]),
       'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, ...flags]),
+      add: ({ name, folder }) => pool.add(name, folder),
     }
-    // An upload that is whole on the asked peer counts as new content.
-    if (title.endsWith('shards')) ways['add'] = ({ name, folder }) => pool.add(name, folder)
 
     for (const [way, bringBack] of Object.entries(ways)) {
       await pool.removeAll()
@@ -76,6 +75,19 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
 
       await peer.cluster.collectGarbage()
       expect(pool.readDisks(), way).toEqual(before)
+    }
+  })
+
+  it('stay on their holder if it gets their files again', async () => {
+    await using pool = await fillPool(LAYOUTS['whole pins'])
+    const before = pool.readDisks()
+
+    for (const { name, folder, root, files } of pool.pins) {
+      await pool.removeAll()
+      const holder = pool.peers.find((each) => filesOnDisk(each, files).length > 0)
+      await pool.add(name, folder, holder)
+      await pool.peer.untilPinned(root)
+      expect(pool.readDisks(), name).toEqual(before)
     }
   })
 

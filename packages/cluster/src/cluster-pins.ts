@@ -147,7 +147,9 @@ function createWrites(
       const isMeasuredHere = valid !== checked && valid.cid.multihash.code !== IDENTITY
       const isHere = options.isUpload === true ? options.shards === undefined : isMeasuredHere
       const writing = isHere ? { ...options, holder: options.holder ?? init.peerId } : options
-      const written = await counters.write(logWholeOrSharded(components, valid, writing))
+      const isLocalUpload = options.isUpload === true && isHere && options.holder === undefined
+      const placed = isLocalUpload ? await components.pool.storedPins.placeUpload(valid, options) : valid
+      const written = await counters.write(logWholeOrSharded(components, placed, writing))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written
     },

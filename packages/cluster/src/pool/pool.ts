@@ -23,7 +23,7 @@ import { Survey } from './survey.ts'
 
 /** Passes uploads on to their holders, and shards pins. Start it after the pin tracker, and stop it before. */
 export class Pool implements Startable {
-  /** Places the pins by CID. */
+  /** Places the pins of stored content. */
   readonly storedPins: StoredPins
   readonly #context: PoolContext
   readonly #oversized: OversizedPins

@@ -8,8 +8,13 @@ import { randomUUID } from 'node:crypto'
 
 import { catchUp } from '../catch-up.ts'
 import type { PinPlacer, PlacedWrite } from '../privacy/visibility-gate.ts'
+import { findRemovedSizes } from '../removed/removed-list.ts'
+import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import { findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
 import { mayBeSpread, type Presence } from './survey.ts'
+
+/** A small upload up to this share of the free space skips the slow search of the removed pins. */
+const TINY_SHARE = 0.001
 
 export class StoredPins implements PinPlacer {
   readonly #context: PoolContext
@@ -37,6 +42,20 @@ export class StoredPins implements PinPlacer {
     if (spread === undefined) return await write(requests)
     if (given.length > 1) throw new RefusedError('a pin with shards needs a write of its own')
     return await this.#writeSpread(spread, options, write)
+  }
+
+  /** Gives an upload the holders of its content, if it brings back a removed pin. New content may go to any peer. */
+  async placeUpload(request: PinRequest, { signal }: AbortOptions): Promise<PinRequest> {
+    const { consensus, survey, watch } = this.#context
+    const tinyBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) * TINY_SHARE)
+    if ((request.bytes ?? Infinity) <= tinyBytes) return request
+
+    const cids = (await this.#selectNew([request], { signal })).map(({ cid }) => cid)
+    const [removedBytes] = await findRemovedSizes(consensus, cids, { signal })
+    if (removedBytes === undefined) return request
+
+    const [presence] = await survey.find([request], { signal })
+    return withHolders(request, presence)
   }
 
   async #writeSpread<Result>(
