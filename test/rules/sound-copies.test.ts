@@ -1,4 +1,5 @@
 /** Rot in whole and sharded pins. test/end-to-end/sound-copies.test.ts has more cases, also with a Kubo. */
+import { CID } from 'multiformats/cid'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -64,6 +65,15 @@ describe('sound copies @long', () => {
       code: 62,
       stderr: expect.stringContaining('could not check'),
     })
+  })
+
+  it('only an owner of a pin can name it in a check', async () => {
+    const { '': cid } = await first.add('alice', 'name=owned&replication=2&shard=true', randomFiles(1, 100))
+    const pin = CID.parse(cid)
+    const options = { checkedWithinMs: 0, peer: first.peerId, pin }
+
+    await expect(second.client('ci').has([pin], options)).resolves.toHaveLength(1)
+    await expect(second.client('bob').has([pin], options)).rejects.toThrow('only your own pins')
   })
 
   it('arriving bytes replace a rotten block', async () => {

@@ -56,7 +56,16 @@ export function ownContent(owned: Owned, scope: Scope): IpfsContent {
     },
 
     // These two methods reveal no more than pinning the CID would. `pinset add` needs `has` to send only new blocks.
-    has: (cids, options) => content.has(cids, options),
+    async has(cids, options = {}) {
+      // If a block is missing, a Kubo counts its copy of `pin` as damaged.
+      const { pin } = options
+      if (pin !== undefined && !(await isReadable(owned, pin, 'root-block', options))) {
+        throw new NotFoundError(`you may check only your own pins; pin ${pin.toString()} first, or leave out \`pin\``)
+      }
+
+      return await content.has(cids, options)
+    },
+
     async resolve(path, options = {}) {
       restrictOrigins(options)
       return await content.resolve(path, { ...options, allowsPrivate: false })
