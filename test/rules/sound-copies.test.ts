@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { type PackedBlock, packedBlocks, rot } from '../pack-files.ts'
 import { cidText, startCluster, type TestCluster, type TestPeer } from '../peers/index.ts'
-import { override } from '../peers/overrides.ts'
+import { override, recordCalls } from '../peers/overrides.ts'
 import { randomFiles } from '../peers/pool.ts'
 
 describe('sound copies @long', () => {
@@ -74,6 +74,24 @@ describe('sound copies @long', () => {
 
     await expect(second.client('ci').has([pin], options)).resolves.toHaveLength(1)
     await expect(second.client('bob').has([pin], options)).rejects.toThrow('only your own pins')
+  })
+
+  it('add of CAR files names each root to a peer that lacks a block, because a Kubo repairs only that pin', async () => {
+    const home = await first.writeFiles({})
+    const paths = [join(home, 'one.car'), join(home, 'two.car')]
+    for (const path of paths) {
+      await upload('name=archive')
+      await first.must(['get', 'archive', '--format', 'car', '-o', path])
+    }
+    override(second.node.store, 'checkBlocks', () => (cids) => Promise.resolve(cids.map(() => false)))
+    const calls = recordCalls(first.cluster.content, 'has')
+
+    const roots = (await first.must(['add', '-Q', '--format', 'car', ...paths])).trim().split('\n')
+
+    const namedTo = ({ peerId }: TestPeer): string[] =>
+      calls.flatMap(([, options]) => (options?.peer === peerId ? String(options.pin) : []))
+    expect(namedTo(second)).toEqual(roots)
+    expect(namedTo(first)).toEqual(roots.slice(0, 1))
   })
 
   it('arriving bytes replace a rotten block', async () => {

@@ -27,7 +27,10 @@ export interface Originals {
 export class CopyCheck {
   readonly #context: Context
   readonly #originals: Originals
+  /** These peers have all blocks, so their check counts for each root of the upload. */
   readonly #checked = new Set<PeerId>()
+  /** For the other peers: the root of their last check. A Kubo records damage only for that root. */
+  readonly #checkedRoots = new Map<PeerId, CID>()
   readonly #failures = new Map<PeerId, string>()
   #resends = 0
   #nextResendMs = performance.now() + RESEND_PAUSE_MS
@@ -44,7 +47,9 @@ export class CopyCheck {
    * @throws {CommandError} when a peer has failed its check, and still reports a copy.
    */
   async confirm(info: GlobalPinInfo, signal: AbortSignal): Promise<boolean> {
-    const unchecked = this.#listOldCopies(info).filter((peerId) => !this.#checked.has(peerId))
+    const unchecked = this.#listOldCopies(info).filter(
+      (peerId) => !this.#checked.has(peerId) && !info.cid.equals(this.#checkedRoots.get(peerId)),
+    )
     const details = unchecked.flatMap((peerId) => this.#failures.get(peerId) ?? [])
     if (details.length > 0) {
       const verify = commandText('verify --content', undefined, info.cid.toString())
@@ -87,9 +92,16 @@ export class CopyCheck {
   async #checkOn(peer: PeerId, { cid: pin, peers }: GlobalPinInfo, signal: AbortSignal): Promise<void> {
     const context = this.#context
     const page: CID[] = []
+    let lacking = 0
     const checkPage = async (): Promise<void> => {
       context.progress.show('checking the blocks that the peers had already')
-      await context.client.has(page.splice(0), { checkedWithinMs: context.elapsedMs, peer, pin, signal })
+      const areSound = await context.client.has(page.splice(0), {
+        checkedWithinMs: context.elapsedMs,
+        peer,
+        pin,
+        signal,
+      })
+      lacking += areSound.filter((isSound) => !isSound).length
     }
 
     try {
@@ -98,7 +110,9 @@ export class CopyCheck {
         if (page.length === MAX_CIDS_ASKED) await checkPage()
       }
       if (page.length > 0) await checkPage()
-      this.#checked.add(peer)
+
+      if (lacking === 0) this.#checked.add(peer)
+      else this.#checkedRoots.set(peer, pin)
     } catch (error) {
       signal.throwIfAborted()
       // The peer may have stopped, and the other copies may be enough.
