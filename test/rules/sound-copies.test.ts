@@ -113,4 +113,19 @@ describe('sound copies @long', () => {
       stderr: expect.stringContaining('absent: 0 of 1 sound copy'),
     })
   })
+
+  it('add does not count a rotten copy whose node cannot report its state', async () => {
+    const files = await upload('name=silent')
+    findSound(files, [second]).forEach(rot)
+    const { store } = second.node
+    let isFailing = false
+    override(store, 'check', (real) => () => (isFailing ? Promise.reject(new Error('too slow')) : real()))
+    override(store, 'checkBlocks', (real) => async (...given) => {
+      const areSound = await real(...given)
+      isFailing = true
+      return areSound
+    })
+
+    expect(await add('silent', files)).toMatchObject({ code: 62 })
+  })
 })

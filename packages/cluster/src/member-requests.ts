@@ -63,7 +63,10 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(CHECK_BLOCKS, async ({ cids, ...options }, { signal }) => {
       // An upload may wait for all members, so a broken node must fail at once.
       if (components.watch.error !== null) throw new IpfsError(components.watch.error)
-      return await ipfs.has(cids, { ...options, signal })
+
+      const areSound = await ipfs.has(cids, { ...options, signal })
+      if (options.pin !== undefined && areSound.includes(false)) await tracker.recordDamage(options.pin, signal)
+      return areSound
     }),
     rpc.handle(SIZES, (pins, { signal }) => measureForMember(components, pins, signal)),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),

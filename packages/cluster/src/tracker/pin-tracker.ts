@@ -32,7 +32,7 @@ import { Reconciler } from './reconciler.ts'
 import { Sources } from './sources.ts'
 import { createSteps, type TrackerParts, type Steps } from './steps.ts'
 import { Uploads } from './uploads.ts'
-import { type PeerContentCheck, Verifier } from './verifier.ts'
+import { hadCopy, type PeerContentCheck, Verifier } from './verifier.ts'
 import { PinsetRoots, pinWaiting, waitForUnpins } from './wanted-roots.ts'
 
 /** A CID, and its record if it is in the pinset. */
@@ -191,6 +191,24 @@ export class PinTracker implements Startable {
       const hasPassed = checks[at] !== undefined && passed.has(checks[at])
       return response.status !== 'pinned' || hasPassed ? response : { ...response, status: 'pinning' }
     })
+  }
+
+  /**
+   * Records the damage that the node knows in this pin and its shards. Unlike `statuses`, it waits for a slow node, and
+   * fails if the node fails.
+   */
+  async recordDamage(root: CID, signal: AbortSignal): Promise<void> {
+    const { consensus, ipfs, verifier } = this.#parts
+    const [record] = (await consensus.find([root], { signal })).records
+    const { records, rows } = await this.#find([root, ...(record?.pin.shards ?? [])], signal)
+    const pins = records.flatMap((each, at) => (each !== undefined && hadCopy(rows[at]) ? each.pin : []))
+
+    const copies = await ipfs.copies(pins, { signal })
+    const losses = pins.flatMap(({ cid }, at) => {
+      const state = copies[at]?.state ?? 'missing'
+      return state === 'complete' ? [] : { cid, state }
+    })
+    await verifier.lost(losses)
   }
 
   /** The bytes that `check` has read since the start. */
