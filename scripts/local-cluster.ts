@@ -22,6 +22,7 @@ import { parseArgs } from 'node:util'
 import { stopPeer } from '../packages/cli/src/connection/stop-peer.ts'
 import { signInUrl } from '../packages/cli/src/connection/target.ts'
 import { quoted } from '../packages/cli/src/output/format.ts'
+import { isLockedBy } from '../packages/disk/src/lock-file.ts'
 
 const FIRST_API_PORT = 9094
 const FIRST_CLUSTER_PORT = 9096
@@ -275,7 +276,7 @@ async function askPeer(name: string): Promise<RunningPeer> {
   const read = (file: string): string => readFileSync(join(directoryOf(name), file), 'utf8').trim()
   const runFile = JSON.parse(read('run.json')) as Omit<RunningPeer, 'name' | 'status' | 'isReady'>
   // A removed peer accepts only this token. After a crash, another program may have its port.
-  process.kill(runFile.pid, 0)
+  if (!isLockedBy(directoryOf(name), runFile.pid)) throw new Error(`${name} does not run`)
   const headers = { authorization: `Bearer ${read('local.token')}` }
   const get = (path: string): Promise<Response> =>
     fetch(`${runFile.api}${path}`, { headers, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })
