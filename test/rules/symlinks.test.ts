@@ -41,6 +41,14 @@ describe.skipIf(isWindows)('add', () => {
     }
   })
 
+  it('names the links whose targets are excluded', async () => {
+    const links = { file: 'blobs/a', folder: 'blobs', inside: 'index.html', self: '.' }
+    const { add } = await createTree({ 'top/blobs/a': 'weights' }, links)
+    const { stderr } = await add('--exclude', '/blobs/')
+
+    expect(stderr.match(/[^/]+ -> .*/gu)).toEqual(['file -> blobs/a', 'folder -> blobs'])
+  })
+
   it('names only the first of many links', async () => {
     const { add } = await createTree({}, Object.fromEntries(Array.from({ length: 30 }, (_, at) => [at, '../a'])))
     const { stderr } = await add()

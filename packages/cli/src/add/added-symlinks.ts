@@ -1,19 +1,19 @@
 /** The symbolic links of an upload. */
 import { attempt } from '@pinset/model'
-import { join, sep } from 'node:path'
 
 import { SymlinkList } from '../views/symlink-list.ts'
-import { findRealPath, type Found, targetOfSymlink, toText } from './source.ts'
+import { findRealPath, type Found, type Source, targetOfSymlink, toText } from './source.ts'
 
 export class AddedSymlinks {
   readonly all = new SymlinkList()
-  /** The links whose targets are in none of the named paths. */
+  /** The links whose targets are in none of the named paths, or are excluded. */
   readonly leaving = new SymlinkList()
-  /** Each ends with a separator. */
   readonly #roots: readonly string[]
+  readonly #source: Source
 
-  constructor(named: readonly Found[]) {
-    this.#roots = named.flatMap((found) => findRealPath(found) ?? []).map((path) => join(path, sep))
+  constructor(named: readonly Found[], source: Source) {
+    this.#source = source
+    this.#roots = named.flatMap((found) => findRealPath(found) ?? [])
   }
 
   add(link: Found): void {
@@ -22,7 +22,7 @@ export class AddedSymlinks {
     this.all.add(toText(link.path), target)
 
     const end = findRealPath(link)
-    const staysInside = end !== undefined && this.#roots.some((root) => join(end, sep).startsWith(root))
+    const staysInside = end !== undefined && this.#roots.some((root) => this.#source.includes(root, end))
     if (!staysInside) this.leaving.add(toText(link.source), target)
   }
 }

@@ -7,7 +7,7 @@ import { type FileAttributes, isErrno } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import ignore from 'ignore'
 import fs, { type Stats } from 'node:fs'
-import { basename, dirname, resolve } from 'node:path'
+import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import { cannotRead } from '../files/read-files.ts'
@@ -153,6 +153,15 @@ export class Source {
     } finally {
       fs.closeSync(fd)
     }
+  }
+
+  /** Whether a path is in a named folder, and is not excluded. Both paths come from `findRealPath`. */
+  includes(root: string, path: string): boolean {
+    if (path === root) return true
+    if (!path.startsWith(join(root, sep))) return false
+
+    const isDirectory = attempt(() => reading(path, (native) => fs.statSync(native)))?.isDirectory() === true
+    return !this.#isExcluded(`${basename(root)}/${relative(root, path).replaceAll(sep, '/')}`, isDirectory)
   }
 
   *#entries(directory: Found, names: readonly string[], onOmit: OnOmit): Generator<Found> {

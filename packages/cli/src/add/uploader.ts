@@ -254,7 +254,7 @@ export class Uploader {
     })
 
     const { signal } = sender
-    const symlinks = new AddedSymlinks(paths)
+    const symlinks = new AddedSymlinks(paths, this.#source)
     const events = this.#events(upload, counts, symlinks)
     const pause = (): Promise<void> | undefined =>
       this.#pause(signal, async () => {

@@ -17,7 +17,7 @@ export class SymlinkList {
 
   warnOfMissingContent(context: Context): void {
     const subject = countText(this.#count, 'symbolic link leads', 'symbolic links lead')
-    this.#warn(context, `${subject} out of the folder, to content that is not added`)
+    this.#warn(context, `${subject} to content that is not added`)
   }
 
   warnOfGateway(context: Context): void {
