@@ -13,7 +13,7 @@ import { countSoundCopies, type Status } from '../sound-copies.ts'
 export const VERIFY: Command = {
   summary: 'Check that all peers have the same pins, and that no content is damaged or lost',
   description:
-    'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged or lost parts from the other peers. That may take hours. It fails if a pin has fewer than two sound copies, or fewer than you have chosen for it.',
+    'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged or lost parts from the other peers. That may take hours. It fails if a pin has fewer sound copies than you have chosen for it. A pin for all peers needs two, or one on a single machine.',
   arguments: { '[pins...]': 'NAME, NAME@VERSION or CID; check only their content' },
   options: { '--content': 'check the content, too', ...OWNER_OPTION },
   examples: ['pinset verify', 'pinset verify --content photos'],

@@ -19,7 +19,7 @@ const REPAIR_MS = { pin: 10_000, upload: 100 }
 export class KuboBlockChecks {
   readonly #blocks: KuboBlocks
   readonly #copies: KuboCopies
-  /** A client has just asked for these blocks in vain. So they need no second call when they arrive. */
+  /** A check has just found that Kubo lacks these blocks. So they need no second call when they arrive. */
   readonly #absent = new LRUCache<string, true>({ max: 10_000, ttl: 60_000 })
 
   constructor(blocks: KuboBlocks, copies: KuboCopies) {
