@@ -6,7 +6,7 @@ type Edits = Readonly<Record<string, Readonly<Record<string, readonly [find: str
 
 const OWNER: Edits = {
   'packages/api/src/server/routes.ts': {
-    cluster: ['createOwnerCluster(cluster, { owner, scope })', 'cluster'],
+    cluster: ['createOwnerCluster(cluster, { owner, scope, visibility: user?.visibility })', 'cluster'],
   },
   'packages/api/src/feature-routes.ts': {
     feature: ['call.onlyOwner === undefined', 'true'],
