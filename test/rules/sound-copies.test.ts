@@ -1,11 +1,12 @@
 /** Rot in whole and sharded pins. test/end-to-end/sound-copies.test.ts has more cases, also with a Kubo. */
+import { CID } from 'multiformats/cid'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { type PackedBlock, packedBlocks, rot } from '../pack-files.ts'
 import { cidText, startCluster, type TestCluster, type TestPeer } from '../peers/index.ts'
-import { override } from '../peers/overrides.ts'
+import { override, recordCalls } from '../peers/overrides.ts'
 import { randomFiles } from '../peers/pool.ts'
 
 describe('sound copies @long', () => {
@@ -66,6 +67,33 @@ describe('sound copies @long', () => {
     })
   })
 
+  it('only an owner of a pin can name it in a check', async () => {
+    const { '': cid } = await first.add('alice', 'name=owned&replication=2&shard=true', randomFiles(1, 100))
+    const pin = CID.parse(cid)
+    const options = { checkedWithinMs: 0, peer: first.peerId, pin }
+
+    await expect(second.client('ci').has([pin], options)).resolves.toHaveLength(1)
+    await expect(second.client('bob').has([pin], options)).rejects.toThrow('only your own pins')
+  })
+
+  it('add of CAR files names each root to a peer that lacks a block, because a Kubo repairs only that pin', async () => {
+    const home = await first.writeFiles({})
+    const paths = [join(home, 'one.car'), join(home, 'two.car')]
+    for (const path of paths) {
+      await upload('name=archive')
+      await first.must(['get', 'archive', '--format', 'car', '-o', path])
+    }
+    override(second.node.store, 'checkBlocks', () => (cids) => Promise.resolve(cids.map(() => false)))
+    const calls = recordCalls(first.cluster.content, 'has')
+
+    const roots = (await first.must(['add', '-Q', '--format', 'car', ...paths])).trim().split('\n')
+
+    const namedTo = ({ peerId }: TestPeer): string[] =>
+      calls.flatMap(([, options]) => (options?.peer === peerId ? String(options.pin) : []))
+    expect(namedTo(second)).toEqual(roots)
+    expect(namedTo(first)).toEqual(roots.slice(0, 1))
+  })
+
   it('arriving bytes replace a rotten block', async () => {
     const files = await upload('name=arriving')
     findSound(files).forEach(rot)
@@ -84,5 +112,20 @@ describe('sound copies @long', () => {
       code: 2,
       stderr: expect.stringContaining('absent: 0 of 1 sound copy'),
     })
+  })
+
+  it('add does not count a rotten copy whose node cannot report its state', async () => {
+    const files = await upload('name=silent')
+    findSound(files, [second]).forEach(rot)
+    const { store } = second.node
+    let isFailing = false
+    override(store, 'check', (real) => () => (isFailing ? Promise.reject(new Error('too slow')) : real()))
+    override(store, 'checkBlocks', (real) => async (...given) => {
+      const areSound = await real(...given)
+      isFailing = true
+      return areSound
+    })
+
+    expect(await add('silent', files)).toMatchObject({ code: 62 })
   })
 })
