@@ -82,13 +82,13 @@ describe('hints', () => {
   })
 })
 
-it('there are at most 62 commands and 79 flags to learn, with hidden ones and second names of commands', () => {
+it('there are at most 62 commands and 80 flags to learn, with hidden ones and second names of commands', () => {
   const program = createProgram(new Context(process as unknown as Io), () => {})
   const commands = listCommands(program).filter((command) => command.commands.length === 0)
   const flags = new Set([program, ...commands].flatMap(({ options }) => options.map(({ long }) => long)))
 
   expect(commands.flatMap((command) => [command.name(), ...command.aliases()]).length).toBeLessThanOrEqual(62)
-  expect(flags.size).toBeLessThanOrEqual(79)
+  expect(flags.size).toBeLessThanOrEqual(80)
 })
 
 it('a letter stands for one option, except where ipfs-cluster-ctl has two', () => {

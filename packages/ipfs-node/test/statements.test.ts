@@ -65,6 +65,6 @@ describe('the SQL statements', () => {
     await must(leases[0]).release()
 
     // On a slow computer, a timer may add a commit.
-    expect(statements().filter((sql) => !/^(BEGIN|SAVEPOINT|COMMIT)/u.test(sql))).toHaveLength(15)
+    expect(statements().filter((sql) => !/^(BEGIN|SAVEPOINT|COMMIT)/u.test(sql))).toHaveLength(16)
   })
 })

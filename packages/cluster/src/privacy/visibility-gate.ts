@@ -272,7 +272,7 @@ function mayPublish({ onlyAdds, defaultVisibility }: PinWriteOptions): boolean {
 
 function cannotPublish(request: PinRequest): RefusedError {
   return new RefusedError(
-    `this token can only add private content, and ${subjectOf(request)} would be public; use a token with the scope "pin". Only for an owner without private pins, a token from \`pinset users add NAME --scope add --public\` is also safe`,
+    `this token can only add private content, and ${subjectOf(request)} would be public; use a token with the scope "pin"`,
   )
 }
 
