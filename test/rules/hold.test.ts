@@ -1,6 +1,7 @@
 /** A backup is restored while its cluster has gone on. The tests of the first group are the steps of one story. */
 import { signedPath } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
+import { SOURCE_READER } from '@pinset/sources'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -152,9 +153,17 @@ describe('a restored cluster', () => {
     expect(access.isPublic(CID.parse(cids.site))).toBe(false)
   })
 
-  it.each(['api', 'pinningService', 'ipfsProxy'] as const)('refuses followers at its %s', async (api) => {
-    const follow = { name: 'copy', source: peer.urls[api], token: peer.tokens.root }
+  it('refuses followers', async () => {
+    const follow = { name: 'copy', source: peer.urls.api, token: peer.tokens.root }
     await expect(outsider.admin.addFollow(follow)).rejects.toThrow('is on hold')
+  })
+
+  it.each([
+    ['pinningService', 'GET /pins'],
+    ['ipfsProxy', 'POST /api/v0/pin/ls'],
+  ] as const)('refuses followers at its %s', async (api, line) => {
+    const { headers } = await peer.ask('root', line, { api, headers: { 'user-agent': SOURCE_READER } })
+    expect(headers['x-pinset-error']).toBe('ERR_ON_HOLD')
   })
 
   it('names the command in its status, log, metrics and alerts', async () => {

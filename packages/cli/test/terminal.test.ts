@@ -394,14 +394,22 @@ describe.skipIf(!hasTerminal)('a shell in a terminal', { timeout: 60_000 }, () =
     shared.showStatuses({ status: 'pin_error', error: 'no space left' })
     await using terminal = await openTerminal({ columns: 50, env: { CID: cid.toString() } })
     terminal.type('pinset pin add --wait --name site $CID\r')
+    const firstLines = [
+      '$ pinset pin add --wait --name site $CID',
+      'no peer has a copy yet. Routing is off, so this',
+      'peer does not search the IPFS network. Run',
+      '`pinset config ipfs.routing default` and restart',
+      'the peer, or name a node that has the content:',
+      '`pinset pin add CID --origin ADDRESS`',
+    ]
 
     expect(await terminal.until((screen) => screen.endsWith('…'))).toBe(
-      ['$ pinset pin add --wait --name site $CID', 'site: pinned on 0 of 3 peers (p0: no space left;…'].join('\n'),
+      [...firstLines, 'site: pinned on 0 of 3 peers (p0: no space left;…'].join('\n'),
     )
     terminal.type('\u0003')
     expect(await terminal.until((screen) => screen.endsWith('\n$'))).toBe(
       [
-        '$ pinset pin add --wait --name site $CID',
+        ...firstLines,
         'no longer waiting for site: it stays in the',
         'pinset, and the peers go on; see',
         '`pinset status site`',

@@ -100,7 +100,7 @@ export class Server {
     const init = { method, headers: this.#headers, allowsPrivate: true, maxBytes, retries: RETRIES, onPause, signal }
 
     using response = await request(url, init)
-    if ('x-pinset-omits-visibility' in response.headers && !isOnHold(response)) {
+    if ('x-pinset-omits-visibility' in response.headers) {
       throw new SourceError(
         `${this.name} is a Pinset, but this port does not say which pins are private; give the URL of its REST API (port 9094)`,
       )
@@ -137,7 +137,7 @@ export class Server {
   }
 
   #explain({ status, headers }: SourceResponse): string {
-    if (isOnHold({ headers })) {
+    if (headers['x-pinset-error'] === 'ERR_ON_HOLD') {
       return 'is on hold after a restore or a recovery, until its administrator runs `pinset cluster resume`'
     }
     if (status === 401 || status === 403) {
@@ -171,8 +171,4 @@ function toAuthorization(token: string): string {
   if (secret.includes(':') && !/^bearer[: ]/iu.test(token)) return `Basic ${Buffer.from(secret).toString('base64')}`
   if (/^[!-~]+$/u.test(secret)) return `Bearer ${secret}`
   throw new InvalidRequestError('the token has spaces, several lines or special characters; give only the token itself')
-}
-
-function isOnHold({ headers }: Pick<SourceResponse, 'headers'>): boolean {
-  return headers['x-pinset-error'] === 'ERR_ON_HOLD'
 }
