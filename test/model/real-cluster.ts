@@ -97,7 +97,14 @@ export class RealCluster implements AsyncDisposable {
 
     const request = { query, headers: createKeyHeader() }
     const send = (): Promise<RawResponse> => this.ask(user, line, request)
-    const response = await send()
+    let response = await send()
+    // After `TestClock.hurry`, the leader keeps the old time until the other voters have sent theirs again.
+    await until(async () => {
+      if (!response.text.includes('ahead of the cluster')) return true
+      response = await send()
+      return false
+    })
+
     if (isSuccess(response)) this.keyedWrites.push(send)
     return response
   }

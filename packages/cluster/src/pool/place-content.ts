@@ -115,7 +115,8 @@ export async function placeContent(
 }
 
 /**
- * Like `placeContent`, but no piece moves. The content gets shards if they save a move.
+ * Like `placeContent`, but no piece moves. The content gets shards if they save a move, or if further copies fit
+ * only as shards.
  *
  * @param wish.mayLackBlocks - also keep the rest of a removed pin that has lost blocks.
  * @returns undefined if blocks are missing.
@@ -143,7 +144,9 @@ export async function shardInPlace(
     const counts = stored.map(({ holders }) => holders.length)
     const storedCopies = counts.reduce((least, count) => Math.min(least, count), copies)
     const whole = stored[0]?.holders.filter((peerId) => stored.every(({ holders }) => holders.includes(peerId))) ?? []
-    return whole.length < storedCopies
+    const fitting = rooms.flatMap(({ peerId, roomBytes }) => (roomBytes >= sizeOf(cut) ? peerId : []))
+    const fitsWhole = new Set([...whole, ...fitting]).size >= copies
+    return whole.length < storedCopies || !fitsWhole
       ? await keepShards(context, cut, packing, options)
       : await keepWhole(context, root, whole, options)
   }
