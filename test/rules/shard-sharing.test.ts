@@ -80,7 +80,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     const shared = randomFiles(3, 200_000)
     const own = { ...shared, large: randomBytes(1.5 * MB) }
     const { '': root } = await addSharded(peer, 'name=denied&visibility=public', own)
-    const { 'file-0': sharedFile = '' } = await addSharded(peer, 'name=denied', shared)
+    const { 'file-0': sharedFile = '' } = await addSharded(peer, 'name=denied&allow-empty=true', shared)
     const kept = new Set((await folderToCar(shared)).blocks.map(({ cid }) => String(cid)))
     const hidden = (await folderToCar(own)).blocks.flatMap(({ cid }) => (kept.has(String(cid)) ? [] : cid))
     const countPublic = (): number =>
