@@ -87,7 +87,8 @@ describe('a CID that two owners pin', () => {
       const files = { 'common.txt': way }
       const { '': common } = await add('bob', 'visibility=public', files)
       if (way === 'upload') await add('alice', `name=${way}`, files)
-      else await ask('alice', `POST /pins${way === 'pin' ? `/${common}` : ''}?name=${way}`, { body: `${common}\n` })
+      else if (way === 'pin') await ask('alice', `POST /pins/${common}?name=${way}`)
+      else await ask('alice', `POST /pins?name=${way}`, { body: `${common}\n` })
       const { '': next } = await add('alice', `name=${way}`, { 'secret.txt': way })
       expect(await stored(common)).toHaveLength(2)
       expect(await stored(next)).toMatchObject([{ visibility: 'private' }])

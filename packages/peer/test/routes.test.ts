@@ -223,6 +223,12 @@ describe('an Idempotency-Key', () => {
   }
 
   describe.each(['alice', 'ci'] as const)('of %s', (user) => {
+    // A pin of outside content is public.
+    beforeAll(async () => {
+      const permission = await peer.letCiPublish()
+      return () => permission[Symbol.dispose]()
+    })
+
     const options = ['', 'keep=5', 'expire-in=1h', 'if-modified-index=0']
     const cases = routesThat('pins').flatMap((named) => options.map((query) => ({ ...named, query })))
 
