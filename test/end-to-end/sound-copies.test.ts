@@ -170,12 +170,18 @@ describe.each(['a built-in node', ...(hasKubo ? ['a Kubo'] : [])])('sound copies
     }
   })
 
-  it.runIf(kind === 'a Kubo')('add brings back a block whose file was deleted', async () => {
-    const folder = write('deleted')
-    await add(first, folder)
+  it.runIf(kind === 'a Kubo').each(['whole', 'sharded'])('add restores a deleted block of a %s pin', async (form) => {
+    const folder = write(`deleted-${form}`)
+    if (form === 'sharded') {
+      const body = new FormData()
+      body.set('file', new Blob([folder.leaf]), 'file')
+      const query = `raw-leaves=true&wrap-with-directory=true&shard=true&replication=2&name=${folder.name}`
+      await (await first.fetch(`/add?${query}`, { method: 'POST', body })).text()
+    }
+    await add(first, folder, '--name', folder.name, '--no-preserve', '--wait')
     for (const path of findKuboFiles(folder)) rmSync(path)
 
-    await add(first, write(folder.name))
+    await add(first, write(folder.name), '--no-preserve')
 
     expect(countSound(folder)).toBe(2)
   })

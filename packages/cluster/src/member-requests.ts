@@ -64,8 +64,11 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
       // An upload may wait for all members, so a broken node must fail at once.
       if (components.watch.error !== null) throw new IpfsError(components.watch.error)
 
+      const sinceMs = Date.now() - options.checkedWithinMs
       const areSound = await ipfs.has(cids, { ...options, signal })
-      if (options.pin !== undefined && areSound.includes(false)) await tracker.recordDamage(options.pin, signal)
+      if (options.pin !== undefined && areSound.includes(false)) {
+        await tracker.recordDamage(options.pin, sinceMs, signal)
+      }
       return areSound
     }),
     rpc.handle(SIZES, (pins, { signal }) => measureForMember(components, pins, signal)),

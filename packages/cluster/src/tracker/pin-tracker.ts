@@ -196,12 +196,19 @@ export class PinTracker implements Startable {
   /**
    * Records the damage that the node knows in this pin and its shards. Unlike `statuses`, it waits for a slow node, and
    * fails if the node fails.
+   *
+   * @param sinceMs - checks after this Unix time are not repeated.
    */
-  async recordDamage(root: CID, signal: AbortSignal): Promise<void> {
+  async recordDamage(root: CID, sinceMs: number, signal: AbortSignal): Promise<void> {
     const { consensus, ipfs, verifier } = this.#parts
     const [record] = (await consensus.find([root], { signal })).records
     const { records, rows } = await this.#find([root, ...(record?.pin.shards ?? [])], signal)
     const pins = records.flatMap((each, at) => (each !== undefined && hadCopy(rows[at]) ? each.pin : []))
+
+    // Without an index, only a walk shows whether a missing block belongs to a shard of this peer.
+    if (!ipfs.hasIndex && record?.pin.shards !== undefined) {
+      for (const pin of pins) await verifier.verify(pin, { sinceMs, repairTimeoutMs: 0, signal })
+    }
 
     const copies = await ipfs.copies(pins, { signal })
     const losses = pins.flatMap(({ cid }, at) => {

@@ -2,10 +2,8 @@
  * Finds the corrupt blocks among those of an upload. Kubo drops an arriving block if it has a file for it, so a corrupt
  * block has to be deleted first.
  */
-import { multihashKey } from '@pinset/dag'
 import { type HasOptions, IpfsError } from '@pinset/interface'
 import { splitCid } from '@pinset/model'
-import { LRUCache } from 'lru-cache'
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
@@ -19,8 +17,6 @@ const REPAIR_MS = { pin: 10_000, upload: 100 }
 export class KuboBlockChecks {
   readonly #blocks: KuboBlocks
   readonly #copies: KuboCopies
-  /** A check has just found that Kubo lacks these blocks. So they need no second call when they arrive. */
-  readonly #absent = new LRUCache<string, true>({ max: 10_000, ttl: 60_000 })
 
   constructor(blocks: KuboBlocks, copies: KuboCopies) {
     this.#blocks = blocks
@@ -36,18 +32,16 @@ export class KuboBlockChecks {
     const { checkedWithinMs = 0, pin, signal } = options
     const sinceMs = Date.now() - checkedWithinMs
     // Without a pin, garbage collection may have deleted a block since its check.
-    const areSound = await pLimit(PARALLEL_CALLS).map(
-      cids,
-      (cid) => (pin !== undefined && this.#copies.wasChecked(cid, sinceMs)) || this.#checkOne(cid, options),
-    )
+    const unchecked = cids.filter((cid) => pin === undefined || !this.#copies.wasChecked(cid, sinceMs))
+    const stored = await this.#blocks.withoutMissing(unchecked, signal)
 
-    const lacking = cids.filter((_, at) => areSound[at] !== true)
-    if (pin === undefined) {
-      for (const { multihash } of lacking) this.#absent.set(multihashKey(multihash), true)
-    } else if (lacking.length > 0) {
-      await this.#copies.suspect(pin, { signal })
-    }
-    return areSound
+    const lacking = new Set(unchecked)
+    await pLimit(PARALLEL_CALLS).map(stored, async (cid) => {
+      if (await this.#checkOne(cid, options)) lacking.delete(cid)
+    })
+
+    if (pin !== undefined && lacking.size > 0) await this.#copies.suspect(pin, { signal })
+    return cids.map((cid) => !lacking.has(cid))
   }
 
   /**
@@ -62,13 +56,12 @@ export class KuboBlockChecks {
       while (at < chunk.length) {
         const [length, lengthBytes] = varint.decode(chunk, at)
         const [cid] = splitCid(chunk.subarray(at + lengthBytes))
-        if (this.#absent.get(multihashKey(cid.multihash)) === undefined) cids.push(cid)
-        this.#absent.delete(multihashKey(cid.multihash))
+        cids.push(cid)
         at += lengthBytes + length
       }
       at -= chunk.length
 
-      await pLimit(PARALLEL_CALLS).map(cids, (cid) => this.#checkOne(cid, { signal }))
+      await this.check(cids, { signal })
       yield chunk
     }
   }

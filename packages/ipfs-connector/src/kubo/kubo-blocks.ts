@@ -3,10 +3,10 @@
  *
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
-import { type Block, checkHash, CidSet, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
+import { type Block, checkHash, CidSet, isBlockOf, RAW, storedLinks, writeBlockStream } from '@pinset/dag'
 import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
@@ -31,6 +31,8 @@ const MAX_MATCHED_CHARACTERS = 8192
 const PURGE_PAUSE = 10
 /** Kubo needs one call for each CID. */
 export const PARALLEL_CALLS = 8
+/** The URL stays within the 8 kB that nginx accepts by default. */
+const CIDS_PER_CALL = 64
 
 export class KuboBlocks {
   readonly #rpc: RpcClient
@@ -96,6 +98,29 @@ export class KuboBlocks {
         throw err
       }
     })
+  }
+
+  /**
+   * Leaves out the blocks that Kubo reports as missing. Unlike `block/stat`, `refs` takes many CIDs, and goes on after
+   * an error.
+   */
+  async withoutMissing(cids: readonly CID[], signal: AbortSignal | undefined): Promise<readonly CID[]> {
+    // Kubo finds a block by its hash. As a raw block, it has no links to list.
+    const asked = cids.map(({ multihash }) => CID.createV1(RAW, multihash).toString())
+    const missing = new Set<string | undefined>()
+
+    for (let at = 0; at < asked.length; at += CIDS_PER_CALL) {
+      const call = { query: { arg: asked.slice(at, at + CIDS_PER_CALL), offline: true }, signal }
+      try {
+        for await (const { Err } of this.#rpc.values<{ readonly Err: string }>('refs', call)) {
+          missing.add(/could not find (\w+)/u.exec(Err)?.[1])
+        }
+      } catch (err) {
+        // A denylist can fail the whole call. These blocks stay in the result.
+        if (!(err instanceof KuboError)) throw err
+      }
+    }
+    return cids.filter((_, at) => !missing.has(asked[at]))
   }
 
   /** Whether the content itself keeps Kubo from pinning it offline. False if Kubo may succeed the next time. */
