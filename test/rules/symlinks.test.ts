@@ -103,6 +103,14 @@ describe.skipIf(isWindows)('add', () => {
 })
 
 describe.skipIf(isWindows)('publish', () => {
+  it('names the links of the served version if the newest is partial', async () => {
+    const { name, add } = await createTree({ 'top/a': 'a' }, { dead: 'nothing' })
+    await add()
+    await add(FOLLOW)
+
+    expect((await peer.run(['publish', name, '--domain', 'partial.test'])).stderr).toContain('dead -> nothing')
+  })
+
   it('names all links, and so does the next version', async () => {
     const { name, add } = await createTree({ 'top/dists/12/a': 'a' }, { 'dists/stable': '12', start: 'index.html' })
     const publish = () => peer.run(['publish', name, '--domain', 'links.test'])
@@ -129,6 +137,21 @@ describe('a version that has lost most of its bytes', () => {
     expect(await add()).toMatchObject({ code: 2, stderr: expect.stringMatching(/instead of 1.1 MB.*--allow-empty/u) })
     expect(await versions()).toMatchObject([{ version: 1, successor: null }])
     expect((await add('--allow-empty')).code).toBe(0)
+  })
+
+  it('counts repeated files in both versions', async () => {
+    const file = randomBytes(600_000)
+    await peer.add('alice', 'name=twins&keep=1', { a: file, b: file, c: file, d: randomBytes(700_000) })
+
+    await expect(peer.add('alice', 'name=twins', { a: file, b: file })).rejects.toThrow('allow-empty')
+  })
+
+  it('is compared with the newest complete version', async () => {
+    const upload = (query: string, bytes: number) => peer.add('alice', `name=steps&${query}`, { a: randomBytes(bytes) })
+    await upload('keep=1', 2_400_000)
+    await upload('partial=true', 1_300_000)
+
+    await expect(upload('', 700_000)).rejects.toThrow('allow-empty')
   })
 
   it('is refused over HTTP too, but not while it has more than half', async () => {

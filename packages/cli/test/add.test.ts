@@ -147,7 +147,7 @@ describe('commands/add.ts', () => {
             'cannot read tree/private: no permission to read it\n' +
             'this is version 1 of photos; it is partial, so it replaces no other version\n' +
             'added 1 file, 5 B; `pinset status photos` shows which peers have it\n' +
-            'pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again\n',
+            'pinset: not everything was added, because 2 files or folders cannot be read; make them readable or use --exclude, then add everything again\n',
         )
         expect([...(await records()).values()].flatMap(({ requests }) => requests)).toMatchObject([
           { name: 'photos', isPartial: true },
@@ -165,7 +165,7 @@ describe('commands/add.ts', () => {
       expect(ran.code).toBe(1)
       expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
         'cannot read tree/b.jpg: no permission to read it\n' +
-          'pinset: not everything was added, because 1 file or folder cannot be read; make it readable, then add everything again\n',
+          'pinset: not everything was added, because 1 file or folder cannot be read; make it readable or use --exclude, then add everything again\n',
       )
       expect([...(await records()).values()].map(({ pin }) => pin.name)).toEqual(['a.jpg', 'c.jpg'])
     }),

@@ -350,8 +350,8 @@ function failIfIncomplete({ unreadable, changed }: Counts): void {
   if (unreadable + changed === 0) return
 
   const reasons = [
-    unreadable === 1 && '1 file or folder cannot be read; make it readable',
-    unreadable > 1 && `${unreadable} files or folders cannot be read; make them readable`,
+    unreadable === 1 && '1 file or folder cannot be read; make it readable or use --exclude',
+    unreadable > 1 && `${unreadable} files or folders cannot be read; make them readable or use --exclude`,
     changed === 1 && '1 file changed while it was read; stop the program that writes it, or use --exclude',
     changed > 1 && `${changed} files changed while they were read; stop the programs that write them, or use --exclude`,
   ]

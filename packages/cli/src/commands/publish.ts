@@ -117,9 +117,11 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
     }
   }
 
-  const warning = await checkWebsite(cid, client.list(cid, { signal: AbortSignal.timeout(CHECK_WAIT_MS) }))
+  // A partial version is not served, so visitors get an older one.
+  const site = (request.isPartial && published[0]?.served?.cid) || cid
+  const warning = await checkWebsite(site, client.list(site, { signal: AbortSignal.timeout(CHECK_WAIT_MS) }))
   if (warning !== undefined) context.note(`warning: ${name} ${warning}`)
-  await (await import('../files/published-symlinks.ts')).warnOfSymlinks(context, cid, CHECK_WAIT_MS)
+  await (await import('../files/published-symlinks.ts')).warnOfSymlinks(context, site, CHECK_WAIT_MS)
   if (context.json || hosts.length === 0) return
 
   const peers = await Array.fromAsync(client.peers())

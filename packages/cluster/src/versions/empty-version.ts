@@ -5,15 +5,17 @@
 import {
   type AbortOptions,
   type NameConditions,
+  type OwnedName,
+  type Pin,
   type PinRequest,
   RefusedError,
   type VersionWriteOptions,
 } from '@pinset/interface'
-import { attempt, bytesText, nameKey } from '@pinset/model'
+import { attempt, bytesText, nameKey, versionsIn } from '@pinset/model'
 import { decodeNode, isEmptyDag } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
-import { findNewest } from './read-name.ts'
+import { findNewest, type ReadName } from './read-name.ts'
 import type { VersionComponents } from './request-store.ts'
 
 type Components = Pick<VersionComponents, 'content'>
@@ -51,20 +53,25 @@ export async function checkNotEmpty(
 /**
  * Checks only the uploads of users. Other writers cannot allow a smaller version, so their names would stay behind.
  *
- * @param newestBytes - undefined until a peer has reported the size of the newest version.
- * @throws {RefusedError} when the upload has less than half of the bytes of the newest version.
+ * @throws {RefusedError} when the upload has less than half of the bytes of the newest complete version.
  * @throws {IpfsError} when the upload cannot be read.
  */
 export async function checkNotShrunken(
-  components: Components,
-  { name, cid, newest }: NextVersion,
-  newestBytes: number | undefined,
+  components: Pick<VersionComponents, 'consensus' | 'content'>,
+  read: ReadName,
   { allowEmpty, isFeature, isUpload, signal }: VersionWriteOptions,
 ): Promise<void> {
   const isUploadOfUser = isUpload === true && isFeature !== true
-  if (!isUploadOfUser || allowEmpty === true || cid.equals(newest)) return
+  if (!isUploadOfUser || allowEmpty === true) return
 
-  const before = newestBytes ?? (await tryRead((limited) => readDagBytes(components, newest, limited), signal))
+  const { name, given } = read
+  const { cid } = given
+  const complete = read.newest?.isPartial ? await findNewestComplete(components, read, signal) : undefined
+  const last = complete ?? read.newestPin
+  if (last === undefined || cid.equals(last.cid)) return
+
+  // The size of a pin counts a repeated block once, so it is only a lower limit of the declared size.
+  const before = (await tryRead((limited) => readDagBytes(components, last.cid, limited), signal)) ?? last.bytes
   if (before === undefined || before < MIN_LOST_BYTES) return
 
   const after = await readDagBytes(components, cid, signal)
@@ -73,6 +80,18 @@ export async function checkNotShrunken(
   throw new RefusedError(
     `the new version of ${name} has ${bytesText(after)} instead of ${bytesText(before)}, so it was not added; check its source, where a disk may not be mounted, or a link may have replaced a folder. If the size is right, upload it with \`pinset add --allow-empty\` or the option allow-empty`,
   )
+}
+
+async function findNewestComplete(
+  { consensus }: Pick<VersionComponents, 'consensus'>,
+  name: OwnedName,
+  signal?: AbortSignal,
+): Promise<Pin | undefined> {
+  await using view = await consensus.state({ signal })
+  for await (const { request, record } of versionsIn(view, name, { signal })) {
+    if (!request.isPartial) return record.pin
+  }
+  return undefined
 }
 
 /** The size that the first block declares. Undefined if it is no file or folder. */

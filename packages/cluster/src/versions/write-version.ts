@@ -168,10 +168,11 @@ async function commit(
 /** Refuses a version that probably belongs to something else. Retention would remove the real versions. */
 async function checkSameContent(
   components: VersionComponents,
-  { kind, given, name, settings, newest, newestPin }: ReadName,
+  read: ReadName,
   next: NameSettings | undefined,
   options: Options,
 ): Promise<void> {
+  const { kind, given, name, settings, newest } = read
   // Only new content can replace the newest version by mistake.
   if (newest === undefined || kind === 'rollback' || given.createdMs) return
 
@@ -186,9 +187,8 @@ async function checkSameContent(
   const isGuarded = next !== undefined && (next.source !== '' || next.keep > 0 || next.visibility === 'public')
   if (!isGuarded) return
 
-  const version = { name, cid: given.cid, newest: newest.cid }
-  await checkNotEmpty(components, version, options)
-  await checkNotShrunken(components, version, newestPin?.bytes, options)
+  await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
+  await checkNotShrunken(components, read, options)
 }
 
 /**
