@@ -68,6 +68,14 @@ async function expectRefusal(way: Ways[string]): Promise<void> {
 describe('a token that only adds', () => {
   it.each(Object.entries({ ...BY_ADDRESS, ...BY_LINK }))('publishes nothing through %s', (_, way) => expectRefusal(way))
 
+  it('cannot take a site offline with a private version', async () => {
+    const { folder, car } = await addSecret()
+    const query = 'name=home&visibility=private'
+
+    expect((await peer.ask('ci', `POST /pins/${folder}?${query}`)).text).toContain('can only add')
+    expect((await peer.addCar('ci', query, car)).text).toContain('can only add')
+  })
+
   it('makes private uploads in a cluster with a public default', async () => {
     const { car, file } = await addSecret()
     await peer.admin.setDefaultVisibility('public')

@@ -121,6 +121,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
   const newest = model.newest(name)
   const { visibility = settings.visibility, keep = settings.keep, copies = settings.copies } = choices
 
+  const lastComplete = model.versions(name).findLast((pin) => !pin.isPartial) ?? newest
   const isRepeated = newest?.content === content
   const isDenied = model.state.denied.has(content)
   const publishes =
@@ -147,6 +148,8 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
       'the name has another source': source !== undefined && source !== (settings.source ?? source) && !isRepeated,
       'an empty version would replace content': empties && isGuarded && newest.content !== 'absent',
       'the user may not publish': user === 'ci' && publishes && !isRepeated,
+      'the user may not hide a public name':
+        user === 'ci' && newest !== undefined && settings.visibility === 'public' && visibility === 'private',
       'the user may not change the retention':
         user === 'ci' && newest !== undefined && (keep ?? 0) !== (settings.keep ?? 0),
     },
@@ -168,7 +171,7 @@ function planVersion(world: World, choices: Choices, way: 'upload' | 'cid', send
         newest !== undefined,
       'the version is empty': empties,
       'the version has lost most of its bytes':
-        way === 'upload' && newest?.content === 'archive' && !isRepeated && !choices.allowEmpty,
+        way === 'upload' && lastComplete?.content === 'archive' && content !== 'archive' && !choices.allowEmpty,
       'a pin of outside content would be public':
         user === 'ci' && way === 'cid' && (content === 'absent' || !model.isWanted(content)),
       'the same content comes from another source': source !== undefined && isRepeated,

@@ -44,7 +44,7 @@ type Placed = Pick<Decision, 'request' | 'isNew' | 'moved'>
 /**
  * Returns the request to write, and the settings of its name afterwards.
  *
- * @throws {RefusedError} when a token that only adds would change the retention.
+ * @throws {RefusedError} when a token that only adds would change the retention, or hide a public name.
  */
 export function decide(read: ReadName, options: Options): Decision {
   const { kind, given, same } = read
@@ -85,6 +85,11 @@ function nextSettings(read: ReadName, { onlyAdds = false }: Options): NameSettin
   if (onlyAdds && newest !== undefined) {
     if (keep !== undefined && keep !== (settings?.keep ?? 0)) {
       throw new RefusedError('this token can only add, so it cannot change how many versions stay; leave out --keep')
+    }
+    if (settings?.visibility === 'public' && given.visibility === 'private') {
+      throw new RefusedError(
+        `this token can only add, and a private version would take the public name ${read.name} offline; choose another name`,
+      )
     }
     return withSettings(settings, { source })
   }
