@@ -1,10 +1,13 @@
 /** Work that grows with the data has no fixed time limit. Each test pauses the work, and lets the limits pass. */
 import { createClient } from '@pinset/client'
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { LevelEnvironment } from '@pinset/storage'
+import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { Allocator } from '../../packages/cluster/src/allocator/allocator.ts'
 import { PinTracker } from '../../packages/cluster/src/tracker/pin-tracker.ts'
+import { NodeContent } from '../../packages/ipfs-connector/src/content/node-content.ts'
 import { cidText, multipart, send, startCluster, startPeer, until } from '../peers/index.ts'
 import { watchTimeLimits } from '../peers/time-limits.ts'
 
@@ -40,6 +43,34 @@ describe('long work', () => {
     passLimits()
     work.resume()
     expect(await counting).toBe(0)
+  })
+
+  it('the search for secret files goes on while blocks arrive', async () => {
+    const { '': root } = await peer.add('root', 'name=site', { '.npmrc': 'secret' })
+    const passLimits = watchTimeLimits(MINUTE_MS)
+    const work = pause(NodeContent.prototype, 'open')
+    const publishing = peer.cluster.pin({
+      ...DEFAULT_PIN_OPTIONS,
+      cid: CID.parse(root),
+      name: 'site',
+      visibility: 'public',
+    })
+    await until(() => work.calls > 0)
+
+    passLimits()
+    work.resume()
+    await expect(publishing).rejects.toThrow('.npmrc')
+  })
+
+  it('the copies of one owner are counted for as long as the client waits', async () => {
+    const passLimits = watchTimeLimits(MINUTE_MS)
+    const work = pause(peer.cluster, 'state')
+    const counting = peer.client('alice').copies()
+    await until(() => work.calls > 0)
+
+    passLimits()
+    work.resume()
+    expect(await counting).toMatchObject({ total: 0 })
   })
 
   it('`ipfs dag put --pin` fetches linked content of any size', async () => {

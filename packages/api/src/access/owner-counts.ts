@@ -32,7 +32,6 @@ import { hasLostPeer, listsUnfinished, SITUATION_MS, situationKey } from '../sit
 import { askPeers, FEW_PINS, ownStatuses } from './owner-status.ts'
 import type { Owned } from './owner-view.ts'
 
-const COUNT_TIMEOUT_MS = 60_000
 const PINS_IN_BATCH = 128
 /** Each needs about 300 bytes of memory. */
 const MAX_KNOWN_PINS = 10_000
@@ -69,6 +68,9 @@ interface Known {
 interface Queue {
   last: Promise<unknown>
   waiting: Promise<OwnCounts> | null
+  /** The counts end when no caller is left. */
+  callers: number
+  controller: AbortController
   known?: Known | undefined
 }
 
@@ -85,19 +87,32 @@ export async function countOwn(
 ): Promise<OwnCounts> {
   const byOwner = queues.get(owned.cluster) ?? new Map<string, Queue>()
   const key = `${local} ${owned.owner}`
-  const queue: Queue = byOwner.get(key) ?? { last: Promise.resolve(), waiting: null }
+  const queue: Queue = byOwner.get(key) ?? {
+    last: Promise.resolve(),
+    waiting: null,
+    callers: 0,
+    controller: new AbortController(),
+  }
   queues.set(owned.cluster, byOwner.set(key, queue))
 
   queue.waiting ??= queue.last.then(() => {
     queue.waiting = null
-    return count(owned, queue, { local, signal: AbortSignal.timeout(COUNT_TIMEOUT_MS) })
+    queue.controller = new AbortController()
+    if (queue.callers === 0) queue.controller.abort()
+    return count(owned, queue, { local, signal: queue.controller.signal })
   })
   const counts = queue.waiting
   queue.last = counts.catch(() => {})
 
   const aborted = Promise.withResolvers<never>()
   using _ = signal && addAbortListener(signal, () => aborted.reject(signal.reason))
-  return await Promise.race([counts, aborted.promise])
+  queue.callers += 1
+  try {
+    return await Promise.race([counts, aborted.promise])
+  } finally {
+    queue.callers -= 1
+    if (queue.callers === 0) queue.controller.abort()
+  }
 }
 
 /** Returns the information about a peer, with counts that include only the pins of the owner. */

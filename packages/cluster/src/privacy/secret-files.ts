@@ -16,7 +16,8 @@ const SECRET_NAME = /^\.(?:git|ssh|npmrc|htpasswd|env|env\.(?!(?:example|sample|
 const SECRET_FOLDER = /^\.(?:git|ssh)$/iu
 
 const MAX_BLOCKS = 200_000
-const MAX_SEARCH_MS = 60_000
+/** The search fails if no block arrives for this time. */
+const IDLE_MS = 30_000
 const MAX_REPORTED_PATHS = 5
 const MAX_PATH_CHARACTERS = 120
 const MAX_REMEMBERED_BLOCKS = 50_000
@@ -52,22 +53,19 @@ export class SecretFiles {
    * @param rootPaths - the known names or paths of the root. No block contains them.
    * @throws only when the signal is aborted.
    */
-  async search(root: CID, rootPaths: readonly string[], { signal: outer }: AbortOptions): Promise<SecretSearch> {
+  async search(root: CID, rootPaths: readonly string[], { signal }: AbortOptions): Promise<SecretSearch> {
     const secretName = rootPaths.map(findSecretName).find((name) => name !== undefined)
     if (secretName !== undefined) return { kind: 'found', paths: [secretName] }
     if (this.#isHarmless(root)) return { kind: 'none' }
 
-    const timeout = AbortSignal.timeout(MAX_SEARCH_MS)
-    const signal = outer === undefined ? timeout : AbortSignal.any([outer, timeout])
     try {
       if (!(await this.#isStored(root, signal))) return { kind: 'unchecked', reason: 'no peer that responds stores it' }
 
-      using reader = await this.#components.ipfs.open(root, { onlyMembers: true, signal })
+      using reader = await this.#components.ipfs.open(root, { onlyMembers: true, waitMs: IDLE_MS, signal })
       return await this.#walk(root, reader.getBlock)
     } catch (error) {
-      outer?.throwIfAborted()
-      const reason = timeout.aborted ? `the check took more than ${MAX_SEARCH_MS / 1000} s` : messageOf(error)
-      return { kind: 'unchecked', reason }
+      signal?.throwIfAborted()
+      return { kind: 'unchecked', reason: messageOf(error) }
     }
   }
 
@@ -76,7 +74,7 @@ export class SecretFiles {
   }
 
   /** A read would wait for a block that no member has. */
-  async #isStored(root: CID, signal: AbortSignal): Promise<boolean> {
+  async #isStored(root: CID, signal: AbortSignal | undefined): Promise<boolean> {
     const { consensus, ipfs, rpc } = this.#components
     const [isHere] = await ipfs.has([root], { blocks: true, signal })
     if (isHere === true || root.multihash.code === IDENTITY) return true
@@ -102,6 +100,9 @@ export class SecretFiles {
       }
 
       const steps = listSteps(next.step, next.block)
+      // A search that is cut off has kept its progress.
+      if (steps.length === 0) this.#harmless.set(dagKey(next.step.cid), true)
+
       for (const { path, isSecret } of steps) {
         if (isSecret) paths.push(path)
       }

@@ -169,7 +169,9 @@ export class Jobs {
     // Only a search finds what somebody has added to a Kubo.
     const maxDelayMs = isResting && this.#context.ipfs.hasIndex ? RESTING_FACTOR * maxRetryDelayMs : maxRetryDelayMs
 
-    const delayMs = Math.min(retryDelayMs * 2 ** Math.min(attempts, 30), maxDelayMs) * (0.5 + Math.random() / 2)
+    // The removal of a peer waits for its hand-overs, so their pauses stay a small part of the time so far.
+    const growth = queue === 'hand-over' ? 1.2 : 2
+    const delayMs = Math.min(retryDelayMs * growth ** Math.min(attempts, 30), maxDelayMs) * (0.5 + Math.random() / 2)
     return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#context.table.nowMs + Math.ceil(delayMs) }
   }
 

@@ -107,6 +107,7 @@ export const CLUSTER = {
   copies: get('/cluster/copies', {
     summary: 'How many pins lack copies, and how many have no copy that can be reached',
     scope: 'list',
+    deadline: 'none',
     response: json(COPY_COUNTS),
   }),
   setReplication: post('/cluster/replication', {

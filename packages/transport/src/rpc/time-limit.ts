@@ -1,4 +1,4 @@
-/** The largest time limit that a request can carry. It stands for no limit. */
+/** The largest time limit that a request can carry. It means that there is no limit. */
 export const NO_LIMIT_MS = 2 ** 32 - 1
 const MAX_TIMER_MS = 2 ** 31 - 1
 
