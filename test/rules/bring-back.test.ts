@@ -91,6 +91,19 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     }
   })
 
+  it('stay on their holder if it gets their files and a new one', async () => {
+    await using pool = await fillPool(LAYOUTS['whole pins'])
+    const before = pool.readDisks()
+    await pool.removeAll()
+
+    for (const { name, files } of pool.pins) {
+      const holder = pool.peers.find((each) => filesOnDisk(each, files).length > 0)
+      const root = await pool.add(name, await pool.peer.writeFiles({ ...files, note: name }), holder)
+      await pool.peer.untilPinned(root)
+      expect(pool.readDisks(), name).toEqual(before)
+    }
+  })
+
   it('lose nothing to a refused request, and come back as versions of one name', async () => {
     await using pool = await fillPool(LAYOUTS['one copy in shards'])
     const { peer, pins, flags } = pool

@@ -66,6 +66,14 @@ describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
     await expect(adding).rejects.toThrow('p1: it can store only 1')
   })
 
+  it('is refused if all peers would keep it', async () => {
+    await using pool = await startPool([50, 50])
+    const [asked, named] = pool.peers as Three
+
+    await expect(asked.add('root', `user-allocations=${named.peerId}`, { a: 'a' })).rejects.toThrow('--replication')
+    expect(bytesOnDisk(asked)).toBe(0)
+  })
+
   it.skipIf(!hasKubo)('goes past the Kubo of the asked peer', async () => {
     await using kubo = await TestKubo.start()
     await using pool = await startCluster([{ 'ipfs.api': await kubo.url() }, {}, {}])

@@ -153,13 +153,11 @@ describe('commands/pin.ts', () => {
     expect(ran).toMatchObject({ code: 0, stderr: '' })
     expect((await records()).get(text)?.pin.userAllocations).toEqual([PEERS[2], PEERS[0]])
 
-    for (const command of [
-      ['pin', 'add', (await cidOf('for all peers')).toString()],
-      ['add', import.meta.filename],
-    ]) {
-      const everywhere = await pinset([...command, '--allocations', 'p2'])
-      expect(everywhere.stderr).toMatch(/all peers keep this pin, so --allocations has no effect/)
-    }
+    const everywhere = await pinset(['pin', 'add', (await cidOf('for all peers')).toString(), '--allocations', 'p2'])
+    expect(everywhere.stderr).toMatch(/all peers keep this pin, so --allocations has no effect/)
+
+    const upload = await pinset(['add', import.meta.filename, '--allocations', 'p2'])
+    expect(upload).toMatchObject({ code: 2, stderr: expect.stringContaining('add --replication') })
   })
 
   it('pin update pins a new version like the old one, and says how to remove the old one', async () => {

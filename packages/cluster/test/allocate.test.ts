@@ -60,6 +60,16 @@ function fitPeers(candidates: readonly Candidate[]): readonly PeerId[] {
 }
 
 describe('allocate()', () => {
+  it('replaces a named peer with a Kubo only if no other peer can take the pin', () => {
+    const lost = candidate('lost', { problem: 'no response' })
+    const kubo = candidate('kubo', { servesEverybody: true })
+    const small = candidate('small', { freeBytes: 1000 })
+    const request = requestOf('drafts', { userAllocations: [lost.peerId], present: [lost.peerId] })
+
+    expect(allocate(request, [lost, kubo, small])).toEqual([small.peerId])
+    expect(allocate(request, [lost, kubo])).toEqual([kubo.peerId])
+  })
+
   it('returns min to max peers without a problem', () => {
     fc.assert(
       fc.property(situation, ({ candidates, request }) => {

@@ -24,6 +24,10 @@ export interface Candidate {
   readonly loadBytes?: number | undefined
   /** The capacity without the pinned bytes. Missing: not known. */
   readonly roomBytes?: number | undefined
+  /** The space that the peer can fill before it has to delete removed content. Missing: not known. */
+  readonly unusedBytes?: number | undefined
+  /** The peer uses a Kubo, which keeps nothing private. */
+  readonly servesEverybody?: boolean | undefined
   /** `problem` says only that the peer has no space left. */
   readonly isFull?: boolean | undefined
   /** Why this peer cannot get new pins now, for people, such as `no response for 3 min`. Null: it can. */
@@ -154,10 +158,19 @@ function preferences(candidate: Candidate, chosen: readonly Candidate[], request
     Number(ipfsPeerId !== undefined && chosen.some((other) => other.ipfsPeerId === ipfsPeerId)),
     isIn(request.present),
     Number(!request.present.includes(peerId) && !mayFit(candidate, request)),
+    // A user may have named peers to keep the content away from a Kubo.
+    Number(request.userAllocations.length > 0 && candidate.servesEverybody === true),
     countSame('site'),
     isIn(request.related),
+    Number(deletesWithoutNeed(candidate, request)),
     Object.keys(tags).reduce((sum, tag) => sum + countSame(tag), 0),
   ]
+}
+
+/** Whether this peer would delete removed content to take over blocks that could stay on their holder. */
+function deletesWithoutNeed({ peerId, unusedBytes = Infinity }: Candidate, request: AllocationRequest): boolean {
+  const { holder, bytes = 0 } = request
+  return holder !== undefined && holder !== peerId && bytes > unusedBytes
 }
 
 function isBefore(a: readonly number[], b: readonly number[]): boolean {

@@ -127,6 +127,8 @@ export class Candidates {
         peerId,
         name,
         ipfsPeerId: report?.node?.id,
+        servesEverybody: report?.node?.servesEverybody,
+        unusedBytes: report?.response?.storage?.freeBytes,
         // The membership knows the site also while the member does not respond.
         tags: { ...report?.response?.tags, ...(site !== '' && { site }) },
         ...this.#space(peerId, report),

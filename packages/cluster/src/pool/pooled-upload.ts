@@ -59,6 +59,9 @@ export class PooledUpload implements UploadRoute {
   }
 
   async importBlocks(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
+    // Check the named peers before the first byte.
+    if (this.#options.pin?.userAllocations?.length) await this.#findWish()
+
     const imported = await this.#send(upload, importHere)
     const roots = upload.roots()
     const wish = this.isSpread ? await this.#findWish() : undefined
@@ -301,6 +304,7 @@ function shardsOnNamedPeers(): RefusedError {
  * A forecast of the options that the pin will get. The pin itself does not depend on it.
  *
  * @returns undefined if this peer will keep the whole content.
+ * @throws {RefusedError} when the upload names peers, but all peers would keep it.
  */
 async function findWish(
   { consensus }: PoolContext,
@@ -314,10 +318,19 @@ async function findWish(
     parent?.request?.replicationFactorMin ||
     consensus.defaultReplication().min
 
-  // As in the allocator, a successor stands for a peer that has lost its data.
+  if (factor < 0 && pin.userAllocations?.length) {
+    throw new RefusedError(
+      'all peers would keep this upload, and not only the named peers; add --replication, or leave out --allocations',
+    )
+  }
+
+  // As in the allocator, a successor replaces a peer that has lost its data.
   const named = factor > 0 ? (pin.userAllocations ?? parent?.request?.userAllocations ?? []) : []
   const successors = new Set(replaced.flatMap(({ peerId, successor }) => (named.includes(peerId) ? successor : [])))
-  const userAllocations = members.map(({ peerId }) => peerId).filter((id) => named.includes(id) || successors.has(id))
+  const remaining = members.map(({ peerId }) => peerId).filter((id) => named.includes(id) || successors.has(id))
+  // If all named peers were removed, the upload follows the previous version. It must not go to just any peer.
+  const userAllocations =
+    named.length > 0 && remaining.length === 0 ? (parent?.record.pin.allocations ?? []) : remaining
 
   const wish = { copies: Math.max(1, factor), userAllocations, previous: parent?.record.pin, shardBytes }
   return (factor > 0 && members.length > 1) || wantsShards(wish) ? wish : undefined

@@ -1,5 +1,6 @@
 /** Reads the removed requests of the last 7 days, and forgets the older ones. */
 import { type ExtensionHost, type SizedRequest, sizedRequestCodec } from '@pinset/consensus/internal'
+import { dagKey } from '@pinset/dag'
 import type {
   AbortOptions,
   Consensus,
@@ -9,7 +10,7 @@ import type {
   RemovedFilter,
   RemovedRequest,
 } from '@pinset/interface'
-import { cidKey, inBatches, keepsLess, requestIdOf } from '@pinset/model'
+import { inBatches, keepsLess, requestIdOf } from '@pinset/model'
 import type { RangeOptions, RangeRow, Table } from '@pinset/replica'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -82,12 +83,12 @@ export async function findRemovedSizes(
 ): Promise<readonly (number | undefined)[]> {
   if (cids.length === 0) return []
 
-  const sizes = new Map<string, number | undefined>(cids.map((cid) => [cidKey(cid), undefined]))
+  const sizes = new Map<string, number | undefined>(cids.map((cid) => [dagKey(cid), undefined]))
   for await (const { request } of readRemoved(consensus, { signal })) {
-    const key = cidKey(request.cid)
+    const key = dagKey(request.cid)
     if (sizes.has(key) && request.mode === 'recursive') sizes.set(key, sizes.get(key) ?? request.bytes)
   }
-  return cids.map((cid) => sizes.get(cidKey(cid)))
+  return cids.map((cid) => sizes.get(dagKey(cid)))
 }
 
 /** A leader task: deletes the old batches. */
