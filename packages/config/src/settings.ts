@@ -146,8 +146,8 @@ export const CONFIG = z.strictObject({
     }),
     heartbeat: setting(duration('10ms', '10s'), {
       about: 'How often the leader tells the other peers that it works. At most a third of `cluster.electionTimeout`.',
-      default: '100ms',
-      example: '300ms',
+      default: '250ms',
+      example: '100ms',
     }),
     repinAfter: setting(duration('1s', '30d'), {
       about:

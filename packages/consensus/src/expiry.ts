@@ -1,7 +1,8 @@
 /** A leader task: removes each pin request once its time has passed. */
 import type { Consensus, LeaderTask, PinRecord, StoredRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
-import { delay, type ReplicaComponents } from '@pinset/replica/internal'
+import type { ReplicaComponents } from '@pinset/replica/internal'
+import { Worker } from '@pinset/resources'
 
 const INTERVAL_MS = 1000
 /** Unpins that are under way at the same time. */
@@ -10,7 +11,7 @@ const WAITS =
   'Expired pins stay for up to 24 more hours, because the clock has jumped ahead, or this peer was off. If the clock is wrong, set it now'
 
 export function expiry(
-  consensus: Pick<Consensus, 'state' | 'logUnpin'>,
+  consensus: Pick<Consensus, 'events' | 'state' | 'logUnpin'>,
   clocks: { agreedMs(): number; passedMs(): number },
   { clock, logger }: Pick<ReplicaComponents, 'clock' | 'logger'>,
 ): LeaderTask {
@@ -22,7 +23,19 @@ export function expiry(
   }
 
   return async ({ signal }) => {
-    for (let wasWaiting = false; ;) {
+    let wasWaiting = false
+    let removed = 0
+    const subscribe = (): (() => void)[] => [
+      consensus.events.on('pin:apply', () => worker.wake()),
+      consensus.events.on('snapshot:install', () => worker.wake()),
+    ]
+    const minRestMs = (): number => (removed === 0 ? INTERVAL_MS : 0)
+
+    const init = { task: 'remove expired pins', clock, logger, logLevel: 'warn', subscribe, minRestMs } as const
+    const worker = new Worker(init, async () => {
+      removed = 0
+      if ((await duePins(Number.MAX_SAFE_INTEGER, 1, signal)).length === 0) return Infinity
+
       const agreedMs = clocks.agreedMs()
       const beforeMs = Math.max(0, clocks.passedMs())
       const due = await duePins(beforeMs, MAX_PINS, signal)
@@ -39,9 +52,10 @@ export function expiry(
         const requestId = requestIdOf(expired as StoredRequest)
         return consensus.logUnpin(pin.cid, { requestId, ifModifiedIndex: modifiedIndex, signal })
       })
-      const removed = (await Promise.all(unpins)).filter(({ outcome }) => outcome.kind === 'unpinned').length
+      removed = (await Promise.all(unpins)).filter(({ outcome }) => outcome.kind === 'unpinned').length
       if (removed > 0) logger.info('Removed expired pins', { pins: removed })
-      if (removed === 0) await delay(clock, INTERVAL_MS, signal)
-    }
+      return 0
+    })
+    await worker.runUntil(signal)
   }
 }

@@ -216,7 +216,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
           failed: (cause) => this.driver.halt(cause),
         },
       },
-      { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 4, baseIndex: boot.base.index },
+      { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 10, baseIndex: boot.base.index },
     )
 
     this.#startByMs = clock.nowMs() + PATIENCE * this.timing.electionTimeoutMs
@@ -272,7 +272,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   /** Pause before a call to another peer is repeated, in milliseconds. */
   get retryDelayMs(): number {
-    return 2 * this.timing.heartbeatMs
+    return this.timing.heartbeatMs
   }
 
   /** How the state differs from that of other voters, and what to do. Undefined: no difference is known. */

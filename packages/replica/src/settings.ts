@@ -51,7 +51,7 @@ export interface ReplicaInit {
    * @default 1000
    */
   readonly electionTimeoutMs?: number
-  /** @default a tenth of the election timeout */
+  /** @default a quarter of the election timeout */
   readonly heartbeatMs?: number
   /** Returns random numbers in [0, 1). A replica has no other source of randomness. */
   readonly random: () => number
@@ -118,7 +118,7 @@ export interface Timing {
  */
 export function timingOf(init: Pick<ReplicaInit, 'electionTimeoutMs' | 'heartbeatMs'>): Timing {
   const electionTimeoutMs = init.electionTimeoutMs ?? 1000
-  const heartbeatMs = init.heartbeatMs ?? electionTimeoutMs / 10
+  const heartbeatMs = init.heartbeatMs ?? electionTimeoutMs / 4
   if (!(heartbeatMs > 0) || heartbeatMs * 3 > electionTimeoutMs) {
     throw new RangeError(
       `heartbeatMs (${heartbeatMs}) must be at most a third of electionTimeoutMs (${electionTimeoutMs})`,

@@ -1,5 +1,6 @@
 /** Settings of V8's garbage collector. No other module of the program sets a flag of V8. */
 import { availableParallelism, loadavg } from 'node:os'
+import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
@@ -10,7 +11,7 @@ const MANY_SURVIVORS_BYTES = 2 << 20
 const MAX_YOUNG_BYTES = 32 << 20
 
 const IDLE_CHECK_MS = 5000
-/** An idle peer uses about 3 % of a core. */
+/** An idle peer uses about 1 % of a core. */
 const MAX_IDLE_CPU_SHARE = 0.08
 /** By then, the block cache is empty. */
 const IDLE_CHECKS = 8
@@ -44,7 +45,15 @@ export function tunePeerHeap(): void {
 function growWhileObjectsSurvive(): void {
   let oldBytes = Infinity
   let isGrowing = false
-  setInterval(() => {
+
+  // Only a garbage collection moves objects, so an idle process needs no check.
+  const collections = new PerformanceObserver(() => {
+    collections.disconnect()
+    setTimeout(check, GROWTH_CHECK_MS).unref()
+  })
+  collections.observe({ type: 'gc' })
+
+  function check(): void {
     const spaces = new Map(getHeapSpaceStatistics().map((space) => [space.space_name, space]))
     const before = oldBytes
     oldBytes = spaces.get('old_space')?.space_used_size ?? 0
@@ -53,7 +62,8 @@ function growWhileObjectsSurvive(): void {
     const mayGrow = oldBytes - before > MANY_SURVIVORS_BYTES && youngBytes <= MAX_YOUNG_BYTES / 2
     if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`)
     isGrowing = mayGrow
-  }, GROWTH_CHECK_MS).unref()
+    collections.observe({ type: 'gc' })
+  }
 }
 
 /** Makes the process of the built-in IPFS node collect garbage less often, and shrink when it is idle. */

@@ -6,15 +6,17 @@
  * `run.json`.
  */
 import { describeErrno } from '@pinset/config'
-import { existsSync } from 'node:fs'
-import { access, rm, writeFile } from 'node:fs/promises'
+import { attempt } from '@pinset/model'
+import { addAbortListener } from 'node:events'
+import { existsSync, realpathSync, watch } from 'node:fs'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError } from '../command-error.ts'
 import { findRunningPeer, isAlive } from './target.ts'
 
-const PEER_POLL_MS = 500
+const PEER_POLL_MS = 5_000
 const COMMAND_POLL_MS = 50
 const ACCEPT_MS = 15_000
 
@@ -52,13 +54,17 @@ export async function stopPeer(directory: string, { signal }: { readonly signal:
 /** Resolves when `stopPeer` asks this process to stop, or when the signal is aborted. */
 export async function waitForStop(directory: string, { signal }: { readonly signal: AbortSignal }): Promise<void> {
   const request = join(directory, `stop-${process.pid}`)
-  while (!signal.aborted) {
-    try {
-      await sleep(PEER_POLL_MS, null, { signal, ref: false })
-      await access(request)
-      return await rm(request)
-    } catch {
-      // There is no request.
-    }
-  }
+  const stopping = Promise.withResolvers<void>()
+  const accept = (): void => void rm(request).then(stopping.resolve, () => {}) // There may be no request.
+
+  // Some file systems report no changes, and the system may have no watches left.
+  using _timer = setInterval(accept, PEER_POLL_MS).unref()
+  using _abort = addAbortListener(signal, () => stopping.resolve())
+  const watcher = attempt(() =>
+    watch(realpathSync.native(directory), { persistent: false }, accept).on('error', () => {}),
+  )
+
+  accept()
+  await stopping.promise
+  watcher?.close()
 }

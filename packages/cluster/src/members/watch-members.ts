@@ -20,7 +20,10 @@ export interface WatchMembersComponents {
   readonly reports: MemberReports
   readonly connections: Pick<Transport, 'route' | 'onRouteChange'>
   readonly tunnels: Pick<Tunnels, 'onClose'>
-  readonly watch: { health(): Promise<{ readonly identity: { readonly id: string } | null }> }
+  readonly watch: {
+    health(): Promise<{ readonly identity: { readonly id: string } | null }>
+    onCheck(listener: () => void): () => void
+  }
   readonly logger: Logger
 }
 
@@ -57,6 +60,7 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
     connections.onRouteChange(outdate)
     tunnels.onClose(outdate)
     return [
+      watch.onCheck(() => worker.wake()),
       reports.onReport(({ peerId }, { failures }) => failures > 0 && told.delete(peerId)),
       consensus.events.on('membership:change', () => {
         reports.forgetRemoved()
@@ -70,14 +74,17 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
 
   const worker = new Worker({ task: 'ask the members for their reports', logger, subscribe }, async (signal) => {
     const node = (await watch.health()).identity?.id
+    let isSettled = true
     for (const member of consensus.peers().membership.members) {
       const askBack = member.peerId !== self && node !== undefined && told.get(member.peerId) !== node
-      if (reports.refresh(member, maxAgeMs(member, askBack), { askBack, signal }) === null) continue
+      const ageMs = maxAgeMs(member, askBack)
+      isSettled &&= ageMs === MAX_AGE_MS.settled && !member.mayBeAway
+      if (reports.refresh(member, ageMs, { askBack, signal }) === null) continue
 
       outdated.delete(member.peerId)
       told.set(member.peerId, node)
     }
-    return ROUND_MS
+    return isSettled ? MAX_AGE_MS.settled : ROUND_MS
   })
 
   return {

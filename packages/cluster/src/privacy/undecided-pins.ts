@@ -35,17 +35,24 @@ export function decideUndecidedPins(components: UndecidedPinsComponents): Leader
   const { consensus, logger } = components
   return async ({ signal: leading }) => {
     let after: CID | undefined
-    const worker = new Worker({ task: 'decide the visibility of pins', logger, share: () => TIME_SHARE }, async () => {
+    const subscribe = (): (() => void)[] => [
+      consensus.events.on('pin:apply', () => worker.wake()),
+      consensus.events.on('snapshot:install', () => worker.wake()),
+    ]
+    const pace = { share: () => TIME_SHARE, minRestMs: () => ROUND_MS }
+
+    const worker = new Worker({ task: 'decide the visibility of pins', logger, subscribe, ...pace }, async () => {
       const range = { select: { by: 'undecided' }, after, pagePins: PAGE_PINS, signal: leading } as const
       let fruitless = 0
       for await (const { records } of pinsetPages(consensus, range)) {
         if (!(await decidePage(components, records, leading))) fruitless += 1
-        after = records.at(-1)?.pin.cid
+        after = records.at(-1)?.pin.cid ?? after
         if (fruitless === FRUITLESS_PAGES) return ROUND_MS
       }
 
+      const hadPins = after !== undefined
       after = undefined
-      return ROUND_MS
+      return hadPins ? ROUND_MS : Infinity
     })
     await worker.runUntil(leading)
   }

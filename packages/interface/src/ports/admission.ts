@@ -57,9 +57,8 @@ export interface Dialer {
   /** Sets the secrets with which peers can connect. Connections of peers that are not members end. */
   setSecrets(secrets: readonly Uint8Array[]): void
   /**
-   * Milliseconds since the last Raft message of this peer. Peers send several per election timeout. Null: not
-   * connected. Other calls do not count, because a halted peer still serves them. A peer with many relayed connections
-   * sends less often; this extra time does not count.
+   * Milliseconds since the last Raft message of this peer. Null: not connected. Other calls do not count, because a
+   * halted peer still serves them. A peer without messages sends keep-alives; the pause between them does not count.
    */
   sinceHeardMs(peer: PeerId): number | null
   /** By peer, the newest reports of this peer and of the connected members. Missing in a network without relays. */

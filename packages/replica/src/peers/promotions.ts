@@ -41,7 +41,7 @@ export function promotions(
     }
 
     for (;;) {
-      await delay(clock, timing.electionTimeoutMs / 10, signal)
+      await delay(clock, timing.electionTimeoutMs / 2, signal)
       const change = findChange()
       if (change === null) continue
 

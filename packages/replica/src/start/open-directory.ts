@@ -63,6 +63,7 @@ export async function openDirectory(
   const time = {
     file: new StateFile({ environment, logger }, 'clock.json'),
     knownMs: storage.state.meta.committedTimeMs,
+    appliedIndex: () => storage.state.meta.appliedIndex,
   }
   const steadyClock = await startSteadyClock(clock, time)
   owned.push(steadyClock.stop)

@@ -2,7 +2,8 @@
  * A clock for deletions. It shows the time of the system, but follows a jump only after the jump has lasted.
  *
  * Only the time during which the peer runs is certain. So a shutdown or a suspend is a jump too: it looks the same as a
- * start with a wrong clock. A file keeps the time and the rest of the wait across restarts.
+ * start with a wrong clock. A file keeps the time and the rest of the wait across restarts. An idle peer does not
+ * write this file, so after a crash its idle time counts as a jump.
  */
 import type { StateFile } from '@pinset/storage'
 import * as z from 'zod'
@@ -36,10 +37,17 @@ export interface SteadyClock {
   readonly stop: () => Promise<void>
 }
 
-/** @param knownMs - the last time that this peer knows if there is no file. 0: none. */
+interface SteadyClockInit {
+  readonly file: StateFile
+  /** The last time that this peer knows if there is no file. 0: none. */
+  readonly knownMs: number
+  /** The index of the stored state. The peer is idle while it stays the same. */
+  readonly appliedIndex: () => number
+}
+
 export async function startSteadyClock(
   clock: Clock,
-  { file, knownMs }: { readonly file: StateFile; readonly knownMs: number },
+  { file, knownMs, appliedIndex }: SteadyClockInit,
 ): Promise<SteadyClock> {
   let reading = (await file.read((json) => storedReading.parse(json))) ?? {
     timeMs: knownMs || clock.wallMs(),
@@ -55,13 +63,20 @@ export async function startSteadyClock(
     return Math.floor(reading.timeMs)
   }
 
+  let saved = { index: 0, jumpMs: 0 }
   const save = async (): Promise<void> => {
     nowMs()
+    saved = { index: appliedIndex(), jumpMs: reading.jumpMs }
     await file.write(reading)
   }
 
+  const saveUnlessIdle = async (): Promise<void> => {
+    nowMs()
+    if (appliedIndex() !== saved.index || reading.jumpMs !== 0 || saved.jumpMs !== 0) await save()
+  }
+
   void save()
-  const stopSaving = repeat(clock, SAVE_PAUSE_MS, save)
+  const stopSaving = repeat(clock, SAVE_PAUSE_MS, saveUnlessIdle)
   return { nowMs, stop: () => stopSaving().then(save) }
 }
 

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { startSteadyClock, type SteadyClock } from '../../src/start/steady-clock.ts'
+import { VirtualClock } from '../support/virtual-clock.ts'
 
 const HOUR_MS = 3_600_000
 const YEAR = 365 * 24
@@ -18,7 +19,7 @@ let wallMs: number
 async function start(): Promise<void> {
   const clock = { nowMs: () => runMs, wallMs: () => wallMs, setTimer: () => () => {} }
   const file = new StateFile({ environment: new LevelEnvironment(directory), logger: silentLogger }, 'clock.json')
-  steady = await startSteadyClock(clock, { file, knownMs: 0 })
+  steady = await startSteadyClock(clock, { file, knownMs: 0, appliedIndex: () => 0 })
 }
 
 /** @returns how many hours the steady clock is behind the clock of the system afterwards. */
@@ -63,6 +64,33 @@ describe('the steady clock', () => {
     expect(run(20)).toBe(YEAR)
     await restartAfter(0)
     expect([run(3), run(1)]).toEqual([YEAR, 0])
+  })
+
+  it('writes its file only after a change of the state, or during a jump', async () => {
+    const clock = Object.assign(new VirtualClock(), { wallMs: (): number => wallMs + clock.nowMs() })
+    const file = new StateFile({ environment: new LevelEnvironment(directory), logger: silentLogger }, 'idle.json')
+    const writes: unknown[] = []
+    const write = file.write.bind(file)
+    file.write = (value) => {
+      writes.push(value)
+      return write(value)
+    }
+
+    let index = 1
+    const idle = await startSteadyClock(clock, { file, knownMs: 0, appliedIndex: () => index })
+    const countWritesInAnHour = async (): Promise<number> => {
+      const before = writes.length
+      clock.advance(HOUR_MS)
+      await expect.poll(() => clock.timerCount).toBe(1)
+      return writes.length - before
+    }
+
+    expect(await countWritesInAnHour()).toBe(0)
+    index += 1
+    expect([await countWritesInAnHour(), await countWritesInAnHour()]).toEqual([1, 0])
+    wallMs += YEAR * HOUR_MS
+    expect([await countWritesInAnHour(), await countWritesInAnHour()]).toEqual([1, 1])
+    await idle.stop()
   })
 
   it('lets a second jump wait for its own time', () => {

@@ -3,8 +3,7 @@
  * this peer.
  *
  * Each member reports on its Raft streams which of its connections are not direct. So every peer knows who can relay,
- * and a complete mesh costs nothing. Keep-alive frames and reports on circuits all pass the relay, so a peer with many
- * circuits sends them less often.
+ * and a complete mesh costs nothing.
  *
  * A circuit has one relay. Two members without a common neighbour stay disconnected.
  */
@@ -21,15 +20,6 @@ import type { TransportContext } from './direct-dialer.ts'
 const QUERY_INTERVAL_MS = 2_000
 /** Reports have only the end of each peer id. That is 47 bits, and a collision could only show a wrong state. */
 const SHORT_ID_LENGTH = 8
-/** Keep-alive frames that a peer sends on all its circuits together, in one election timeout. */
-const RELAYED_KEEP_ALIVES = 16
-
-/** The report of this peer, ready to send. */
-export interface OwnReport {
-  readonly frame: Uint8Array
-  /** The time between keep-alive frames that this report announces for circuits. */
-  readonly relayedPauseMs: number
-}
 
 interface Outage {
   notBeforeMs: number
@@ -41,10 +31,10 @@ export class Mesh {
   readonly #context: TransportContext
   readonly #connections: ConnectionManager
   /** With short ids, because a report may name a member that this peer does not know yet. */
-  readonly #reports = new Map<PeerId, { readonly report: ConnectionReport; readonly relayedPauseMs: number }>()
+  readonly #reports = new Map<PeerId, ConnectionReport>()
   /** The members without any connection. */
   readonly #outages = new Map<PeerId, Outage>()
-  #own: OwnReport | null = null
+  #own: Uint8Array | null = null
   #dials = 0
   /** When this peer last had a direct connection to every member. */
   #lastCompleteMs = performance.now()
@@ -73,26 +63,14 @@ export class Mesh {
     this.#startTicking()
   }
 
-  /** It is the same object until something has changed. */
-  get own(): OwnReport {
-    if (this.#own === null) {
-      const report = mapIds(this.#ownReport(), shortId)
-      this.#own = { frame: encodeConnectionReport(report), relayedPauseMs: this.#relayedPauseMs(report) }
-    }
+  /** The frame with the report of this peer. */
+  get own(): Uint8Array {
+    this.#own ??= encodeConnectionReport(mapIds(this.#ownReport(), shortId))
     return this.#own
   }
 
   received(peer: PeerId, report: ConnectionReport): void {
-    if (this.#connections.inUse(peer) !== null) {
-      this.#reports.set(peer, { report, relayedPauseMs: this.#relayedPauseMs(report) })
-    }
-  }
-
-  /** How much longer than on a direct connection this peer may be silent, because it has many circuits. */
-  graceMs(peer: PeerId): number {
-    const { electionTimeoutMs } = this.#context
-    const pauseMs = this.#reports.get(peer)?.relayedPauseMs
-    return pauseMs === undefined || this.#connections.inUse(peer)?.relay === null ? 0 : pauseMs - electionTimeoutMs / 4
+    if (this.#connections.inUse(peer) !== null) this.#reports.set(peer, report)
   }
 
   /** The reports of this peer and of the connected members. */
@@ -100,14 +78,8 @@ export class Mesh {
     const { localPeer } = this.#context
     const ids = new Map([localPeer, ...this.#connections.dialer.wanted()].map((peer) => [shortId(peer), peer]))
     const fullId = (short: PeerId): PeerId => ids.get(short) ?? short
-    const reports = new Map([...this.#reports].map(([peer, { report }]) => [peer, mapIds(report, fullId)]))
+    const reports = new Map([...this.#reports].map(([peer, report]) => [peer, mapIds(report, fullId)]))
     return reports.set(localPeer, this.#ownReport())
-  }
-
-  /** At most four election timeouts, because a connection is closed after ten. */
-  #relayedPauseMs(report: ConnectionReport): number {
-    const circuits = report.filter(({ relay }) => relay !== null).length
-    return this.#context.electionTimeoutMs * Math.min(4, Math.max(1 / 4, circuits / RELAYED_KEEP_ALIVES))
   }
 
   /** The members without a direct connection. `relay` is null for those without any connection. */
@@ -190,7 +162,7 @@ export class Mesh {
     const short = shortId(peer)
     const relays = [...this.#reports]
       .filter(
-        ([relay, { report }]) =>
+        ([relay, report]) =>
           this.#connections.inUse(relay)?.relay === null && !report.some(({ peerId }) => peerId === short),
       )
       .map(([relay]) => ({ relay, isDialled: this.#connections.inUse(relay)?.openedBySelf === true }))

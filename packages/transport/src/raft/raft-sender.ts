@@ -10,7 +10,6 @@
 import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
-import type { OwnReport } from '../connections/mesh.ts'
 import { greet } from '../handshake.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
 import type { Connection } from '../network/network.ts'
@@ -19,7 +18,8 @@ import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
 const RETRY_MIN_MS = 50
 const RETRY_MAX_MS = 1_000
 const FAILURES_WORTH_A_WARNING = 4
-const KEEP_ALIVES_PER_ELECTION_TIMEOUT = 4
+/** The first keep-alive follows a message after this part of an election timeout. Heartbeats come more often. */
+const FIRST_KEEP_ALIVE = 0.4
 /** The stream to a peer that is not a member ends after so many election timeouts without a message. */
 const IDLE_ELECTION_TIMEOUTS = 4
 
@@ -49,11 +49,13 @@ export class RaftSender {
   /** The database of the other peer when the newest stream was opened. */
   #storageId: string | null = null
   /** The last connection report on the present stream. */
-  #report: (OwnReport & { readonly sentMs: number }) | null = null
+  #report: { readonly frame: Uint8Array; readonly sentMs: number } | null = null
   /** Failed attempts in a row. Each doubles the pause until `#notBeforeMs`. */
   #failures = 0
   #notBeforeMs = 0
   #lastMessageMs = performance.now()
+  /** A keep-alive has followed the last message. So the other peer expects long pauses. */
+  #isResting = false
 
   constructor(context: ProtocolContext, peer: PeerId, onUnreachable: () => void) {
     this.#context = context
@@ -68,6 +70,7 @@ export class RaftSender {
 
   send(frame: Uint8Array): void {
     this.#lastMessageMs = performance.now()
+    this.#isResting = false
 
     if (this.#state.kind === 'open') {
       if (!this.#state.frames.send(frame)) this.#overflowed()
@@ -119,7 +122,7 @@ export class RaftSender {
   }
 
   /** Keeps the stream to a member alive, and ends other streams when they are idle. Call this often. */
-  tick(nowMs: number): void {
+  tick(nowMs: number, keepAliveMs: number): void {
     if (this.#state.kind !== 'open') {
       this.wake()
       return
@@ -128,31 +131,23 @@ export class RaftSender {
     const { frames, connection } = this.#state
     const { connections, electionTimeoutMs } = this.#context
     if (connections.isWanted(this.#peer)) {
-      this.#keepAlive(frames, connection, nowMs)
+      // A relay carries the reports of many members, so they are rarer there.
+      if (connection.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= keepAliveMs) this.#sendReport(frames)
+
+      const pauseMs = this.#isResting ? keepAliveMs : FIRST_KEEP_ALIVE * electionTimeoutMs
+      if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0)
+        this.#isResting = frames.send(KEEP_ALIVE_FRAME)
     } else if (nowMs - this.#lastMessageMs > IDLE_ELECTION_TIMEOUTS * electionTimeoutMs) {
       this.#state = { kind: 'idle' }
       frames.finish()
     }
   }
 
-  #keepAlive(frames: FrameStream, connection: Connection, nowMs: number): void {
-    // A relay carries the frames of many members, so they are rarer there. The last report has announced the pause.
-    const isDirect = connection.relay === null
-    const usualPauseMs = this.#context.electionTimeoutMs / KEEP_ALIVES_PER_ELECTION_TIMEOUT
-    const pauseMs = isDirect || this.#report === null ? usualPauseMs : this.#report.relayedPauseMs
-
-    const mayReport = isDirect || nowMs - (this.#report?.sentMs ?? 0) >= pauseMs
-    if (mayReport) this.#sendReport(frames)
-
-    const isSilent = nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0
-    if (isSilent) frames.send(KEEP_ALIVE_FRAME)
-  }
-
   /** Tells the other peer which connections of this peer are not direct, if that has changed. */
   #sendReport(frames: FrameStream): void {
     const { own } = this.#context.mesh
-    const isSent = this.#report !== null && Buffer.compare(this.#report.frame, own.frame) === 0
-    if (!isSent && frames.send(own.frame)) this.#report = { ...own, sentMs: performance.now() }
+    const isSent = this.#report !== null && Buffer.compare(this.#report.frame, own) === 0
+    if (!isSent && frames.send(own)) this.#report = { frame: own, sentMs: performance.now() }
   }
 
   #addToBacklog(frame: Uint8Array): void {

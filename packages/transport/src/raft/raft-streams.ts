@@ -3,6 +3,9 @@
  *
  * Each peer has one inbound stream at a time. A new stream replaces the old one, so that messages keep their order. An
  * invalid frame ends its stream.
+ *
+ * Heartbeats show that a leader and its followers run. Between two followers, keep-alive frames show this. They get
+ * rarer as the cluster grows, because the number of pairs grows with the square of the members.
  */
 import type { PeerId } from '@pinset/interface'
 import { InvariantViolation, type RaftTransportHandler } from '@pinset/raft'
@@ -18,11 +21,17 @@ import { RaftSender } from './raft-sender.ts'
 
 /** A connection is closed after so many election timeouts without a frame. */
 const SILENT_ELECTION_TIMEOUTS = 10
+/** The keep-alive frames that a peer sends to all members together, in one election timeout. */
+const KEEP_ALIVES = 4
+/** The longest pause between two keep-alive frames, in election timeouts. */
+const MAX_KEEP_ALIVE_PAUSE = 4
 
 interface Inbound {
   readonly frames: FrameStream
   readonly connection: Connection
   readonly hello: Hello
+  /** The last frame was no message, so the next one may take `#keepAliveMs`. */
+  isResting: boolean
 }
 
 export class RaftStreams {
@@ -34,6 +43,7 @@ export class RaftStreams {
   #reporting: NodeJS.Immediate | null = null
   #ticker: NodeJS.Timeout | null = null
   #lastTickMs = 0
+  #keepAliveMs = 0
 
   constructor(context: ProtocolContext, handler: RaftTransportHandler) {
     this.#context = context
@@ -78,9 +88,14 @@ export class RaftStreams {
     this.#admit(frames, connection).catch((err: unknown) => frames.abort(err as Error))
   }
 
-  /** Whether the peer has an open stream to this peer. Then it sends several frames per election timeout. */
+  /** Whether the peer has an open stream to this peer. Then it sends frames regularly. */
   isReceiving(peer: PeerId): boolean {
     return this.#inbound.has(peer)
+  }
+
+  /** The part of the silence of this peer that is only the pause between its keep-alive frames. */
+  graceMs(peer: PeerId): number {
+    return this.#inbound.get(peer)?.isResting === true ? this.#keepAliveMs : 0
   }
 
   connectionChanged(peer: PeerId, connection: Connection | null): void {
@@ -112,7 +127,7 @@ export class RaftStreams {
     frames.allowFrames(this.#context.limits.maxFrameBytes)
 
     this.#inbound.get(other.peer)?.frames.abort(new Error('a newer stream has taken its place'))
-    const inbound: Inbound = { frames, connection, hello: other.hello }
+    const inbound: Inbound = { frames, connection, hello: other.hello, isResting: false }
     this.#inbound.set(other.peer, inbound)
 
     this.#context.connections.raftStreamOn(connection)
@@ -143,6 +158,7 @@ export class RaftStreams {
     }
 
     connections.heard(peer)
+    inbound.isResting = message === null
     if (message !== null) this.#handler.onMessage(message)
   }
 
@@ -176,9 +192,11 @@ export class RaftStreams {
   #tick(): void {
     const nowMs = performance.now()
     const { electionTimeoutMs, connections, limits } = this.#context
+    const others = connections.dialer.wanted().length
+    this.#keepAliveMs = electionTimeoutMs * Math.min(others / KEEP_ALIVES, MAX_KEEP_ALIVE_PAUSE)
 
     for (const [peer, sender] of this.#senders) {
-      sender.tick(nowMs)
+      sender.tick(nowMs, this.#keepAliveMs)
       if (sender.isIdle && !connections.isWanted(peer) && connections.inUse(peer) === null) this.#senders.delete(peer)
     }
 
