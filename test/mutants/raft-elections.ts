@@ -171,8 +171,8 @@ export const raftElectionMutants: readonly Mutant[] = [
     id: 'r-vote-for-a-shorter-log',
     breaks: 'paper §5.4.1',
     file: `${src}/log.ts`,
-    find: 'return last.term > term || (last.term === term && last.index >= this.#lastIndex)',
-    replace: 'return last.term >= term',
+    find: 'return last.term - other.term || last.index - other.index',
+    replace: 'return last.term - other.term',
     harm: 'A node that does not have all committed entries becomes the leader.',
   },
   {

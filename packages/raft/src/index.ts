@@ -6,6 +6,7 @@
 export { createRaft, type Raft } from './core.ts'
 export { describeEntry, describeMembership, describeMessage, describePersistOp, describeReady } from './describe.ts'
 export * from './invariant.ts'
+export { compareLogs } from './log.ts'
 export type * from './ports.ts'
 export type { ProgressStatus, RaftStatus } from './status.ts'
 export type * from './types.ts'

@@ -83,8 +83,7 @@ export class RaftLog {
 
   /** Whether a log that ends with `last` is at least as up-to-date as this one (paper §5.4.1). */
   isUpToDate(last: EntryId): boolean {
-    const term = this.#terms.lastTerm
-    return last.term > term || (last.term === term && last.index >= this.#lastIndex)
+    return compareLogs(last, { term: this.#terms.lastTerm, index: this.#lastIndex }) >= 0
   }
 
   /** The newest entry up to `index` that another log may also have, if its entry at `index` has `term`. */
@@ -171,4 +170,9 @@ function baseMembership(base: LogBase, decode: (data: Uint8Array) => RaftMembers
   return base.membershipIndex === 0
     ? null
     : { index: base.membershipIndex, data: base.membership, membership: decode(base.membership) }
+}
+
+/** Compares two logs by their last entries (paper §5.4.1). Positive: the first log is more up-to-date. */
+export function compareLogs(last: EntryId, other: EntryId): number {
+  return last.term - other.term || last.index - other.index
 }

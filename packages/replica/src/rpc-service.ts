@@ -7,6 +7,7 @@
 import {
   NoLeaderError,
   NotAdmittedError,
+  type Obstacle,
   type PeerId,
   RefusedError,
   type Rpc,
@@ -17,7 +18,7 @@ import {
 import type { CommandGroup } from './codec/entry-codec.ts'
 import type { Newcomer } from './codec/membership-change.ts'
 import { type AdmissionRecord, membershipOf, membershipOrNone } from './codec/membership-codec.ts'
-import { type CommittedMembership, CONSENSUS_METHODS, type JoinRequest } from './codec/rpc-codec.ts'
+import { type CommittedMembership, CONSENSUS_METHODS, type JoinRequest, type LogStatus } from './codec/rpc-codec.ts'
 import { type ChangeMembershipRequest, errorToResponse, type LeaderResponse } from './codec/rpc-messages.ts'
 import type { MembershipChanges } from './peers/changes.ts'
 import type { ClusterMembers } from './peers/cluster-members.ts'
@@ -36,6 +37,9 @@ interface Served {
   readonly changes: MembershipChanges
   readonly members: Pick<ClusterMembers, 'needsIntroduction' | 'introduced'>
 }
+
+/** A working leader can end the other obstacles, or they do not keep a member from confirming entries. */
+const LOCAL_FAULTS = new Set<Obstacle['kind'] | undefined>(['disk', 'unreadable', 'snapshot-failed'])
 
 /** Begin to handle calls. Returns a function that ends this. */
 export function serve(rpc: Rpc, served: Served): () => void {
@@ -60,6 +64,7 @@ export function serve(rpc: Rpc, served: Served): () => void {
       await served.members.introduced(from, introduction, signal)
       return null
     }),
+    rpc.handle(CONSENSUS_METHODS.logStatus, async () => describeLog(runtime)),
 
     // For members.
     rpc.handle(CONSENSUS_METHODS.propose, (group, { from }) => propose(served, group, from)),
@@ -109,6 +114,13 @@ function committedMembership({ storage, meta }: RaftRuntime): CommittedMembershi
   const { membershipIndex, membership, appliedIndex, appliedTerm } = meta
   const { members } = membershipOrNone(membership)
   return { clusterId, epoch, index: membershipIndex, members, appliedIndex, appliedTerm }
+}
+
+function describeLog(runtime: RaftRuntime): LogStatus {
+  const { clusterId, epoch, storageId } = runtime.storage.identity
+  const { reachable, obstacle } = runtime.progress.of(runtime.peerId)
+  const takesEntries = reachable && !LOCAL_FAULTS.has(obstacle?.kind)
+  return { clusterId, epoch, storageId, lastId: runtime.status().lastId, takesEntries }
 }
 
 async function propose(

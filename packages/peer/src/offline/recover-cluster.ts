@@ -116,6 +116,9 @@ function explainObstacle(obstacle: RecoveryObstacle): string {
   }
 
   const names = obstacle.voters.map(nameOf)
+  if (obstacle.kind === 'may-resume') {
+    return `nothing has changed, because ${names.join(' and ')} could go on as a second cluster. Run \`pinset down\` there, and try again`
+  }
   if (names.length === 0) return 'nothing has changed, because this peer needs no other one. Start it with `pinset up`'
 
   const [verb, those] = names.length === 1 ? ['answers', 'that peer'] : ['answer', 'those peers']

@@ -45,6 +45,15 @@ const committedMembership = z
   })
 export type CommittedMembership = ValueOf<typeof committedMembership>
 
+const logStatus = z.object({
+  clusterId: clusterId.nullable(),
+  epoch: field.int(),
+  storageId,
+  lastId: z.object({ term: field.int(), index }),
+  takesEntries: z.boolean(),
+})
+export type LogStatus = ValueOf<typeof logStatus>
+
 /** The signers come from up to three memberships. */
 const trust = z.object({ index, signers: field.list(peerId, 3 * LOG_LIMITS.maxMembers) })
 
@@ -77,6 +86,9 @@ const propose = {
 const open = (timeoutMs: number): { policy: 'open'; timeoutMs: number } => ({ policy: 'open', timeoutMs })
 
 export const CONSENSUS_METHODS = Object.freeze({
+  /** Before a recovery, ask a member where its log ends, and whether it can confirm further entries. */
+  logStatus: declareCall('consensus.logStatus', z.null(), logStatus, open(10_000)),
+
   /** Ask a peer for its member record, before it is added. */
   identify: declareCall('consensus.identify', z.null(), identification, open(15_000)),
   /** Ask any member to add the caller to the cluster. */

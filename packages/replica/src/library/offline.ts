@@ -120,7 +120,7 @@ export async function restoreReplica(options: RestoreOptions): Promise<void> {
  *
  * @throws {NotFoundError} when the directory has no data of a cluster.
  * @throws {LockedError} when the node runs.
- * @throws {RefusedError} when a majority responds, another member was recovered already, or the data needs `force`.
+ * @throws {RefusedError} when a majority can go on, another member was recovered already, or the data needs `force`.
  * @throws {DamagedStateError} when the state is damaged, and the log cannot rebuild it. Restore a backup.
  */
 export async function recoverReplica(options: RecoverOptions): Promise<Recovered> {
@@ -198,6 +198,9 @@ function* listDoubts({ isDiverged, isDamaged, isRebuilt, newer }: Loss): Generat
 function explainObstacle(obstacle: RecoveryObstacle): string {
   if (obstacle.kind === 'recovered-elsewhere') {
     return `the cluster was recovered on ${nameOf(obstacle.member)} already; join it with an empty directory`
+  }
+  if (obstacle.kind === 'may-resume') {
+    return `${listNames(obstacle.voters)} could go on as a second cluster; stop these nodes for good, and try again`
   }
   if (obstacle.voters.length === 0) return 'this node needs no other one; start it'
   return `the cluster is not lost, because it has a majority with ${listNames(obstacle.voters)}; start this node`

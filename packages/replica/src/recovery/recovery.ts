@@ -1,10 +1,12 @@
 /** Lets a peer that does not run go on alone, because the majority of its cluster is lost for good. */
 import { type Member, type PeerId, PREPARED_INVITATION, silentLogger } from '@pinset/interface'
+import { compareLogs } from '@pinset/raft'
 import type { Storage } from '@pinset/storage'
 import { createTransport, NOBODY } from '@pinset/transport'
 
 import { encodeMembershipEntry } from '../codec/membership-codec.ts'
-import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import { CONSENSUS_METHODS, type LogStatus } from '../codec/rpc-codec.ts'
+import { quorumOf } from '../membership/quorum.ts'
 import { votersOf } from '../membership/voters.ts'
 import { newestMembership } from './stored-log.ts'
 
@@ -17,8 +19,10 @@ type NetworkInit = Parameters<typeof createTransport>[1]
 export type RecoveryObstacle =
   /** This member has gone on alone already. */
   | { readonly kind: 'recovered-elsewhere'; readonly member: Member }
-  /** These other voters respond, and are enough for a quorum. There are none if this peer is the only voter. */
+  /** These other voters work, and are enough for a quorum. There are none if this peer is the only voter. */
   | { readonly kind: 'not-lost'; readonly voters: readonly Member[] }
+  /** These other voters respond. Not all of them work now, but later they could form a quorum without this peer. */
+  | { readonly kind: 'may-resume'; readonly voters: readonly Member[] }
 
 /** What a recovery on one peer would give up. */
 export interface Loss {
@@ -37,10 +41,8 @@ export interface Loss {
   readonly obstacle: RecoveryObstacle | undefined
 }
 
-interface Reply {
+interface Reply extends LogStatus {
   readonly member: Member
-  readonly epoch: number
-  readonly appliedIndex: number
 }
 
 /**
@@ -55,14 +57,18 @@ export async function assessLoss(storage: Storage, peerId: PeerId, network: Netw
   const lost = members.filter((member) => member.peerId !== peerId)
   const replies = await askMembers(lost, storage, network)
   const responding = replies.map(({ member }) => member)
-  const newer = replies
-    .filter(({ appliedIndex }) => appliedIndex > storage.log.boot.lastIndex)
-    .sort((a, b) => b.appliedIndex - a.appliedIndex)
+
+  const { termRuns, base, lastIndex } = storage.log.boot
+  const ownLastId = { term: (termRuns.at(-1) ?? base).term, index: lastIndex }
+  const inEpoch = replies.filter(({ epoch }) => epoch === storage.identity.epoch)
+  const newer = inEpoch
+    .filter(({ lastId }) => compareLogs(lastId, ownLastId) > 0)
+    .sort((a, b) => compareLogs(b.lastId, a.lastId))
     .map(({ member }) => member)
 
   // A peer with a damaged log never votes again, so it does not count for the old quorum.
   const isDamaged = hasFailed(storage)
-  const obstacle = findLaterEpoch(replies, storage) ?? findQuorum(members, responding, isDamaged ? undefined : peerId)
+  const obstacle = findLaterEpoch(replies, storage) ?? findQuorum(members, inEpoch, isDamaged ? undefined : peerId)
   const isRebuilt = storage.stateDamage !== undefined
   return { lost, responding, newer, isDamaged, isRebuilt, isDiverged: storage.wasDiverged, obstacle }
 }
@@ -130,12 +136,12 @@ async function askMembers(members: readonly Member[], { identity }: Storage, net
   const ask = async (member: Member): Promise<Reply> => {
     const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
     const calls = member.addresses.map((address) =>
-      transport.callAddress(address, CONSENSUS_METHODS.membership, null, { signal }),
+      transport.callAddress(address, CONSENSUS_METHODS.logStatus, null, { signal }),
     )
 
-    const { clusterId, epoch, appliedIndex } = await Promise.any(calls)
-    if (clusterId !== identity.clusterId) throw new Error('a peer of another cluster has this address now')
-    return { member, epoch, appliedIndex }
+    const status = await Promise.any(calls)
+    if (status.clusterId !== identity.clusterId) throw new Error('a peer of another cluster has this address now')
+    return { ...status, member }
   }
 
   try {
@@ -154,10 +160,20 @@ function findLaterEpoch(replies: readonly Reply[], { identity }: Storage): Recov
 
 function findQuorum(
   members: readonly Member[],
-  responding: readonly Member[],
+  replies: readonly Reply[],
   self: PeerId | undefined,
 ): RecoveryObstacle | undefined {
-  const voters = votersOf(members)
-  const alive = voters.filter((voter) => voter.peerId === self || responding.includes(voter))
-  return alive.length > voters.length / 2 ? { kind: 'not-lost', voters: votersOf(responding) } : undefined
+  const toVoters = (some: readonly Reply[]): readonly Member[] => votersOf(some.map(({ member }) => member))
+  const isQuorum = (voters: readonly Member[]): boolean => {
+    const { size, reachable } = quorumOf(members.map((each) => ({ ...each, reachable: voters.includes(each) })))
+    return reachable >= size
+  }
+
+  // A vote belongs to a database, so a member with a new database cannot vote for this peer.
+  const working = toVoters(replies.filter((each) => each.takesEntries && each.storageId === each.member.storageId))
+  const own = members.filter(({ peerId }) => peerId === self)
+  if (isQuorum([...working, ...own])) return { kind: 'not-lost', voters: working }
+
+  const responding = toVoters(replies)
+  return isQuorum(responding) ? { kind: 'may-resume', voters: responding } : undefined
 }
