@@ -68,7 +68,7 @@ export const upgradeMutants: readonly Mutant[] = [
   },
   {
     id: 'c-upgrade-index-is-not-built',
-    file: 'packages/replica/src/start/indexes.ts',
+    file: 'packages/replica/src/state/index-marker.ts',
     find: '[version, functions]',
     replace: '[version]',
     harm: 'A new index lacks the old rows.',

@@ -115,7 +115,7 @@ describe.each(RELEASES)('release %s', { timeout: 180_000 }, (release) => {
   it('has a log and packs from which a peer rebuilds its other databases @long', async () => {
     await using peer = await copyPeer()
     await rewindState(peer)
-    await removeFiles(peer.directory, ['tracker', 'indexes.json', 'ipfs/blocks/index.sqlite*'])
+    await removeFiles(peer.directory, ['tracker', 'ipfs/blocks/index.sqlite*'])
     await peer.start()
 
     await expectState(peer, expected)

@@ -15,7 +15,8 @@ import { UpgradeRequiredError } from '../codec/limits.ts'
 import { foundCluster, type NewCluster } from '../membership/next-membership.ts'
 import { readBackupFile } from '../snapshot/backup-file.ts'
 import type { BackupBytes } from '../snapshot/byte-reader.ts'
-import { isIndexed, listIndexKeys } from '../state/index-entries.ts'
+import { isIndexed } from '../state/index-entries.ts'
+import { listKeysForNewState } from '../state/index-marker.ts'
 import { allTables, type StoredMachine } from '../state/replica-tables.ts'
 
 /** Clients may have seen later revisions than that of the backup. A restored cluster must not use these again. */
@@ -97,10 +98,10 @@ function tryDecode(
     for (const row of rows) {
       const table = tables.get(row.table)
       if (table === undefined) return { mismatch: `its table "${row.table}" is unknown` }
-      // `listIndexKeys` decodes the other rows.
+      // `listKeysForNewState` decodes the other rows.
       if (!isIndexed(table)) table.decode(row.value, row.key)
     }
-    return { indexKeys: listIndexKeys(machine, rows) }
+    return { indexKeys: listKeysForNewState(machine, rows) }
   } catch (error) {
     return { mismatch: `a row cannot be decoded (${messageOf(error)})` }
   }

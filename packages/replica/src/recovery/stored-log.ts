@@ -8,6 +8,7 @@ import { applyRollback } from '../snapshot/apply-rollback.ts'
 import type { Rows, StateMachine } from '../state-machine.ts'
 import { AppliedState, type Position } from '../state/applied-state.ts'
 import { applyEntry } from '../state/apply-entry.ts'
+import { claimIndexes } from '../state/index-marker.ts'
 import { isRollback } from '../state/staged-backup.ts'
 
 const READ_BYTES = 64 * 1024
@@ -29,6 +30,7 @@ export async function applyStoredLog<Command>(
   machine: StateMachine<Command, unknown>,
   lastIndex: number,
 ): Promise<void> {
+  if (lastIndex > storage.state.meta.appliedIndex) await claimIndexes(machine, storage.state)
   let state = new AppliedState(storage.state)
 
   for await (const entries of readUnapplied(storage, machine, lastIndex)) {

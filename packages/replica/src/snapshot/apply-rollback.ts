@@ -8,7 +8,7 @@ import type { DecodedEntry } from '../codec/entry-codec.ts'
 import type { ReplicaStorage } from '../ports.ts'
 import { positionAfter } from '../state/apply-entry.ts'
 import { DIGEST_BYTES, StateDigest } from '../state/digests.ts'
-import { listIndexKeys } from '../state/index-entries.ts'
+import { listKeysForNewState } from '../state/index-marker.ts'
 import { allTables, type StoredMachine } from '../state/replica-tables.ts'
 import { readStagedBackup } from '../state/staged-backup.ts'
 import { readBackupFile } from './backup-file.ts'
@@ -31,7 +31,7 @@ export async function applyRollback(
     for await (const rows of rowsAfterRollback(machine, before)) {
       signal?.throwIfAborted()
       for (const row of rows) digest.add(row)
-      await next.write(rows, listIndexKeys(machine, rows))
+      await next.write(rows, listKeysForNewState(machine, rows))
     }
 
     // The members and the position in the log go on from the old state, as after any other entry.

@@ -10,7 +10,7 @@ import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSi
 import type { Clock, ReplicaStorage } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { checkStateVersion } from '../state/apply-entry.ts'
-import { listIndexKeys } from '../state/index-entries.ts'
+import { listKeysForNewState } from '../state/index-marker.ts'
 import { SnapshotVerifier } from './verifier.ts'
 
 interface SnapshotReceptionComponents {
@@ -203,7 +203,7 @@ export class SnapshotReception {
 
   async #write({ receiver, verifier }: Reception, chunk: Uint8Array): Promise<void> {
     const rows = verifier.accept(chunk)
-    if (rows.length > 0) await receiver.write(rows, listIndexKeys(this.#components.machine, rows))
+    if (rows.length > 0) await receiver.write(rows, listKeysForNewState(this.#components.machine, rows))
   }
 
   /** The snapshot counts as received even if its stream has broken off meanwhile. */

@@ -1,16 +1,13 @@
 /**
  * A write updates the indexes only for its own rows, and no digest covers them. So the start builds all indexes again
- * when their definition has changed. `indexes.json` has a hash of the definition, and exists only while they are
- * complete.
+ * when their definition has changed.
  */
 import { DamagedStateError, DataLossError, type Logger, type StateStore } from '@pinset/interface'
-import { type KeyValueEnvironment, StateFile } from '@pinset/storage'
-import { hash } from 'node:crypto'
+import type { KeyValueEnvironment } from '@pinset/storage'
 
 import { isIndexed, listIndexKeys } from '../state/index-entries.ts'
+import { claimIndexes, indexMarkerOf } from '../state/index-marker.ts'
 import type { StoredMachine } from '../state/replica-tables.ts'
-
-const FILE = 'indexes.json'
 
 export interface DirectoryComponents {
   readonly environment: KeyValueEnvironment
@@ -19,31 +16,16 @@ export interface DirectoryComponents {
 }
 
 /** Call this before anything else uses the state. */
-export async function updateIndexes(components: DirectoryComponents, state: StateStore): Promise<void> {
-  const { environment, logger, machine } = components
-  const file = new StateFile(components, FILE)
-  const definition = hashDefinition(machine)
-  if ((await file.read(String)) === definition) return
+export async function updateIndexes({ logger, machine }: DirectoryComponents, state: StateStore): Promise<void> {
+  try {
+    if (await claimIndexes(machine, state)) return
 
-  await environment.remove(FILE)
-  if (state.meta.appliedIndex > 0) {
-    logger.info('This peer builds the indexes of its database before it starts')
-    try {
-      await buildIndexes(machine, state)
-    } catch (error) {
-      // The storage reports the damage to the replica, which then halts and gives up this state.
-      if (error instanceof DamagedStateError || error instanceof DataLossError) return
-      throw error
-    }
+    if (state.meta.appliedIndex > 0) logger.info('This peer builds the indexes of its database before it starts')
+    await buildIndexes(machine, state)
+  } catch (error) {
+    // The storage reports the damage to the replica, which then halts and gives up this state.
+    if (!(error instanceof DamagedStateError || error instanceof DataLossError)) throw error
   }
-  await file.write(definition)
-}
-
-function hashDefinition({ tables, version = 1 }: StoredMachine): string {
-  const functions = tables
-    .filter(isIndexed)
-    .map((table) => [table.name, table.indexKeys?.toString(), Object.entries(table.indexes ?? {}).map(String)])
-  return hash('sha256', JSON.stringify([version, functions]))
 }
 
 async function buildIndexes(machine: StoredMachine, state: StateStore): Promise<void> {
@@ -56,5 +38,5 @@ async function buildIndexes(machine: StoredMachine, state: StateStore): Promise<
       await state.write({ ...sameRows, index: { puts: listIndexKeys(machine, rows), deletes: [] } }, { sync: false })
     }
   }
-  await state.write(sameRows, { sync: true })
+  await state.write({ ...sameRows, index: { puts: [indexMarkerOf(machine)], deletes: [] } }, { sync: true })
 }
