@@ -197,7 +197,7 @@ describe('rollback', { timeout: 60_000 }, () => {
     expect(a.status().stateDigest).toBe(b.status().stateDigest)
   })
 
-  it('changes nothing if the backup is bad, too large, from the future, or never ends', async () => {
+  it('changes nothing if the backup is bad, too large, or never ends', async () => {
     const node = await start({ limits: { maxRollbackBytes: 10_000 } })
     const good = await buffer(node.backup())
     await node.propose(['a', 'stays'])
@@ -205,7 +205,6 @@ describe('rollback', { timeout: 60_000 }, () => {
     for (const [backup, error] of await listBadBackups(good)) await expect(node.rollback(backup)).rejects.toThrow(error)
     await expect(node.rollback(Buffer.concat([good], 10_001))).rejects.toThrow('maxRollbackBytes')
     await expect(node.rollback(createReadStream(join(newDirectory(), 'missing')))).rejects.toThrow('ENOENT')
-    await expect((await start()).rollback(node.backup())).rejects.toThrow('has reached only')
 
     const hanging = new PassThrough()
     hanging.write(good)

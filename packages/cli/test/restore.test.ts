@@ -108,7 +108,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     // For a new table, add a row in `beforeAll`.
     expect(createPinsetMachine({ extensions: EXTENSIONS }).tables.filter(({ name }) => !tables.has(name))).toEqual([])
     // This compares the restored rows with their digest.
-    await Array.fromAsync(writeBackupFile(snapshot))
+    await Array.fromAsync(writeBackupFile(snapshot, before.clusterId))
     expect(Buffer.from(snapshot.meta.digest).toString('hex')).toBe(before.stateDigest)
     const { defaults } = await readStoredPinset(restored.storage, EXTENSIONS)
     expect(defaults).toEqual({ replication: { min: 1, max: 2 }, visibility: 'public' })
@@ -116,7 +116,7 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     expect(snapshot.meta.appliedIndex).toBeGreaterThan(before.appliedIndex + 1e6)
 
     const damaged = { ...snapshot, meta: snapshot.meta, rows: () => snapshot.rows({ table: 'pin' }) }
-    await expect(Array.fromAsync(writeBackupFile(damaged))).rejects.toThrow('digest')
+    await expect(Array.fromAsync(writeBackupFile(damaged, before.clusterId))).rejects.toThrow('digest')
   })
 
   it('comes with a warning from a stopped peer whose state differs or is damaged', async () => {

@@ -47,6 +47,7 @@ export { parsePreparedSecret, preparedInvitation, type PreparedSecret } from './
 export { toPeerId } from './start/inputs.ts'
 export { type StartedNode, startNode } from './start/start-node.ts'
 export { type Owned, stopAll } from './start/stop-all.ts'
+export { StateMachineError } from './state/apply-entry.ts'
 export { clusterIdOf, extendChain } from './state/digests.ts'
 export type { UnappliedCommands } from './unapplied.ts'
 export { delay } from './waiting.ts'

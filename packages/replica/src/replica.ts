@@ -272,11 +272,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   /** See `ClusterNode.backup`. */
   async *backup(options: ReadOptions = {}): AsyncGenerator<Uint8Array> {
-    await using snapshot = await this.view(options)
+    await using snapshot = await this.#openForBackup(options)
     if (this.isDiverged()) {
       throw new DivergedError('this peer has a different state, so it writes no backup; use another member')
     }
-    yield* writeBackupFile(snapshot, options.signal)
+    yield* writeBackupFile(snapshot, this.#components.storage.identity.clusterId, options.signal)
   }
 
   /** See `ClusterNode.rollback`. */
@@ -438,6 +438,22 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     await this.#reader.close(cause)
     await this.#runtime.stop()
     await this.#selfRecord.settled()
+  }
+
+  /** A row that cannot be encoded halts every member. Then the last stored state is all that can be saved. */
+  async #openForBackup(options: ReadOptions): Promise<StateSnapshot> {
+    try {
+      return await this.view(options)
+    } catch (err) {
+      const { storage, logger, hasState } = this.#runtime
+      const revision = storage.state.meta.appliedIndex
+      const isNewEnough = hasState && options.consistency !== 'linearizable' && revision >= (options.minRevision ?? 0)
+      if (!(err instanceof StoppedError && isNewEnough)) throw err
+
+      this.#checkRunning()
+      logger.warn('This peer has halted. Its backup has the last stored state, and may lack later writes', { revision })
+      return await storage.state.snapshot()
+    }
   }
 
   async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Written> {

@@ -4,7 +4,7 @@
 import { createPinsetMachine } from '@pinset/consensus/internal'
 import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { openReadOnlyStore } from '@pinset/ipfs-node'
-import { applyStoredLog, hasFailed, writeBackupFile } from '@pinset/replica/internal'
+import { applyStoredLog, hasFailed, StateMachineError, writeBackupFile } from '@pinset/replica/internal'
 import { DAMAGE_MARKER, DIFFERENCE_MARKER, type Storage } from '@pinset/storage'
 import { createReadStream, existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
@@ -76,9 +76,17 @@ export async function* salvageBackup({ directory, signal, warn }: SalvageOptions
   const { storage } = stopped
   for (const doubt of listDoubts(directory, storage)) warn?.(`Warning: ${doubt}. If you can, use another peer.`)
 
-  await applyStoredLog(storage, createPinsetMachine({ extensions: EXTENSIONS }), storage.log.boot.lastIndex)
+  try {
+    await applyStoredLog(storage, createPinsetMachine({ extensions: EXTENSIONS }), storage.log.boot.lastIndex)
+  } catch (error) {
+    if (!(error instanceof StateMachineError)) throw error
+    warn?.(
+      `Warning: the changes after revision ${storage.state.meta.appliedIndex} are missing, because ${error.message}.`,
+    )
+  }
+
   await using snapshot = await storage.state.snapshot()
-  yield* writeBackupFile(snapshot, signal)
+  yield* writeBackupFile(snapshot, storage.identity.clusterId, signal)
 }
 
 function* listDoubts(directory: string, storage: Storage): Generator<string> {

@@ -137,7 +137,8 @@ export class ClusterNode implements AsyncDisposable {
 
   /**
    * The bytes of a backup file: all tables at one revision, without the secret. Writes go on meanwhile. It needs no
-   * leader, unless the options ask for one. Keep the file only if the end comes without an error.
+   * leader, unless the options ask for one. Keep the file only if the end comes without an error. A halted node
+   * gives its last stored state, which may lack the writes just before the halt.
    *
    * @example
    *   await writeFile('monday.backup', node.backup({ consistency: 'linearizable' }))
@@ -155,12 +156,10 @@ export class ClusterNode implements AsyncDisposable {
    * Replaces the tables of all members by those of a backup, at one new revision. The members stay. All writes before
    * that revision are undone, also those during this call. Call this on the leader.
    *
-   * A backup does not name its cluster. So the backup of another cluster or group with the same tables is accepted too.
-   *
    * @param options.signal - after an abort, the rollback may still take effect.
    * @throws {NoLeaderError} when this node does not lead, or not to the end. Nothing has changed.
    * @throws {CorruptError} when the backup is damaged. Nothing has changed.
-   * @throws {InvalidRequestError} when the backup is too large, belongs to another state machine, or has a higher
+   * @throws {InvalidRequestError} when the backup is too large, belongs to another cluster, or has a higher
    *   revision than this cluster. Nothing has changed.
    * @throws {UpgradeRequiredError} when a newer release has written the backup. Nothing has changed.
    * @throws {RefusedError} when another rollback runs, or a member is too old for the backup. Nothing has changed.

@@ -5,7 +5,6 @@ import {
   InvalidRequestError,
   messageOf,
   type Row,
-  type StateMeta,
   type StateReceiver,
 } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
@@ -13,7 +12,7 @@ import { type KeyValueEnvironment, restoreStorage } from '@pinset/storage'
 
 import { UpgradeRequiredError } from '../codec/limits.ts'
 import { foundCluster, type NewCluster } from '../membership/next-membership.ts'
-import { readBackupFile } from '../snapshot/backup-file.ts'
+import { type BackupSource, readBackupFile } from '../snapshot/backup-file.ts'
 import type { BackupBytes } from '../snapshot/byte-reader.ts'
 import { isIndexed } from '../state/index-entries.ts'
 import { listKeysForNewState } from '../state/index-marker.ts'
@@ -42,7 +41,7 @@ export async function restoreBackup(
   const ids = { storageId: cluster.member.storageId, clusterId, epoch: cluster.timeMs }
 
   await restoreStorage(environment, ids, async (state) => {
-    const meta = await checkBackup(backup, machine, { copyTo: state, signal })
+    const { meta } = await checkBackup(backup, machine, { copyTo: state, signal })
 
     const index = meta.appliedIndex + SKIPPED_REVISIONS
     return { ...meta, membership: entry.data, appliedIndex: index, membershipIndex: index }
@@ -61,23 +60,23 @@ export async function checkBackup(
   backup: BackupBytes,
   machine: StoredMachine,
   { copyTo, signal }: AbortOptions & { readonly copyTo?: Pick<StateReceiver, 'write'> },
-): Promise<StateMeta> {
-  let meta: StateMeta | undefined
+): Promise<BackupSource> {
+  let source: BackupSource | undefined
   let mismatch: string | undefined
 
   // Read on after a mismatch. The rows of a newer release may not fit either, and the version comes last.
   for await (const part of readBackupFile(backup, signal)) {
     if (part.kind === 'meta') {
-      meta = part.meta
+      source = part
     } else if (mismatch === undefined) {
       const decoded = tryDecode(machine, part.rows)
       if ('mismatch' in decoded) mismatch = decoded.mismatch
       else await copyTo?.write(part.rows, decoded.indexKeys)
     }
   }
-  invariant(meta !== undefined, 'a backup ends with its meta data')
+  invariant(source !== undefined, 'a backup ends with its meta data')
 
-  if (meta.operationVersion > (machine.version ?? 1)) {
+  if (source.meta.operationVersion > (machine.version ?? 1)) {
     throw new UpgradeRequiredError('a newer release has written this backup; install that release, and try again')
   }
   if (mismatch !== undefined) {
@@ -85,7 +84,7 @@ export async function checkBackup(
       `this backup does not fit the state machine: ${mismatch}; use a backup of this program`,
     )
   }
-  return meta
+  return source
 }
 
 function tryDecode(

@@ -35,7 +35,11 @@ export async function saveBackup(path: string, temporary: string, file: AsyncIte
  * last of these states are kept.
  */
 export async function saveOutvoted(
-  { folder, logger }: { readonly folder: string; readonly logger: Logger },
+  {
+    folder,
+    clusterId,
+    logger,
+  }: { readonly folder: string; readonly clusterId: string | null; readonly logger: Logger },
   snapshot: StateSnapshot,
   { signal }: AbortOptions,
 ): Promise<void> {
@@ -43,7 +47,7 @@ export async function saveOutvoted(
   const file = existsSync(first) ? join(folder, 'outvoted-last.backup') : first
 
   try {
-    await saveBackup(file, `${file}.new`, writeBackupFile(snapshot, signal))
+    await saveBackup(file, `${file}.new`, writeBackupFile(snapshot, clusterId, signal))
     logger.warn('This peer has saved its different state. Check whether the cluster lacks any of its data', { file })
   } catch (error) {
     // Any other failure puts the repair off. But a damaged state can never be saved.

@@ -7,7 +7,7 @@ import type { ReplicaStorage } from '../ports.ts'
 import { applyRollback } from '../snapshot/apply-rollback.ts'
 import type { Rows, StateMachine } from '../state-machine.ts'
 import { AppliedState, type Position } from '../state/applied-state.ts'
-import { applyEntry } from '../state/apply-entry.ts'
+import { applyEntry, StateMachineError } from '../state/apply-entry.ts'
 import { claimIndexes } from '../state/index-marker.ts'
 import { isRollback } from '../state/staged-backup.ts'
 
@@ -24,6 +24,7 @@ export function newestMembership({ log }: Pick<ReplicaStorage, 'log'>): Membersh
  *
  * @param lastIndex - go beyond the commit index only in a copy of the database.
  * @throws {UpgradeRequiredError} when a newer version has written the log.
+ * @throws {StateMachineError} when an entry cannot be applied. The stored state is then that of an earlier entry.
  */
 export async function applyStoredLog<Command>(
   storage: ReplicaStorage,
@@ -36,14 +37,22 @@ export async function applyStoredLog<Command>(
   for await (const entries of readUnapplied(storage, machine, lastIndex)) {
     for (const entry of entries) {
       if (isRollback(entry)) {
-        await state.write({ sync: false })
+        await writeChanges(state)
         await applyRollback(storage, machine, entry)
         state = new AppliedState(storage.state)
       } else {
         state.transaction(() => applyEntry(machine, state, entry))
       }
     }
-    await state.write({ sync: false })
+    await writeChanges(state)
+  }
+}
+
+function writeChanges(state: AppliedState): Promise<void> {
+  try {
+    return state.write({ sync: false })
+  } catch (cause) {
+    throw new StateMachineError('to encode a row', cause)
   }
 }
 

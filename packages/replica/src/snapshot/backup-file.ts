@@ -1,7 +1,8 @@
 /**
  * A backup is the snapshot that a new member would get. So it has every table, without a list of them.
  *
- * The file has a signature, and then a gzip stream of the chunks of the snapshot. Each chunk comes after its length.
+ * The file has a signature, and then a gzip stream of frames: a header, and the chunks of the snapshot. Each frame
+ * begins with its length. The first builds wrote no header.
  */
 import {
   BACKUP_SIGNATURE,
@@ -12,9 +13,12 @@ import {
   type StateMeta,
   type StateSnapshot,
 } from '@pinset/interface'
+import { createCodec, pb, skipUnknownFields } from '@pinset/protocol'
 import { pipeline } from 'node:stream'
 import { createGunzip, createGzip } from 'node:zlib'
+import * as z from 'zod'
 
+import { clusterId as clusterIdField } from '../codec/fields.ts'
 import { decodeMembershipEntry, encodeMembershipEntry } from '../codec/membership-codec.ts'
 import { type BackupBytes, ByteReader } from './byte-reader.ts'
 import { encodeSnapshot, SNAPSHOT_LIMITS } from './chunks.ts'
@@ -23,40 +27,59 @@ import { SnapshotVerifier } from './verifier.ts'
 const SIGNATURE = Buffer.from(BACKUP_SIGNATURE, 'latin1')
 const LENGTH_BYTES = 3
 
+/** A chunk looks like a header without a cluster. */
+const header = createCodec(
+  'backup header',
+  skipUnknownFields(pb.BackupHeader),
+  z.object({ clusterId: clusterIdField.nullable() }),
+)
+
 /**
  * The bytes of a backup file. They contain nothing that lets a machine join.
  *
  * @throws {RefusedError} when the state belongs to no cluster.
  * @throws {CorruptError} when the stored rows are damaged.
  */
-export async function* writeBackupFile(snapshot: StateSnapshot, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
-  if (snapshot.meta.membershipIndex === 0) {
+export async function* writeBackupFile(
+  snapshot: StateSnapshot,
+  clusterId: string | null,
+  signal?: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  if (clusterId === null || snapshot.meta.membershipIndex === 0) {
     throw new RefusedError('this peer has no data of a cluster; make the backup on a member')
   }
 
   // The signature waits for the first compressed bytes. Until then, a server can still respond with an error.
   let isFirst = true
-  for await (const compressed of pipeline(encodeFrames(snapshot, signal), createGzip(), () => {})) {
+  for await (const compressed of pipeline(encodeFrames(snapshot, clusterId, signal), createGzip(), () => {})) {
     if (isFirst) yield Buffer.from(SIGNATURE)
     isFirst = false
     yield compressed as Buffer
   }
 }
 
-async function* encodeFrames(snapshot: StateSnapshot, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* encodeFrames(
+  snapshot: StateSnapshot,
+  clusterId: string,
+  signal?: AbortSignal,
+): AsyncGenerator<Uint8Array> {
   const state = { meta: withoutSecrets(snapshot.meta), rows: () => snapshot.rows() }
+  yield toFrame(header.encode({ clusterId }))
 
   // The writer checks the digest too, because a backup of a damaged database must not replace a good backup.
   const verifier = new SnapshotVerifier()
   for await (const chunk of encodeSnapshot(state, '', new Uint8Array())) {
     signal?.throwIfAborted()
     verifier.accept(chunk)
-
-    const frame = Buffer.concat([Buffer.alloc(LENGTH_BYTES), chunk])
-    frame.writeUIntBE(chunk.length, 0, LENGTH_BYTES)
-    yield frame
+    yield toFrame(chunk)
   }
   verifier.finish()
+}
+
+function toFrame(content: Uint8Array): Uint8Array {
+  const frame = Buffer.concat([Buffer.alloc(LENGTH_BYTES), content])
+  frame.writeUIntBE(content.length, 0, LENGTH_BYTES)
+  return frame
 }
 
 function withoutSecrets(meta: StateMeta): StateMeta {
@@ -65,10 +88,15 @@ function withoutSecrets(meta: StateMeta): StateMeta {
   return { ...meta, membership: encodeMembershipEntry({ ...entry, next, vouchers: [] }) }
 }
 
+/** Which state a backup contains. */
+export interface BackupSource {
+  readonly meta: StateMeta
+  /** Null: the file has no header. */
+  readonly clusterId: string | null
+}
+
 /** A part of a backup. The meta data comes last, and only if the rows match their digest. */
-type BackupPart =
-  | { readonly kind: 'rows'; readonly rows: readonly Row[] }
-  | { readonly kind: 'meta'; readonly meta: StateMeta }
+type BackupPart = { readonly kind: 'rows'; readonly rows: readonly Row[] } | ({ readonly kind: 'meta' } & BackupSource)
 
 /**
  * Reads a backup file. Use its rows only if the end comes without an error.
@@ -80,11 +108,17 @@ export async function* readBackupFile(file: BackupBytes, signal?: AbortSignal): 
   using frames = new ByteReader(decompress(file, signal), signal)
   const verifier = new SnapshotVerifier()
 
-  while (await frames.hasMore()) {
-    const rows = verifier.accept(await readFrame(frames))
-    if (rows.length > 0) yield { kind: 'rows', rows }
+  const accept = (chunk: Uint8Array): readonly BackupPart[] => {
+    const rows = verifier.accept(chunk)
+    return rows.length > 0 ? [{ kind: 'rows', rows }] : []
   }
-  yield { kind: 'meta', meta: verifier.finish() }
+
+  const first = await readFrame(frames)
+  const { clusterId } = header.decode(first)
+  if (clusterId === null) yield* accept(first)
+
+  while (await frames.hasMore()) yield* accept(await readFrame(frames))
+  yield { kind: 'meta', meta: verifier.finish(), clusterId }
 }
 
 /** @throws {CorruptError} when these are not the first bytes of a backup file. */

@@ -77,7 +77,8 @@ export async function openDirectory(
     steadyMs: steadyClock.nowMs,
     random: () => randomInt(2 ** 48 - 1) / 2 ** 48,
     addressBook,
-    saveOutvoted: (snapshot, options) => saveOutvoted({ folder, logger }, snapshot, options),
+    saveOutvoted: (snapshot, options) =>
+      saveOutvoted({ folder, clusterId: storage.identity.clusterId, logger }, snapshot, options),
   }
 }
 

@@ -10,7 +10,6 @@ import {
   messageOf,
   NoLeaderError,
   RefusedError,
-  type StateMeta,
   type Written,
 } from '@pinset/interface'
 import type { EntryId } from '@pinset/raft'
@@ -20,7 +19,7 @@ import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import { checkBackup } from '../recovery/restore.ts'
-import { checkSignature } from '../snapshot/backup-file.ts'
+import { type BackupSource, checkSignature } from '../snapshot/backup-file.ts'
 import { type BackupBytes, ByteReader } from '../snapshot/byte-reader.ts'
 import { readStagedBackup, STAGED_COUNT } from '../state/staged-backup.ts'
 
@@ -109,7 +108,7 @@ export class Rollbacks {
   }
 
   /** A switch to an unreadable backup would halt every member. So the leader first reads the same rows as they will. */
-  async #checkStaged(attempt: Attempt): Promise<StateMeta> {
+  async #checkStaged(attempt: Attempt): Promise<BackupSource> {
     const { applier, machine } = this.#runtime
     await using snapshot = await applier.openSnapshot()
 
@@ -118,8 +117,14 @@ export class Rollbacks {
     return await checkBackup(readStagedBackup(snapshot), machine, { signal: attempt.signal })
   }
 
-  #checkFitsCluster(backup: StateMeta): void {
-    const { appliedIndex, peerset } = this.#runtime
+  #checkFitsCluster({ meta: backup, clusterId }: BackupSource): void {
+    const { appliedIndex, peerset, storage } = this.#runtime
+    if (clusterId !== storage.identity.clusterId) {
+      const source = clusterId === null ? 'names no cluster' : `belongs to the cluster ${clusterId}`
+      throw new InvalidRequestError(
+        `nothing was changed: the backup ${source}; use a backup of the cluster ${storage.identity.clusterId}, or restore this backup as a new cluster`,
+      )
+    }
     checkMembersKnow(peerset.newest.membership.members, backup.operationVersion)
 
     // Rows may contain revisions, for example for conditional writes. These must not be in the future.
