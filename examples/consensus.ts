@@ -10,6 +10,7 @@ const shared = { listen: ['/ip4/127.0.0.1/tcp/0'], secret: randomBytes(32).toStr
 const start = (name: string, kind: 'found' | 'wait') =>
   startPinset({ ...shared, directory: join(root, name), name, mode: { kind } })
 
+// This shows `addPeer`. On real machines, give all nodes the same list instead, as key-value.ts does.
 const [alice, bob, carol] = await Promise.all([start('alice', 'found'), start('bob', 'wait'), start('carol', 'wait')])
 const printMembers = (): void => {
   const { members } = alice.status()

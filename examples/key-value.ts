@@ -4,8 +4,10 @@
  *
  * ```
  * export SECRET=$(openssl rand -hex 32)
- * node key-value.ts --directory a --http 8001 --listen /ip4/127.0.0.1/tcp/9001
- * node key-value.ts --directory b --http 8002 --listen /ip4/127.0.0.1/tcp/9002 --join ADDRESS_THAT_A_PRINTS
+ * PEERS=/ip4/127.0.0.1/tcp/9001,/ip4/127.0.0.1/tcp/9002,/ip4/127.0.0.1/tcp/9003
+ * node key-value.ts --name a --http 8001 --listen /ip4/127.0.0.1/tcp/9001 --peers $PEERS &
+ * node key-value.ts --name b --http 8002 --listen /ip4/127.0.0.1/tcp/9002 --peers $PEERS &
+ * node key-value.ts --name c --http 8003 --listen /ip4/127.0.0.1/tcp/9003 --peers $PEERS &
  * curl -X PUT -d blue localhost:8002/colour && curl localhost:8001/colour
  * ```
  */
@@ -45,17 +47,18 @@ const machine: StateMachine<Command, string | undefined> = {
 
 const { values: flags } = parseArgs({
   options: {
-    directory: { type: 'string', default: 'key-value-data' },
+    name: { type: 'string', default: '' },
     http: { type: 'string', default: '0' },
     listen: { type: 'string', default: '/ip4/127.0.0.1/tcp/0' },
-    join: { type: 'string', multiple: true },
+    peers: { type: 'string' },
   },
 })
 const node = await startReplica({
-  directory: flags.directory,
+  name: flags.name,
+  directory: `key-value-${flags.name}`,
   listen: [flags.listen],
   secret: process.env['SECRET'] ?? '',
-  mode: flags.join === undefined ? { kind: 'found' } : { kind: 'join', addresses: flags.join },
+  mode: { kind: 'list', addresses: flags.peers?.split(',') ?? [] },
   machine,
   // The log is very short here, so that a node that was off soon needs a snapshot, too.
   limits: { compactAfterEntries: 100, trailingEntries: 10 },

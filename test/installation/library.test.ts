@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
+import { freePorts } from '../../benchmarks/support/free-ports.ts'
 import { until } from '../end-to-end/harness.ts'
 import { blocksOf, REPOSITORY } from '../end-to-end/pages.ts'
 import { LIBRARIES, packLibraries, run, TSC } from './packed-libraries.ts'
@@ -58,17 +59,17 @@ afterAll(() => rmSync(project, { recursive: true, force: true }))
 
 /** One process of `key-value.ts`. */
 class StoreProcess {
-  readonly directory: string
+  readonly name: string
   readonly #child: ChildProcess
   readonly #ended: Promise<unknown[]>
   output = ''
   url = ''
   address = ''
 
-  private constructor(directory: string, args: readonly string[]) {
-    this.directory = directory
+  private constructor(name: string, args: readonly string[]) {
+    this.name = name
     const options = { cwd: project, env: { ...process.env, SECRET } }
-    this.#child = spawn(process.execPath, ['key-value.ts', '--directory', directory, ...args], options)
+    this.#child = spawn(process.execPath, ['key-value.ts', '--name', name, ...args], options)
     this.#ended = once(this.#child, 'exit')
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream?.on('data', (data) => {
@@ -77,10 +78,10 @@ class StoreProcess {
     }
   }
 
-  static async start(directory: string, member?: StoreProcess): Promise<StoreProcess> {
-    const store = new StoreProcess(directory, member === undefined ? [] : ['--join', member.address])
+  static async start(name: string, peers: readonly string[], listen = '/ip4/127.0.0.1/tcp/0'): Promise<StoreProcess> {
+    const store = new StoreProcess(name, ['--listen', listen, '--peers', peers.join()])
     onTestFinished(async () => void (await store.kill('SIGKILL')))
-    const [, url = '', address = ''] = await until(`${directory} listens`, async () => {
+    const [, url = '', address = ''] = await until(`${name} listens`, async () => {
       const line = /^(http:\S+) (\S+)\n/mu.exec(store.output)
       if (line === null) throw new Error(store.output)
       return line
@@ -127,8 +128,9 @@ describe('the packed libraries', () => {
   })
 
   it('the key-value store survives the loss of its leader, and brings a new member up by snapshot', async () => {
-    const a = await StoreProcess.start('a')
-    const stores = [a, ...(await Promise.all(['b', 'c'].map((name) => StoreProcess.start(name, a))))]
+    const peers = (await freePorts(3)).map((port) => `/ip4/127.0.0.1/tcp/${port}`)
+    const stores = await Promise.all(['a', 'b', 'c'].map((name, at) => StoreProcess.start(name, peers, peers[at])))
+    const [a] = stores as [StoreProcess]
     const hasThreeVoters = async (store: StoreProcess): Promise<boolean> =>
       (await store.status()).members.filter(({ suffrage }) => suffrage === 'voter').length === 3
     for (const store of stores) await until('three nodes vote', () => hasThreeVoters(store))
@@ -149,14 +151,14 @@ describe('the packed libraries', () => {
 
     const expected = ['200 the kill', '404 no such key', ...keys.slice(1).map((key) => `200 value of ${key}`)]
     const readAll = async (store: StoreProcess): Promise<string[]> => {
-      await until(`${store.directory} can read`, async () => (await store.call('GET', 'after')).startsWith('200'))
+      await until(`${store.name} can read`, async () => (await store.call('GET', 'after')).startsWith('200'))
       return await Promise.all(['after', ...keys].map((key) => store.call('GET', key)))
     }
-    const added = await StoreProcess.start('d', one)
+    const added = await StoreProcess.start('d', peers)
     expect(await readAll(added)).toEqual(expected)
     expect(added.output).toContain('got a snapshot')
 
-    const restarted = await StoreProcess.start(leader.directory, one)
+    const restarted = await StoreProcess.start(leader.name, peers)
     expect(restarted.address.split('/').at(-1), 'the same peer id').toBe(leader.address.split('/').at(-1))
     expect(await readAll(restarted)).toEqual(expected)
     expect(await restarted.kill('SIGTERM')).toBe(0)

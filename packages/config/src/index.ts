@@ -1,5 +1,4 @@
 /** The settings of a peer: the table of all settings, `config.json`, and environment variables. */
-export { isPeerAddress } from './addresses.ts'
 export { apiAddress, isOpenAddress } from './api-address.ts'
 export {
   type ConfigFile,

@@ -29,6 +29,7 @@ export const DIAGNOSES = {
   'voter-needed': ['peerId'],
 
   // This peer takes no part.
+  'single-address': [],
   'not-joined': [],
   removed: [],
   'left-behind': [],

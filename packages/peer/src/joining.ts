@@ -1,11 +1,10 @@
 /** A peer gets into its cluster with an invitation, with a list of peers, or by waiting until a member adds it. */
 import type { PinsetConsensus } from '@pinset/consensus/internal'
-import { isEmpty, type JoinInit, type OpenedDirectory } from '@pinset/replica/internal'
+import { advise } from '@pinset/endpoints'
+import { isEmpty, joinByList, type JoinInit, type OpenedDirectory, ownListedAddress } from '@pinset/replica/internal'
 import type { Transport } from '@pinset/transport'
 
 import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
-import { joinByList } from './bootstrap/bootstrap.ts'
-import { ownListedAddress } from './bootstrap/peer-list.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { readClusterKey, writeClusterKey } from './repo/keys.ts'
 
@@ -49,7 +48,9 @@ export async function planJoining(
     secret: await readClusterKey(directory),
     announce: announce.length > 0 ? announce : ownListedAddress(bootstrap?.peers ?? [], config.name),
     findMembers(transport, onMayCreateCluster) {
-      return list === undefined ? invitation : joinByList({ transport, storage, logger }, list, onMayCreateCluster)
+      return list === undefined
+        ? invitation
+        : joinByList({ transport, storage, logger, advise }, list, onMayCreateCluster)
     },
     cleanUpWhenJoined(consensus) {
       if (invitation !== null) deleteWhenJoined(consensus, directory, logger)

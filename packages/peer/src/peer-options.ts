@@ -1,8 +1,8 @@
 import type { Config } from '@pinset/config'
 import type { Admit } from '@pinset/consensus'
 import type { Logger } from '@pinset/interface'
+import type { Bootstrap } from '@pinset/replica/internal'
 
-import type { Bootstrap } from './bootstrap/bootstrap.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
 import type { Identity } from './repo/keys.ts'
 import type { CreateIpfsNode } from './start-ipfs.ts'

@@ -5,14 +5,21 @@ import { OPERATION_VERSION } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
 import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { IpfsNodeProcess } from '@pinset/ipfs-node'
-import { foundIfEmpty, lockForVersion, type Owned, retryAfterDamage, stopAll } from '@pinset/replica/internal'
+import {
+  type BootstrapOptions,
+  foundIfEmpty,
+  lockForVersion,
+  type Owned,
+  parseBootstrap,
+  retryAfterDamage,
+  stopAll,
+} from '@pinset/replica/internal'
 import { LevelEnvironment } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { writeSignInFile } from './auth/sign-in-file.ts'
-import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
 import type { CoreStartOptions } from './create-core.ts'
 import { createPeer, type Peer } from './create-peer.ts'
 import { describeFounder, initPeer } from './offline/init-peer.ts'

@@ -40,6 +40,8 @@ export { applyStoredLog, newestMembership, previewStoredLog } from './recovery/s
 export { Replica } from './replica.ts'
 export { DEFAULT_LIMITS } from './settings.ts'
 export type { JoinInit, ReplicaInit } from './settings.ts'
+export { type Bootstrap, type BootstrapOptions, joinByList, parseBootstrap } from './start/bootstrap.ts'
+export { ownListedAddress } from './start/peer-list.ts'
 export { type Founder, foundIfEmpty, isEmpty } from './start/found.ts'
 export { checkDirectoryVersion, lockForVersion, raiseDirectoryVersion } from './start/directory-version.ts'
 export { openDirectory, type OpenedDirectory } from './start/open-directory.ts'

@@ -33,6 +33,8 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'voter-needed': ({ peerId }) => `\`--force\` (HTTP: \`?force=true\`) removes ${peerId} anyway`,
 
   // This peer takes no part.
+  'single-address': () =>
+    'Or create the cluster on the listed machine: stop its peer, and run `pinset init --force` there',
   'not-joined': () => 'Otherwise add it with "pinset peers add", or make it again with an invitation',
   removed: () =>
     'To bring this one back, run `pinset peers add ADDRESS` on a member; `pinset id` shows the address here',

@@ -23,7 +23,9 @@ import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
 import {
   foundCluster,
   type Founder,
+  type BootstrapOptions,
   checkDirectoryVersion,
+  parseBootstrap,
   raiseDirectoryVersion,
   restoreBackup,
 } from '@pinset/replica/internal'
@@ -37,7 +39,6 @@ import { basename, join } from 'node:path'
 
 import { atEnd } from '../at-end.ts'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
-import { type BootstrapOptions, parseBootstrap } from '../bootstrap/bootstrap.ts'
 import { EXTENSIONS } from '../extensions.ts'
 import { hasPeer, type InitSettings, newSettings, withInitSettings } from '../repo/config.ts'
 import {

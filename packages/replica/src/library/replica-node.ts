@@ -51,7 +51,11 @@ export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly ma
  *
  * @example
  *   const listen = ['/ip4/0.0.0.0/tcp/9096']
- *   const node = await startReplica({ directory, listen, secret, mode: { kind: 'found' }, machine })
+ *   const mode = {
+ *     kind: 'list',
+ *     addresses: ['/dns/alice/tcp/9096', '/dns/bob/tcp/9096', '/dns/carol/tcp/9096'],
+ *   } as const
+ *   const node = await startReplica({ name: 'alice', directory, listen, secret, mode, machine })
  *   const { outcome } = await node.propose(command)
  *   await node.stop()
  *

@@ -106,6 +106,7 @@ export function checkMachineFields(machine: object): void {
 }
 
 function checkMode(mode: StartMode): void {
-  checkValue('mode.kind', mode.kind, oneOf(['found', 'join', 'wait']))
+  checkValue('mode.kind', mode.kind, oneOf(['list', 'found', 'join', 'wait']))
+  if (mode.kind === 'list') return checkObject('mode', mode, { kind: TEXT, addresses: ARRAY })
   checkObject('mode', mode, mode.kind === 'join' ? { kind: TEXT, addresses: ARRAY, vote: VOTE } : { kind: TEXT })
 }

@@ -26,18 +26,26 @@ import type { ReplicaComponents } from '../ports.ts'
 import type { AnyReplica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
 import type { StoredMachine } from '../state/replica-tables.ts'
+import { joinByList } from './bootstrap.ts'
 import { consoleLogger } from './console-logger.ts'
 import { lockForVersion } from './directory-version.ts'
-import { foundIfEmpty } from './found.ts'
+import { foundIfEmpty, isEmpty } from './found.ts'
 import { claimDirectory, openKey } from './identity.ts'
 import type { Address } from './inputs.ts'
 import { openDirectory } from './open-directory.ts'
+import { parseNodeList, parsePeerList } from './peer-list.ts'
 import { parsePreparedSecret } from './prepared-secret.ts'
 import { type Owned, stopAll } from './stop-all.ts'
 
 /** How a node gets its cluster. A node that has a cluster ignores this, so every start can have the same mode. */
 export type StartMode =
-  /** Create a new cluster. Give this mode to one node only, and change it if this node loses its directory. */
+  /**
+   * Give all nodes the same addresses, one for each node, and give each node its own `name`. A node joins the cluster
+   * of a listed node. A new cluster is created only if all listed nodes run and are empty. The first start ends when
+   * the node is a member. With `libp2p`, each address needs its peer id.
+   */
+  | { readonly kind: 'list'; readonly addresses: readonly Address[] }
+  /** Create a new cluster, also after the loss of the directory. This is for a single node, and for tests. */
   | { readonly kind: 'found' }
   /** Ask these members until one of them adds this node. The addresses need no peer id. */
   | {
@@ -95,7 +103,7 @@ export interface StartSettings extends Pick<
   readonly storage?: (directory: string) => KeyValueEnvironment
   /** @default warnings and errors go to the console */
   readonly logger?: Logger
-  /** Aborts the start. A node that has lost its state waits for a snapshot of the leader. */
+  /** Aborts the start. It waits for other nodes if the state is lost, and at the first start with a list. */
   readonly signal?: AbortSignal
 }
 
@@ -139,6 +147,7 @@ async function startParts<Node extends AnyReplica>(
   const { directory, mode, name = '', site = '', logger = consoleLogger, advise } = options
   const prepared = parsePreparedSecret(options.secret)
   const join = mode.kind === 'join' ? parseJoin(mode, prepared.ticket, options) : null
+  const peers = mode.kind === 'list' ? parseList(mode.addresses, options) : undefined
   const { electionTimeoutMs } = timingOf(options)
   const { machine } = factory
   const { version = 1 } = machine
@@ -160,15 +169,30 @@ async function startParts<Node extends AnyReplica>(
     const known = 'libp2p' in network ? {} : { addressBook }
     const transport = await createTransport({ logger }, { ...network, ...known, secrets, electionTimeoutMs, advise })
     owned.push(() => transport.stop())
+
+    const { storage } = parts
+    const mayCreateCluster = Promise.withResolvers<void>()
+    const byList =
+      peers !== undefined && isEmpty(storage)
+        ? joinByList({ transport, storage, logger, advise }, { ...prepared, peers }, mayCreateCluster.resolve)
+        : undefined
     const replica = factory.create(
       { ...parts, raftTransport: transport, rpc: transport, dialer: transport, signer: transport.signer, logger },
-      { ...options, peerId, name, random, join },
+      { ...options, peerId, name, random, join: byList ?? join },
     )
     checkSecret(replica.peers().membership, prepared.ticket)
     await transport.start(replica.admission)
     owned.push(() => replica.stop())
     await replica.start({ signal: options.signal })
     await replica.leadAlone()
+
+    if (byList !== undefined) await Promise.race([replica.ready({ signal: options.signal }), mayCreateCluster.promise])
+    if (byList !== undefined && isEmpty(storage)) {
+      // Only a closed database can become the first one of a cluster.
+      await stopAll(owned.splice(0), logger)
+      return await startParts({ ...options, mode: { kind: 'found' } }, factory)
+    }
+
     let stopped: Promise<void> | undefined
     return {
       replica,
@@ -183,6 +207,17 @@ async function startParts<Node extends AnyReplica>(
     await stopAll(owned, logger)
     throw error
   }
+}
+
+function parseList(addresses: readonly Address[], options: StartOptions): readonly MultiaddrText[] {
+  if (options.name === undefined || options.name === '') {
+    throw new InvalidRequestError(
+      'the mode "list" needs a `name` for each node, so that a node with a new directory can replace its old member',
+    )
+  }
+
+  const entries = addresses.map(String)
+  return 'libp2p' in options ? parseNodeList(entries) : parsePeerList(entries)
 }
 
 function parseJoin(

@@ -2,21 +2,17 @@
  * The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create
  * it.
  */
-import { advise } from '@pinset/endpoints'
-import { type Logger, messageOf, type MultiaddrText, RefusedError } from '@pinset/interface'
+import { type Advise, type Logger, messageOf, type MultiaddrText, RefusedError } from '@pinset/interface'
 import { declareCall, field } from '@pinset/protocol'
-import {
-  CONSENSUS_METHODS,
-  isEmpty,
-  type JoinInit,
-  parsePreparedSecret,
-  type PreparedSecret,
-} from '@pinset/replica/internal'
 import type { Storage } from '@pinset/storage'
-import { peerAt, type Transport } from '@pinset/transport'
+import { parseNodeAddress, peerAt, type Transport } from '@pinset/transport'
 
-import { type Finding, nextStep } from './founding-rule.ts'
+import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
+import type { JoinInit } from '../settings.ts'
+import { isEmpty } from './found.ts'
+import { type Finding, nextStep, toTarget } from './founding-rule.ts'
 import { MAX_LISTED_PEERS, parsePeerList } from './peer-list.ts'
+import { parsePreparedSecret, type PreparedSecret } from './prepared-secret.ts'
 
 /** The same on all machines and at every start. */
 export interface BootstrapOptions {
@@ -34,12 +30,13 @@ interface Components {
   readonly transport: Pick<Transport, 'callAddress' | 'handle' | 'peerId'>
   readonly storage: Pick<Storage, 'identity' | 'rejoin'>
   readonly logger: Logger
+  readonly advise: Advise | undefined
 }
 
 /** Interval between log messages that say why the peer waits. */
 const REMINDER_MS = 60_000
 
-/** Multiaddrs without peer ids, sorted. */
+/** Multiaddrs, sorted. */
 const list = field.list(field.text({ min: 1, max: 1024 }), MAX_LISTED_PEERS)
 
 /** Both sides send their list. Fails if the other peer has ever belonged to a cluster. */
@@ -60,7 +57,7 @@ export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {
  * @param onMayCreateCluster - is called when this peer may create the cluster.
  */
 export function joinByList(components: Components, bootstrap: Bootstrap, onMayCreateCluster: () => void): JoinInit {
-  const { transport, storage, logger } = components
+  const { transport, storage, logger, advise } = components
   transport.handle(CONFIRM_EMPTY, async () => {
     if (!isEmpty(storage)) throw new RefusedError('it has just joined a cluster')
     return bootstrap.peers
@@ -69,10 +66,10 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onMayCr
   let before: readonly Finding[] = []
   let logged = { text: '', atMs: 0 }
   const discover = async (signal: AbortSignal): Promise<readonly MultiaddrText[]> => {
-    const round = await Promise.all(bootstrap.peers.map((address) => ask(address, transport, bootstrap, signal)))
+    const round = await Promise.all(bootstrap.peers.map((address) => ask(address, components, bootstrap, signal)))
     signal.throwIfAborted()
 
-    const step = nextStep(transport.peerId, round, before)
+    const step = nextStep(transport.peerId, round, before, advise)
     before = round
     if (step.kind === 'join') return step.addresses
     if (step.kind === 'found') {
@@ -95,25 +92,28 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onMayCr
 
 async function ask(
   address: MultiaddrText,
-  transport: Components['transport'],
+  { transport, advise }: Components,
   { peers, secret }: Bootstrap,
   signal: AbortSignal,
 ): Promise<Finding> {
   const unknown = (problem: string): Finding => ({ kind: 'unknown', address, problem })
   try {
-    const peerId = await peerAt(address, secret, { signal, advise })
-    const target = `${address}/p2p/${peerId}`
-    const { clusterId } = await transport.callAddress(target, CONSENSUS_METHODS.identify, null, { signal })
+    const peerId =
+      parseNodeAddress(address).peerId ?? (await peerAt(address, secret, { signal, ...(advise && { advise }) }))
+    const target = toTarget({ address, peerId })
+    const { clusterId, self } = await transport.callAddress(target, CONSENSUS_METHODS.identify, null, { signal })
     if (clusterId !== null) return { kind: 'in-cluster', address, peerId }
 
     const theirs = await transport.callAddress(target, CONFIRM_EMPTY, peers, { signal }).catch(() => null)
     if (theirs === null) {
-      return unknown('it does not confirm that it is empty: it runs without --peers, or looks for its former cluster')
+      return unknown(
+        'it does not confirm that it is empty: it runs without a list of peers, or looks for its former cluster',
+      )
     }
     if (theirs.join() !== peers.join()) {
       return unknown(`it has another list, ${theirs.join()}; use the same list on all machines`)
     }
-    return { kind: 'empty', address, peerId }
+    return { kind: 'empty', address, peerId, storageId: self.storageId }
   } catch (error) {
     return unknown(messageOf(error))
   }

@@ -3,13 +3,14 @@
  *
  * Only the peer at the first address creates a cluster, and only if all listed peers were empty at the same moment.
  */
-import type { MultiaddrText, PeerId } from '@pinset/interface'
+import { type Advise, explain, type MultiaddrText, type PeerId } from '@pinset/interface'
+import { isDeepStrictEqual } from 'node:util'
 
 /** What was found at one listed address. */
 export type Finding = { readonly address: MultiaddrText } & (
   | { readonly kind: 'in-cluster'; readonly peerId: PeerId }
   /** The peer has never belonged to a cluster, and has the same list. */
-  | { readonly kind: 'empty'; readonly peerId: PeerId }
+  | { readonly kind: 'empty'; readonly peerId: PeerId; readonly storageId: string }
   | { readonly kind: 'unknown'; readonly problem: string }
 )
 
@@ -24,8 +25,8 @@ export type Step =
  * @param round - a finding for each listed address, in the order of the list.
  * @param before - the round that had ended before this one began.
  */
-export function nextStep(self: PeerId, round: readonly Finding[], before: readonly Finding[]): Step {
-  const addresses = round.flatMap((each) => (each.kind === 'in-cluster' ? `${each.address}/p2p/${each.peerId}` : []))
+export function nextStep(self: PeerId, round: readonly Finding[], before: readonly Finding[], advise?: Advise): Step {
+  const addresses = round.flatMap((each) => (each.kind === 'in-cluster' ? toTarget(each) : []))
   if (addresses.length > 0) return { kind: 'join', addresses }
 
   const problems = round.flatMap((each) => {
@@ -44,7 +45,7 @@ export function nextStep(self: PeerId, round: readonly Finding[], before: readon
   const peers = emptyPeers(round)
   if (peers.length < 2) {
     return wait(
-      'A list with one address never creates a cluster. List all machines. Or create the cluster on the listed machine: stop its peer, and run `pinset init --force` there',
+      explain('A list with one address never creates a cluster. List all machines', { code: 'single-address' }, advise),
       all,
     )
   }
@@ -59,9 +60,20 @@ export function nextStep(self: PeerId, round: readonly Finding[], before: readon
   }
 
   // The responses of one round come at different times. A peer that has joined is never empty again, unless it has a
-  // new volume and so a new id. So equal rounds show that all peers were empty between the two.
-  if (emptyPeers(before).join() === peers.join()) return { kind: 'found' }
+  // new database. So equal rounds show that all peers were empty between the two.
+  if (isDeepStrictEqual(before, round)) return { kind: 'found' }
   return wait('All listed peers are empty. This peer asks them once more, and then creates the cluster', [])
+}
+
+/** The address with the id of the peer that was found there. */
+export function toTarget({
+  address,
+  peerId,
+}: {
+  readonly address: MultiaddrText
+  readonly peerId: PeerId
+}): MultiaddrText {
+  return address.endsWith(`/p2p/${peerId}`) ? address : `${address}/p2p/${peerId}`
 }
 
 function emptyPeers(round: readonly Finding[]): readonly PeerId[] {

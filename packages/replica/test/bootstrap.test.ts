@@ -1,11 +1,16 @@
 import type { PeerId } from '@pinset/interface'
-import { parsePreparedSecret } from '@pinset/replica/internal'
 import { describe, expect, it } from 'vitest'
 
-import { type Finding, nextStep } from '../src/bootstrap/founding-rule.ts'
-import { ownListedAddress, parsePeerList } from '../src/bootstrap/peer-list.ts'
+import { type Finding, nextStep } from '../src/start/founding-rule.ts'
+import { ownListedAddress, parsePeerList } from '../src/start/peer-list.ts'
+import { parsePreparedSecret } from '../src/start/prepared-secret.ts'
 
-const empty = (address: string, peerId = address): Finding => ({ kind: 'empty', address, peerId: peerId as PeerId })
+const empty = (address: string, peerId = address, storageId = peerId): Finding => ({
+  kind: 'empty',
+  address,
+  peerId: peerId as PeerId,
+  storageId,
+})
 
 /** A machine of the model. A new volume has a new id. */
 interface Machine {
@@ -42,7 +47,7 @@ function runModel(seed: number): number {
   const find = (at: number): Finding => {
     const { id, isUp, cluster } = machines.at(at) as Machine
     if (!isUp) return { kind: 'unknown', address: `${at}`, problem: 'down' }
-    return { kind: cluster === null ? 'empty' : 'in-cluster', address: `${at}`, peerId: id as PeerId }
+    return cluster === null ? empty(`${at}`, id) : { kind: 'in-cluster', address: `${at}`, peerId: id as PeerId }
   }
   for (let turn = 0; turn < 300; turn++) {
     const [at, event] = [below(3), below(16)]
@@ -75,6 +80,11 @@ describe('the founding rule', () => {
     let founded = 0
     for (let seed = 1; seed <= 1000; seed++) founded += runModel(seed)
     expect(founded).toBeGreaterThan(300)
+  })
+
+  it('asks again if a peer has the same id, but a new database', () => {
+    const before = [empty('a'), empty('b')]
+    expect(nextStep('a' as PeerId, [empty('a'), empty('b', 'b', 'new')], before).kind).toBe('wait')
   })
 
   it('lets only the first peer create the cluster, after two equal rounds', () => {

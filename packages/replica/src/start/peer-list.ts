@@ -1,11 +1,12 @@
-/** The list of `pinset start --peers`. */
-import { isPeerAddress } from '@pinset/config'
+/** The list of addresses that all machines have. */
 import { InvalidRequestError, type MultiaddrText } from '@pinset/interface'
-import { parseMultiaddr } from '@pinset/transport'
+import { parseAnyMultiaddr, parseMultiaddr } from '@pinset/transport'
 import { isIPv4 } from 'node:net'
 
 export const MAX_LISTED_PEERS = 64
 const DEFAULT_PORT = '9096'
+/** A host such as `0.0.0.0`, or port 0. Only a listener can use it. */
+const WILDCARD = /^\/\w+\/[0.:]+\/|\/tcp\/0(?:\/|$)/u
 
 /**
  * @param entries - each is a multiaddr, `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
@@ -13,12 +14,24 @@ const DEFAULT_PORT = '9096'
  * @throws {InvalidRequestError} when an entry is no address, or the list cannot be used.
  */
 export function parsePeerList(entries: readonly string[]): readonly MultiaddrText[] {
-  const peers = [...new Set(entries.map((entry) => parseEntry(entry.trim())))].sort()
+  return toSortedList(entries.map((entry) => parseEntry(entry.trim())))
+}
+
+/**
+ * As `parsePeerList`, for the libp2p nodes of programs. Such a node cannot dial itself, so it finds its own entry by
+ * the peer id.
+ */
+export function parseNodeList(entries: readonly string[]): readonly MultiaddrText[] {
+  return toSortedList(entries.map(parseAnyMultiaddr))
+}
+
+function toSortedList(addresses: readonly MultiaddrText[]): readonly MultiaddrText[] {
+  const peers = [...new Set(addresses)].sort()
   if (peers.length === 0 || peers.length > MAX_LISTED_PEERS) {
     throw new InvalidRequestError(`list 1 to ${MAX_LISTED_PEERS} peers, such as alice,bob,carol`)
   }
 
-  const wrong = peers.find((address) => !isPeerAddress(address))
+  const wrong = peers.find((address) => WILDCARD.test(address))
   if (wrong !== undefined) {
     throw new InvalidRequestError(`no peer can dial ${wrong}; list the real address and port of each machine`)
   }
