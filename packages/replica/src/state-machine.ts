@@ -136,7 +136,7 @@ export interface StateMachine<Command, Outcome> {
    * start, and cannot join. Set it yourself if `apply` calls other functions, or if a bundler rewrites its text: a hash
    * of the machine's source files covers both.
    *
-   * @default a hash of the text of `apply`. An `unchecked` machine has none
+   * @default a hash of the text of `apply`, without comments and layout. An `unchecked` machine has none
    */
   readonly fingerprint?: string
   /**

@@ -1,5 +1,6 @@
 /** Nodes with the same version must have the same `apply`. Otherwise they give different outcomes for one command. */
 import { InvalidRequestError } from '@pinset/interface'
+import jsTokens from 'js-tokens'
 import { hash } from 'node:crypto'
 
 import type { StateMachine } from '../state-machine.ts'
@@ -12,10 +13,21 @@ interface Build {
   readonly fingerprint: string | undefined
 }
 
-/** See `StateMachine.fingerprint`. Indentation and line endings differ between editors and systems. */
+const LAYOUT = new Set(['WhiteSpace', 'LineTerminatorSequence', 'SingleLineComment', 'MultiLineComment'])
+const CLOSING = new Set<string | undefined>([')', ']', '}'])
+
+/** See `StateMachine.fingerprint`. */
 export function fingerprintOf({ fingerprint, unchecked, apply }: Machine): string | undefined {
   if (fingerprint !== undefined || unchecked === true) return fingerprint
-  return hash('sha256', String(apply).replaceAll(/\s*\n\s*/gu, '\n')).slice(0, 16)
+  return hash('sha256', JSON.stringify(listTokens(String(apply)))).slice(0, 16)
+}
+
+/** Leaves out what formatters and compilers change: comments, spaces, semicolons, last commas and the kind of quotes. */
+function listTokens(code: string): string[] {
+  const tokens = Array.from(jsTokens(code))
+    .filter(({ type, value }) => !LAYOUT.has(type) && value !== ';')
+    .map(({ type, value }) => (type === 'StringLiteral' ? `"${value.slice(1, -1)}"` : value))
+  return tokens.filter((token, at) => token !== ',' || !CLOSING.has(tokens[at + 1]))
 }
 
 /** @throws {InvalidRequestError} when a new node has the version of this machine, but another fingerprint. */
