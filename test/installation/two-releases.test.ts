@@ -16,9 +16,9 @@ beforeAll(async () => {
 })
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-async function upgrade(peer: TestPeer): Promise<void> {
+async function upgrade(peer: TestPeer, program = nextRelease): Promise<void> {
   expect(await peer.stop()).toBe(0)
-  peer.program = nextRelease
+  peer.program = program
   await peer.start()
 }
 
@@ -82,6 +82,13 @@ describe('two releases in one cluster', () => {
 
     await upgrade(third)
     await expectBuilds(first, 1)
+
+    // The cluster has used no new form yet, so a peer can go back.
+    await upgrade(second, PINSET)
+    await expectBuilds(first, 2)
+    await second.must('users', 'add', 'back')
+    await upgrade(second)
+
     for (const command of NEW_COMMANDS) await until(`${command.join(' ')} is accepted`, () => third.must(...command))
     await load.stop()
     expect(load.failed).toEqual([])

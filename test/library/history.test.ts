@@ -97,7 +97,7 @@ async function collect<Command>(watch: AsyncIterable<AppliedCommands<Command>>, 
 
 /** Backups that `machine` must refuse, each with its error. */
 async function listBadBackups(good: Buffer): Promise<(readonly [Uint8Array, new (message: string) => Error])[]> {
-  const newer = await start({ machine: { ...machine, version: 2 } })
+  const newer = await start({ machine: { ...machine, version: 2, versionOf: () => 2 } })
   await using pinset = await startPinset({ ...SETTINGS, directory: newDirectory() })
   await pinset.logPin({ cid: 'bafkqaaa' })
 

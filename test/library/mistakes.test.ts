@@ -59,7 +59,7 @@ describe('an apply that is not deterministic', () => {
 
     await expect(node.propose(ONE)).rejects.toThrow('two calls differ in the row "ann" of the table account')
     expect([Date, Math.random]).toEqual(globals)
-    expect(await balanceOn(await start('a', { ...bank, version: 2 }))).toBe(1)
+    expect(await balanceOn(await start('a', { ...bank, version: 2, versionOf: () => 2 }))).toBe(1)
   })
 
   it('fails if chance only rarely matters', async () => {

@@ -56,7 +56,7 @@ describe('a changed apply', () => {
   })
 
   it('is not used for the old log by a new node', async () => {
-    const changed = { ...bankWithBonus(() => 9), version: 2 }
+    const changed = { ...bankWithBonus(() => 9), version: 2, versionOf: () => 2 }
     const start = createCluster()
     await (await start('a', bank)).propose(ONE)
     await start('a', changed)
@@ -142,6 +142,6 @@ describe('a new command or table', () => {
     const audited = { ...bank, tables: [ACCOUNTS, AUDIT] }
 
     await expect(start('a', audited)).rejects.toThrow('the table audit is new')
-    await start('a', { ...audited, version: 2 })
+    await start('a', { ...audited, version: 2, versionOf: () => 2 })
   })
 })

@@ -18,7 +18,7 @@ describe('testMachine', () => {
   })
 
   it('accepts an apply that keeps its behaviour for the old version', async () => {
-    const machine = { ...bankWithBonus((version) => version - 1), version: 2 }
+    const machine = { ...bankWithBonus((version) => version - 1), version: 2, versionOf: () => 2 }
     expect(await testMachine({ machine, commands, previous })).toEqual([2, 0])
   })
 

@@ -36,4 +36,20 @@ export const backupMutants: readonly Mutant[] = [
     harm: 'A restored cluster serves a lower sequence number than its followers have seen.',
     test: allLost,
   },
+  {
+    id: 'c-rollback-takes-another-cluster',
+    file: 'packages/replica/src/writes/rollbacks.ts',
+    find: 'if (clusterId !== storage.identity.clusterId)',
+    replace: 'if (false)',
+    harm: 'The backup of another cluster replaces all rows.',
+    test: { file: 'test/library/recovery.test.ts', name: 'of another cluster' },
+  },
+  {
+    id: 'c-recovery-prefers-the-longer-log',
+    file: 'packages/replica/src/recovery/recovery.ts',
+    find: 'compareLogs(lastId, ownLastId) > 0',
+    replace: 'lastId.index > ownLastId.index',
+    harm: 'A recovery loses acknowledged writes without a warning.',
+    test: { file: 'test/library/recovery.test.ts', name: 'the longer log' },
+  },
 ]

@@ -39,6 +39,7 @@ export const DIAGNOSES = {
 
   // Lost data.
   'no-database': ['directory'],
+  'older-directory': ['directory'],
   'log-damaged': ['directory'],
   'only-copy-damaged': ['directory'],
   'state-damaged': ['directory'],

@@ -71,7 +71,7 @@ export async function createCore(
     // After a failure, the caller can close the databases only once they are open.
     await opening
   }
-  const { storage, addressBook, clock, steadyMs, random, saveOutvoted } = await opening
+  const { storage, requireVersion, addressBook, clock, steadyMs, random, saveOutvoted } = await opening
   const joining = await planJoining(storage, options)
 
   const transport = await createTransport(
@@ -101,6 +101,7 @@ export async function createCore(
       signer: transport.signer,
       rpc,
       storage,
+      requireVersion,
       clock,
       steadyMs,
       logger,

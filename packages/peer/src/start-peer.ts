@@ -109,7 +109,7 @@ export interface RunFile extends ApiUrls {
  *   await peer.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
  *   await peer.stop()
  *
- * @throws {UpgradeRequiredError} when a newer release has used the directory. Nothing was changed.
+ * @throws {UpgradeRequiredError} when the directory has data of a newer version. Nothing was changed.
  * @throws {LockedError} when another process runs this peer.
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
  */
@@ -137,7 +137,7 @@ export async function startPeerWith(
     const { file, config } = await readConfig(directory, env)
     for (const problem of [...unknownVariables(env), ...describeUnusedSettings(file, env)]) logger.warn(problem)
 
-    const lock = await lockForVersion(directory.path, OPERATION_VERSION)
+    const lock = await lockForVersion(directory.path, OPERATION_VERSION, advise)
     owned.push(() => lock.release())
     // After a crash, the old file may have the id of this process, and a port that another program has taken.
     await rm(directory.run, { force: true })

@@ -31,6 +31,8 @@ export interface Scheduler {
 export interface ReplicaComponents<Command = unknown, Outcome = unknown> {
   readonly machine: StateMachine<Command, Outcome>
   readonly storage: ReplicaStorage
+  /** Keeps releases before this `StateMachine.version` from opening the storage. Resolves when that is on disk. */
+  readonly requireVersion?: ((version: number) => Promise<void>) | undefined
   readonly raftTransport: RaftTransport
   readonly rpc: Rpc
   readonly dialer: Dialer

@@ -43,6 +43,7 @@ import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
 import { Applier } from './driver/applier.ts'
 import { Driver, type DriverHandler } from './driver/driver.ts'
 import { startTicking, turnScheduler } from './driver/ticker.ts'
+import { createVersionedLog } from './driver/versioned-log.ts'
 import { MemberProgress } from './membership/member-progress.ts'
 import { knownCluster, Peerset } from './membership/peerset.ts'
 import type { Clock, ReplicaStorage, ReplicaComponents } from './ports.ts'
@@ -171,7 +172,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       ...components,
       scheduler,
       core: this.#core,
-      log: storage.log,
+      log: createVersionedLog(components),
       handler: this.#effects(),
     })
     this.progress = new MemberProgress(this, components.dialer)
@@ -189,6 +190,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.#reception = new SnapshotReception({
       storage,
       machine,
+      requireVersion: components.requireVersion,
       clock,
       logger,
       input,
@@ -268,6 +270,11 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   get appliedIndex(): number {
     return this.meta.appliedIndex
+  }
+
+  /** The newest `StateMachine.version` that the cluster has used. An upgrade alone does not raise it. */
+  get usedVersion(): number {
+    return Math.max(1, this.meta.operationVersion)
   }
 
   /** Pause before a call to another peer is repeated, in milliseconds. */

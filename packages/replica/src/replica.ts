@@ -356,7 +356,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     // this wait has a deadline.
     const { codec, conditions, peerset } = this.#runtime
     await conditions.until(
-      () => (peerset.self?.supportedVersion ?? Infinity) >= codec.version,
+      () => (peerset.self?.supportedVersion ?? codec.version) === codec.version,
       this.#wait(options.signal),
     )
   }

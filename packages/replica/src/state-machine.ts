@@ -86,8 +86,8 @@ export interface ApplyContext {
    */
   readonly timeMs: number
   /**
-   * The `StateMachine.version` of the entry: the highest version that all members had when it was proposed. To change
-   * what a command does, keep the old behaviour for the old versions.
+   * The newest `StateMachine.version` that the cluster has used. It rises with the first command that needs a newer
+   * one. To change what a command does, keep the old behaviour for the old versions.
    */
   readonly version: number
   /** The members and settings at this index. */
@@ -126,7 +126,7 @@ export interface StateMachine<Command, Outcome> {
   readonly tables: readonly Table<unknown>[]
   /**
    * Increase this number when a release changes commands, rows or `apply`. A peer stops at an entry of a newer version
-   * than its own, and refuses a directory that a newer version has used.
+   * than its own, and refuses a directory with such an entry.
    *
    * @default 1
    */
@@ -143,7 +143,8 @@ export interface StateMachine<Command, Outcome> {
    * The oldest `version` that can apply this command with all its fields. The leader refuses the command until all
    * members run that version, and names the peers to upgrade. It gets commands before and after `prepare`.
    *
-   * @default `version`, so an upgraded peer refuses all commands until the other members are upgraded too
+   * It is required from version 2 on. After the first command of a version, older releases cannot start any more.
+   *
    * @param bytes - the encoded command.
    */
   versionOf?(command: Command, bytes: Uint8Array): number

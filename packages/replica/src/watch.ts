@@ -33,7 +33,7 @@ export interface WatchOptions extends AbortOptions {
 export interface AppliedCommands<Command> extends HistoryPosition {
   /** See `ApplyContext.timeMs`. */
   readonly timeMs: number
-  /** See `ApplyContext.version`. */
+  /** A `StateMachine.version` that can apply these commands. */
   readonly version: number
   /** At least one, in the order in which they were applied, and as `prepare` has returned them. */
   readonly commands: readonly Command[]

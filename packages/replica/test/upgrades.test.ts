@@ -67,11 +67,6 @@ describe('an upgrade', () => {
     await a.replica.changeSettings(change)
   })
 
-  it('every command counts as new without versionOf', async () => {
-    const [a] = await startMixed({ ...notes, version: 2 })
-    await expect(a.replica.propose(NEW)).rejects.toThrow('newer release')
-  })
-
   it('an old leader never gets a new command', async () => {
     const a = await TestReplica.found()
     const b = await a.invite('b', next)

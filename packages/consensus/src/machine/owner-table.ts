@@ -1,5 +1,5 @@
 /** The usage and the quota of each owner. */
-import type { OwnerUsage, Pin, PinRecord, QuotaChange } from '@pinset/interface'
+import { CorruptError, type OwnerUsage, type Pin, type PinRecord, type QuotaChange } from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
@@ -45,7 +45,19 @@ const MAX_AHEAD_MS = 10_000
 const FREE_METADATA_BYTES = 500
 
 /** By owner. The empty owner means the administrators. */
-export const OWNERS: Table<OwnerRow> = { name: 'owner', encodeLater: true, ...ownerRow }
+export const OWNERS: Table<OwnerRow> = {
+  name: 'owner',
+  encodeLater: true,
+  ...ownerRow,
+  decode(bytes) {
+    // A restore must refuse such a row, because the first unpin would halt every peer.
+    const row = ownerRow.decode(bytes)
+    if (row.pins > 0 && row.cids === 0) {
+      throw new CorruptError('a build before the first release has counted these pins, so they can only be imported')
+    }
+    return row
+  },
+}
 
 /**
  * @param value - undefined: there is no row.

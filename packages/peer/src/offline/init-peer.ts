@@ -19,6 +19,7 @@ import {
 } from '@pinset/config'
 import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus/internal'
 import { renamePath, restrictToOwner } from '@pinset/disk'
+import { advise } from '@pinset/endpoints'
 import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
 import {
   foundCluster,
@@ -26,7 +27,8 @@ import {
   type BootstrapOptions,
   checkDirectoryVersion,
   parseBootstrap,
-  raiseDirectoryVersion,
+  initDirectoryVersion,
+  VERSION_FILE,
   restoreBackup,
 } from '@pinset/replica/internal'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
@@ -113,7 +115,7 @@ export interface InitializedPeer {
 }
 
 /** The files of a peer besides `config.json`, in the order in which they are moved to their final place. */
-const PIECES = ['cluster.key', 'invitation', 'identity.json', 'consensus'] as const
+const PIECES = [VERSION_FILE, 'cluster.key', 'invitation', 'identity.json', 'consensus'] as const
 /** Entries that a new volume or share may have: from ext4, ZFS, Btrfs, NetApp, Synology, QNAP, macOS and Windows. */
 const VOLUME_ENTRY =
   /^(?:lost\+found|\.zfs|\.snapshots?|[#@]snapshot|#recycle|@eaDir|@Recycle|@Recently-Snapshot|\.DS_Store|\.fseventsd|\.Spotlight-V100|\.Trash.*|System Volume Information|\$RECYCLE\.BIN)$/u
@@ -138,7 +140,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
 
   const exists = await hasPeer(directory.path)
   if (options.ifMissing === true && exists) {
-    await checkDirectoryVersion(directory.path, OPERATION_VERSION)
+    await checkDirectoryVersion(directory.path, OPERATION_VERSION, advise)
     const { peerId } = await readIdentity(directory)
     if (options.mode?.kind === 'list') parseBootstrap(options.mode)
     if (options.mode?.kind === 'join') await inviteAgain(directory, tokenToInvitation(options.mode.token))
@@ -175,7 +177,6 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     const peerId = await build(dataDirectory(directory.building), made, mode)
     const movedAside = old.length === 0 ? null : await moveOldFiles(directory, old, keepsContent)
     await install(directory, { ...made, isInPlace: made.isInPlace && !exists }, peerId)
-    await raiseDirectoryVersion(directory.path, OPERATION_VERSION)
 
     const advice = { ipfsHint: await ipfsHint(directory, made.config) }
     return { peerId, directory: directory.path, isNew: true, movedAside, keepsContent, replacedPeerId, ...advice }
@@ -320,6 +321,7 @@ async function build(
   mode: InitMode,
 ): Promise<PeerId> {
   await mkdir(building.path, { mode: 0o700 })
+  await initDirectoryVersion(building.path, OPERATION_VERSION)
   await writeClusterKey(building, secret)
   if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
   const { peerId } = await createIdentity(building)

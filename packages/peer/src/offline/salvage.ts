@@ -1,10 +1,16 @@
 /**
  * Reads the content and the state of a peer that does not run. Writes nothing to its directory, which may be read-only.
  */
-import { createPinsetMachine } from '@pinset/consensus/internal'
+import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus/internal'
 import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { openReadOnlyStore } from '@pinset/ipfs-node'
-import { applyStoredLog, hasFailed, StateMachineError, writeBackupFile } from '@pinset/replica/internal'
+import {
+  applyStoredLog,
+  hasFailed,
+  initDirectoryVersion,
+  StateMachineError,
+  writeBackupFile,
+} from '@pinset/replica/internal'
 import { DAMAGE_MARKER, DIFFERENCE_MARKER, type Storage } from '@pinset/storage'
 import { createReadStream, existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
@@ -70,6 +76,7 @@ export async function* salvageBackup({ directory, signal, warn }: SalvageOptions
   // LevelDB writes even if it is only read, so open a copy.
   const copy = await mkdtemp(join(tmpdir(), 'pinset-'))
   await using _ = atEnd(() => rm(copy, { recursive: true, force: true }))
+  await initDirectoryVersion(copy, OPERATION_VERSION)
   for (const name of PINSET_FILES) await copyWritable(join(directory, name), join(copy, name))
 
   await using stopped = await openStoppedPeer(copy)

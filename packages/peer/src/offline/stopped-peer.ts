@@ -11,7 +11,7 @@ import { atEnd } from '../at-end.ts'
  * @throws {LockedError} when the peer runs.
  */
 export async function openStoppedPeer(directory: string): Promise<{ readonly storage: Storage } & AsyncDisposable> {
-  const lock = await lockForVersion(directory, OPERATION_VERSION)
+  const lock = await lockForVersion(directory, OPERATION_VERSION, advise)
   try {
     const storage = await openStorage(new LevelEnvironment(directory), { mayReplace: false, advise })
     const close = async (): Promise<void> => {

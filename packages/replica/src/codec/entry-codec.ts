@@ -72,6 +72,12 @@ export const batch = createCodec(
   maxBatch,
 )
 
+/** The `StateMachine.version` that a peer needs for this entry. */
+export function versionOfEntry({ kind, data }: Entry): number {
+  if (kind === 'noop') return 1
+  return (kind === 'membership' ? decodeMembershipEntry(data) : versionOnly.decode(data)).version
+}
+
 /** The bytes of a command. The program cannot change them. */
 class EncodedCommand {
   readonly bytes: Uint8Array

@@ -24,7 +24,7 @@ import { assessLoss, type Loss, recoverCluster, type RecoveryObstacle } from '..
 import { restoreBackup } from '../recovery/restore.ts'
 import { newestMembership } from '../recovery/stored-log.ts'
 import { type BackupBytes, ByteReader } from '../snapshot/byte-reader.ts'
-import { lockForVersion, raiseDirectoryVersion } from '../start/directory-version.ts'
+import { initDirectoryVersion, lockForVersion, VERSION_FILE } from '../start/directory-version.ts'
 import { IDENTITY_FILE } from '../start/identity.ts'
 import { parsePreparedSecret, preparedInvitation } from '../start/prepared-secret.ts'
 import { openIdentity, type StartNetwork, type StartSettings } from '../start/start-node.ts'
@@ -70,6 +70,8 @@ const LEFTOVERS = new Set([
   'lock.sqlite',
   IDENTITY_FILE,
   `${IDENTITY_FILE}.new`,
+  VERSION_FILE,
+  `${VERSION_FILE}.new`,
   CREATING_DIRECTORY,
   'lost+found',
 ])
@@ -103,8 +105,8 @@ export async function restoreReplica(options: RestoreOptions): Promise<void> {
   const lock = await lockDirectory(directory)
   try {
     await checkEmpty(environment)
+    await initDirectoryVersion(directory, machine.version ?? 1)
     await createFounder(environment, { ...options, backup: file.pieces() })
-    await raiseDirectoryVersion(directory, machine.version ?? 1)
   } finally {
     await lock.release()
   }

@@ -4,6 +4,7 @@ import type { FoundRows } from '../reads.ts'
 import { Replica } from '../replica.ts'
 import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
+import { checkMachine } from '../state/apply-entry.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
 import type { AppliedCommands, HistoryPosition, WatchOptions } from '../watch.ts'
 import {
@@ -60,7 +61,7 @@ export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly ma
  *   await node.stop()
  *
  * @throws {InvalidRequestError} when an option is wrong, or the directory belongs to another node.
- * @throws {UpgradeRequiredError} when a newer release has used the directory. Nothing was changed.
+ * @throws {UpgradeRequiredError} when the directory has data of a newer version. Nothing was changed.
  * @throws {LockedError} when another node uses the directory.
  * @throws {DamagedStateError} when the state is damaged, the log is compacted, and there is no other member.
  * @throws {CorruptError} when the database is damaged, and no other member can replace it.
@@ -72,6 +73,7 @@ export async function startReplica<Command, Outcome>(
   checkMachineFields(options.machine)
 
   const { machine } = options
+  checkMachine(machine)
   const started = await startNode(options, {
     machine,
     create: (components, init) => new Replica({ ...components, machine }, init),

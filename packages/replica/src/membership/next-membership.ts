@@ -33,7 +33,6 @@ import {
 import { clusterIdOf } from '../state/digests.ts'
 import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
 import { nextSettings } from './next-settings.ts'
-import { agreedVersion } from './quorum.ts'
 import { type Refusal, refused } from './refusal.ts'
 import { predecessorOf, withSuccessor } from './replacement.ts'
 import { canDemote, canPromote, mayVote } from './voters.ts'
@@ -65,13 +64,23 @@ export interface Times {
  * Decide a change of the newest membership.
  *
  * @param isRunning - whether the leader hears this member now.
+ * @param usedVersion - a peer with an older `StateMachine.version` could not apply the log.
  */
 export function nextMembership(
   current: Membership,
   change: MembershipChange,
   times: Times,
   isRunning: IsRunning = () => false,
+  usedVersion = 1,
 ): MembershipDecision {
+  if ('newcomer' in change && change.newcomer.supportedVersion < usedVersion) {
+    const { name, peerId } = change.newcomer
+    return refused(
+      'invalid',
+      `the cluster needs a newer release than ${name || peerId} runs; install the release of the other peers there, and start it again`,
+    )
+  }
+
   const decision = decide(current, change, times, isRunning)
   if (decision.kind === 'changed') checkStep(current, decision.next)
   return decision
@@ -136,7 +145,7 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning:
   const hasNewDatabase = known !== undefined && known.storageId !== newcomer.storageId
 
   // Check the second step first, so that it cannot be refused after the first one.
-  const invalid = checkNewcomer(hasNewDatabase ? without(current, known) : current, newcomer)
+  const invalid = checkNewcomer(newcomer)
   if (invalid !== null) return invalid
 
   if (known === undefined) return addNewPeer(current, change, nowMs, isRunning)
@@ -218,7 +227,7 @@ function changeMember(current: Membership, { peerId, vote, mayBeAway }: ChangeMe
 }
 
 function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision {
-  const invalid = checkNewcomer(current, newcomer)
+  const invalid = checkNewcomer(newcomer)
   if (invalid !== null) return invalid
 
   const known = memberOf(current, newcomer.peerId)
@@ -246,11 +255,8 @@ function removed(current: Membership, member: Member, { goesOn }: { readonly goe
   return { kind: 'changed', op: 'rm-peer', next, loses: member.peerId, goesOn }
 }
 
-/** Refuses a record that does not fit into an entry, and a peer that could not apply the log. */
-function checkNewcomer(
-  current: Membership,
-  { peerId, storageId, name, addresses, supportedVersion }: Newcomer,
-): Refusal | null {
+/** Refuses a record that does not fit into an entry. */
+function checkNewcomer({ peerId, storageId, name, addresses }: Newcomer): Refusal | null {
   const invalid = (reason: string): Refusal => refused('invalid', reason)
   if (storageId.length === 0) return invalid(`${peerId} named no database`)
   if (Buffer.byteLength(name) > LOG_LIMITS.maxMemberNameBytes) {
@@ -264,13 +270,6 @@ function checkNewcomer(
     (address) => !address.endsWith(`/p2p/${peerId}`) || Buffer.byteLength(address) > LOG_LIMITS.maxAddressBytes,
   )
   if (wrong !== undefined) return invalid(`the address ${wrong} does not end in /p2p/${peerId}, or is too long`)
-
-  const version = agreedVersion(current.members)
-  if (supportedVersion < version) {
-    return invalid(
-      `the cluster needs a newer release than ${name || peerId} runs; install the release of the other peers there, and start it again`,
-    )
-  }
   return null
 }
 

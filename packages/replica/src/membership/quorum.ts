@@ -50,8 +50,3 @@ export function checkMembersKnow(members: readonly Member[], version: number): v
   const why = version === 1 ? null : whyTooOld(members, version)
   if (why !== null) throw new RefusedError(why)
 }
-
-/** The operation version that the leader uses: the highest one that all members know. It never becomes lower. */
-export function agreedVersion(members: readonly Member[]): number {
-  return Math.min(...members.map(({ supportedVersion }) => supportedVersion))
-}

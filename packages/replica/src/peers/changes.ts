@@ -25,7 +25,7 @@ import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { Dropped } from '../driver/inbox.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
-import { agreedVersion, checkMembersKnow, whyNeeded } from '../membership/quorum.ts'
+import { checkMembersKnow, whyNeeded } from '../membership/quorum.ts'
 import { type Refusal } from '../membership/refusal.ts'
 import { votersOf } from '../membership/voters.ts'
 import { nextVouchers, voucherText } from '../membership/vouchers.ts'
@@ -119,7 +119,13 @@ export class MembershipChanges {
     if (peerset.newest.index !== newest.index) return 'again'
 
     const times = { nowMs: this.#clocks.nowMs(), passedMs: this.#clocks.passedMs() }
-    const decision = nextMembership(newest.membership, change, times, (peer) => this.#isRunning(peer))
+    const decision = nextMembership(
+      newest.membership,
+      change,
+      times,
+      (peer) => this.#isRunning(peer),
+      this.#runtime.usedVersion,
+    )
     if (decision.kind === 'unchanged') return { kind: 'unchanged', revision: newest.index }
     if (decision.kind === 'refused') throw refusalError(decision, this.#runtime.advise)
 
@@ -231,13 +237,16 @@ export class MembershipChanges {
     vouchers: readonly Voucher[],
   ): Promise<Dropped | null> {
     const cause = { requestId, timeMs: this.#clocks.nowMs() }
-    const { codec, meta } = this.#runtime
-    const data = encodeChange(decision, cause, Math.min(codec.version, agreedVersion(membership.members)), vouchers)
+    const { codec, meta, usedVersion } = this.#runtime
+    let data = encodeChange(decision, cause, usedVersion, vouchers)
 
     // Members report the version of their state machine, not of the formats. So a new field of the membership needs
     // this leader's version on all members.
     const hasNewerFormat = neededVersion('MembershipEntry', data) > neededVersion('MembershipEntry', meta.membership)
-    if (hasNewerFormat) checkMembersKnow(membership.members, codec.version)
+    if (hasNewerFormat) {
+      checkMembersKnow(membership.members, codec.version)
+      data = encodeChange(decision, cause, codec.version, vouchers)
+    }
 
     return new Promise((resolve) => {
       this.#runtime.driver.proposeMembership(data, index, { done: () => resolve(null), dropped: resolve })

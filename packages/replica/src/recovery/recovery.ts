@@ -8,7 +8,7 @@ import { encodeMembershipEntry } from '../codec/membership-codec.ts'
 import { CONSENSUS_METHODS, type LogStatus } from '../codec/rpc-codec.ts'
 import { quorumOf } from '../membership/quorum.ts'
 import { votersOf } from '../membership/voters.ts'
-import { newestMembership } from './stored-log.ts'
+import { newestMembership, versionOfMembership } from './stored-log.ts'
 
 /** The time for the other members to respond. Busy machines sometimes need more than 3 seconds. */
 const RESPONSE_TIMEOUT_MS = 10_000
@@ -109,7 +109,7 @@ export async function recoverCluster(storage: Storage, { peerId, name, timeMs, v
   // empty volumes.
   const invitations = membership.invitations.filter((each) => each.name === PREPARED_INVITATION)
   const data = encodeMembershipEntry({
-    version,
+    version: versionOfMembership(storage),
     next: { ...membership, members: [self], invitations, returning: [] },
     cause: { op: 'recover', requestId: { peerId, storageId, startedMs: timeMs, serial: 1, lowWater: 0 }, timeMs },
   })

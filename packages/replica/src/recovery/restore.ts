@@ -44,7 +44,13 @@ export async function restoreBackup(
     const { meta } = await checkBackup(backup, machine, { copyTo: state, signal })
 
     const index = meta.appliedIndex + SKIPPED_REVISIONS
-    return { ...meta, membership: entry.data, appliedIndex: index, membershipIndex: index }
+    return {
+      ...meta,
+      membership: entry.data,
+      appliedIndex: index,
+      membershipIndex: index,
+      operationVersion: machine.version ?? 1,
+    }
   })
 }
 

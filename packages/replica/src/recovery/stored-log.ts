@@ -2,7 +2,7 @@
 import type { Membership } from '@pinset/interface'
 
 import { type DecodedEntry, EntryCodec } from '../codec/entry-codec.ts'
-import { membershipOrNone } from '../codec/membership-codec.ts'
+import { decodeMembershipEntry, membershipOrNone } from '../codec/membership-codec.ts'
 import type { ReplicaStorage } from '../ports.ts'
 import { applyRollback } from '../snapshot/apply-rollback.ts'
 import type { Rows, StateMachine } from '../state-machine.ts'
@@ -14,9 +14,19 @@ import { isRollback } from '../state/staged-backup.ts'
 const READ_BYTES = 64 * 1024
 
 /** The newest membership in the log. It may not be committed. */
-export function newestMembership({ log }: Pick<ReplicaStorage, 'log'>): Membership {
+export function newestMembership(storage: Pick<ReplicaStorage, 'log'>): Membership {
+  return membershipOrNone(newestMembershipData(storage))
+}
+
+/** The `StateMachine.version` of the entry with the newest membership. */
+export function versionOfMembership(storage: Pick<ReplicaStorage, 'log'>): number {
+  const data = newestMembershipData(storage)
+  return data.length === 0 ? 1 : decodeMembershipEntry(data).version
+}
+
+function newestMembershipData({ log }: Pick<ReplicaStorage, 'log'>): Uint8Array {
   const { base, memberships } = log.boot
-  return membershipOrNone(memberships.at(-1)?.data ?? base.membership)
+  return memberships.at(-1)?.data ?? base.membership
 }
 
 /**

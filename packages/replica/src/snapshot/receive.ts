@@ -7,7 +7,7 @@
 import { type Logger, type StateReceiver, StoppedError, toError } from '@pinset/interface'
 import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 
-import type { Clock, ReplicaStorage } from '../ports.ts'
+import type { Clock, ReplicaStorage, ReplicaComponents } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { checkStateVersion } from '../state/apply-entry.ts'
 import { listKeysForNewState } from '../state/index-marker.ts'
@@ -16,6 +16,7 @@ import { SnapshotVerifier } from './verifier.ts'
 interface SnapshotReceptionComponents {
   readonly storage: Pick<ReplicaStorage, 'receiveState'>
   readonly machine: Pick<StateMachine<unknown, unknown>, 'tables' | 'version'>
+  readonly requireVersion?: ReplicaComponents['requireVersion']
   readonly clock: Clock
   readonly logger: Logger
   readonly input: (input: Input) => void
@@ -211,6 +212,7 @@ export class SnapshotReception {
     const { receiver, snapshot, verifier } = reception
     const meta = verifier.finish()
     checkStateVersion(meta, this.#components.machine)
+    await this.#components.requireVersion?.(meta.operationVersion)
 
     // The log may switch to this state as soon as the core knows of it. So the sync comes first.
     await receiver.finish(meta)

@@ -1,33 +1,40 @@
 /**
- * `version.json` names the newest versions that have used a directory. A directory without it has version 1.
+ * `version.json` names the oldest versions that can use a directory. It is written before the database, and raised
+ * before the first entry or snapshot of a newer version is stored. Until then, an older release can start again.
  *
  * It is a plain file, because opening a database already changes the files of the database.
  */
-import { InvalidRequestError } from '@pinset/interface'
+import { type Advise, diagnosedError, InvalidRequestError } from '@pinset/interface'
 import { FORMAT_VERSION } from '@pinset/protocol'
-import { LevelEnvironment, lockDirectory } from '@pinset/storage'
+import { hasStorage, LevelEnvironment, lockDirectory } from '@pinset/storage'
 import { join } from 'node:path'
 import * as z from 'zod'
 
 import { UpgradeRequiredError } from '../codec/limits.ts'
 
-const FILE = 'version.json'
+export const VERSION_FILE = 'version.json'
 const versions = z.object({ formats: z.int(), machine: z.int() })
 type Versions = z.output<typeof versions>
 
+const FIRST: Versions = { formats: 1, machine: 1 }
+
 /**
- * Locks a directory for this `StateMachine.version`. Older releases refuse the directory from now on.
+ * Locks a directory that this `StateMachine.version` can use.
  *
- * @throws {UpgradeRequiredError} when a newer release has used the directory. Nothing was changed.
+ * @throws the errors of `checkDirectoryVersion`. Nothing was changed.
  * @throws {LockedError} when another process uses the directory.
  */
-export async function lockForVersion(directory: string, version: number): ReturnType<typeof lockDirectory> {
+export async function lockForVersion(
+  directory: string,
+  version: number,
+  advise?: Advise,
+): ReturnType<typeof lockDirectory> {
   // Taking the lock writes a file.
-  await checkDirectoryVersion(directory, version)
+  await checkDirectoryVersion(directory, version, advise)
 
   const lock = await lockDirectory(directory)
   try {
-    await raiseDirectoryVersion(directory, version)
+    if ((await checkDirectoryVersion(directory, version, advise)) === undefined) await writeVersions(directory, FIRST)
     return lock
   } catch (error) {
     await lock.release()
@@ -35,38 +42,73 @@ export async function lockForVersion(directory: string, version: number): Return
   }
 }
 
-/** As `lockForVersion`, for a caller that has the lock. */
-export async function raiseDirectoryVersion(directory: string, version: number): Promise<void> {
-  const { formats, machine } = await checkDirectoryVersion(directory, version)
-  if (formats === FORMAT_VERSION && machine === version) return
+/** Gives a directory the versions of this release, before the caller creates a database there. */
+export async function initDirectoryVersion(directory: string, version: number): Promise<void> {
+  await writeVersions(directory, { formats: FORMAT_VERSION, machine: version })
+}
 
-  const own: Versions = { formats: FORMAT_VERSION, machine: version }
-  await new LevelEnvironment(directory).writeFile(FILE, Buffer.from(`${JSON.stringify(own)}\n`))
+/** Returns `ReplicaComponents.requireVersion` for a locked directory. */
+export async function openDirectoryVersion(
+  directory: string,
+  ownVersion: number,
+): Promise<(version: number) => Promise<void>> {
+  let stored = (await checkDirectoryVersion(directory, ownVersion)) ?? FIRST
+
+  const raise = async (machine: number): Promise<void> => {
+    // Newer formats of the library come with a new version of the machine.
+    const formats = machine === ownVersion ? FORMAT_VERSION : stored.formats
+    if (machine <= stored.machine && formats === stored.formats) return
+
+    await writeVersions(directory, { formats, machine })
+    stored = { formats, machine }
+  }
+
+  // The log and a snapshot may call at the same time.
+  let last = Promise.resolve()
+  return (version) => {
+    const raising = last.then(() => raise(version))
+    last = raising.catch(() => {})
+    return raising
+  }
 }
 
 /**
- * Returns the versions of a directory, and changes nothing.
+ * Returns the versions of a directory, or undefined for a new one. Changes nothing.
  *
- * @throws {UpgradeRequiredError} when a newer release has used the directory.
- * @throws {InvalidRequestError} when the file is damaged.
+ * @throws {UpgradeRequiredError} when the directory has data of a newer version.
+ * @throws {InvalidRequestError} when the file is damaged, or a build without this file has made the database.
  */
-export async function checkDirectoryVersion(directory: string, version: number): Promise<Versions> {
-  const stored = await readVersions(directory)
+export async function checkDirectoryVersion(
+  directory: string,
+  version: number,
+  advise?: Advise,
+): Promise<Versions | undefined> {
+  const environment = new LevelEnvironment(directory)
+  const content = await environment.readFile(VERSION_FILE)
+  if (content === null) {
+    if (!(await hasStorage(environment))) return undefined
+
+    const fact = `nothing was changed: ${directory} has no ${VERSION_FILE}, so a build before the first release has made it. Move its data with a backup`
+    throw diagnosedError(InvalidRequestError, fact, { code: 'older-directory', directory }, advise)
+  }
+
+  const stored = parseVersions(content, directory, version)
   if (stored.formats <= FORMAT_VERSION && stored.machine <= version) return stored
 
   throw new UpgradeRequiredError(
-    `nothing was changed, because a newer release has used ${directory}; install that release or a newer one, and try again`,
+    `nothing was changed, because a newer release has used its new formats in ${directory}; install that release or a newer one, and try again`,
   )
 }
 
-async function readVersions(directory: string): Promise<Versions> {
-  const content = await new LevelEnvironment(directory).readFile(FILE)
-  if (content === null) return { formats: 1, machine: 1 }
-
+function parseVersions(content: Uint8Array, directory: string, machine: number): Versions {
   try {
     return versions.parse(JSON.parse(new TextDecoder().decode(content)))
   } catch (cause) {
-    const advice = 'install the newest release that has run here, and delete this file'
-    throw new InvalidRequestError(`${join(directory, FILE)} is damaged; ${advice}`, { cause })
+    const advice = `if no newer release has run here, write ${JSON.stringify({ formats: FORMAT_VERSION, machine })} into it`
+    throw new InvalidRequestError(`${join(directory, VERSION_FILE)} is damaged; ${advice}`, { cause })
   }
+}
+
+async function writeVersions(directory: string, next: Versions): Promise<void> {
+  await new LevelEnvironment(directory).writeFile(VERSION_FILE, Buffer.from(`${JSON.stringify(next)}\n`))
 }

@@ -7,8 +7,10 @@ import { join } from 'node:path'
 
 import type { Clock, ReplicaComponents } from '../ports.ts'
 import { saveOutvoted } from '../recovery/save.ts'
+import { versionOfMembership } from '../recovery/stored-log.ts'
 import { repeat } from '../waiting.ts'
 import { openAddressBook } from './address-book.ts'
+import { openDirectoryVersion } from './directory-version.ts'
 import { type DirectoryComponents, updateIndexes } from './indexes.ts'
 import { recordMachine } from './known-machine.ts'
 import { startSteadyClock } from './steady-clock.ts'
@@ -30,6 +32,7 @@ export const clock: Clock = {
 /** What a replica and its transport get from their directory and their computer. */
 export interface OpenedDirectory {
   readonly storage: Storage
+  readonly requireVersion: ReplicaComponents['requireVersion']
   readonly clock: Clock
   readonly steadyMs: () => number
   readonly random: () => number
@@ -46,6 +49,10 @@ export async function openDirectory(
   const storage = await openStorage(environment, { advise })
   owned.push(() => storage.close())
   await recordMachine({ environment, logger, machine }, storage.identity)
+
+  // This release may just have created the cluster.
+  const requireVersion = await openDirectoryVersion(environment.location, machine.version ?? 1)
+  await requireVersion(Math.max(storage.state.meta.operationVersion, versionOfMembership(storage)))
 
   if (storage.setAside !== null) {
     logger.error(
@@ -73,6 +80,7 @@ export async function openDirectory(
   const folder = join(environment.location, 'backups')
   return {
     storage,
+    requireVersion,
     clock,
     steadyMs: steadyClock.nowMs,
     random: () => randomInt(2 ** 48 - 1) / 2 ** 48,

@@ -153,7 +153,7 @@ async function startParts<Node extends AnyReplica>(
   const { version = 1 } = machine
   const owned: Owned = []
   try {
-    const lock = await lockForVersion(directory, version)
+    const lock = await lockForVersion(directory, version, advise)
     owned.push(() => lock.release())
     const environment = options.storage?.(directory) ?? new LevelEnvironment(directory, { logger })
     const { peerId, ...network } = await openIdentity(environment, options)

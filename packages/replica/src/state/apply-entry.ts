@@ -62,10 +62,15 @@ export function checkStateVersion(
   }
 }
 
-/** @throws {TypeError} when `apply` is an async function, or a table cannot have its name. */
+/** @throws {TypeError} when `apply` is an async function, `versionOf` is missing, or a table cannot have its name. */
 export function checkMachine(machine: StateMachine<unknown, unknown>): void {
   // oxlint-disable-next-line typescript/unbound-method -- It is not called here.
   if (types.isAsyncFunction(machine.apply)) throw new TypeError(NOT_ASYNC)
+  if ((machine.version ?? 1) > 1 && machine.versionOf === undefined) {
+    throw new TypeError(
+      'from version 2 on, a machine needs `versionOf`, so that writes go on during an upgrade; let it return the oldest version that can apply a command, such as `versionOf: () => 1`',
+    )
+  }
   checkTableNames(machine.tables)
 }
 
@@ -89,7 +94,8 @@ export function applyEntry<Command, Outcome>(
 
   if (content.rollback !== undefined) changeStagedBackup(state, content.rollback)
 
-  const { timeMs, version } = content
+  // The leader may have proposed this entry before it applied the first entry of a newer version.
+  const { operationVersion: version, committedTimeMs: timeMs } = state.position
   const context = { rows: state, index, timeMs, version, membership: membershipOrNone(state.position.membership) }
   // The checks decode each command a second time.
   let encoded: readonly CommandGroup<Uint8Array>[] | undefined

@@ -101,7 +101,7 @@ async function testUpgrade(previous: Release, next: Release, signal: AbortSignal
   await repeat(previous, last)
   await repeat(next, first)
 
-  // From here on, the entries have the new version.
+  // From here on, the cluster takes the new commands.
   await upgrade(last)
   await repeat(next, last)
   await rebuildState(cluster, leader)

@@ -12,7 +12,7 @@ import { InvalidRequestError, messageOf, NoLeaderError, RefusedError, toError } 
 import type { CommandGroup, PendingCommand } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { errorToResponse, type LeaderResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
-import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
+import { checkMembersKnow } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { Key, PrepareContext, Table } from '../state-machine.ts'
@@ -252,10 +252,9 @@ export class Proposer<Command> {
   }
 
   #propose(taken: readonly Taken<Command>[]): void {
-    const { codec, driver, peerset } = this.#runtime
+    const { codec, driver, usedVersion } = this.#runtime
     const byOrigin = groupByOrigin(taken)
-    // During an upgrade, all members behave like the oldest release.
-    const version = Math.min(codec.version, agreedVersion(peerset.newest.membership.members))
+    const version = Math.max(usedVersion, ...taken.map((each) => each.version))
     const data = codec.encodeEntry(
       { version, timeMs: this.#clocks.nowMs(), groups: byOrigin.map((group) => toGroup(group, ({ bytes }) => bytes)) },
       byOrigin.map((group) => toGroup(group, ({ command }) => command)),

@@ -15,7 +15,7 @@ import {
 import type { EntryId } from '@pinset/raft'
 
 import { batch, type RollbackStep } from '../codec/entry-codec.ts'
-import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
+import { checkMembersKnow } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import { checkBackup } from '../recovery/restore.ts'
@@ -58,9 +58,10 @@ export class Rollbacks {
     try {
       await this.#discardAll(attempt)
       await this.#stage(file, attempt)
-      this.#checkFitsCluster(await this.#checkStaged(attempt))
+      const source = await this.#checkStaged(attempt)
+      this.#checkFitsCluster(source)
 
-      const id = await this.#propose({ kind: 'switch', term: attempt.term }, attempt)
+      const id = await this.#propose({ kind: 'switch', term: attempt.term }, attempt, source.meta.operationVersion)
       await this.#confirmSwitch(id, callerSignal)
       return { revision: id.index }
     } finally {
@@ -148,11 +149,11 @@ export class Rollbacks {
   }
 
   /** Resolves when the step is in the log. After an error, it certainly is not. */
-  async #propose(rollback: RollbackStep, attempt: Attempt): Promise<EntryId> {
-    const { codec, driver, peerset } = this.#runtime
+  async #propose(rollback: RollbackStep, attempt: Attempt, neededVersion = 1): Promise<EntryId> {
+    const { driver, usedVersion } = this.#runtime
     this.#checkLeading(attempt)
 
-    const version = Math.min(codec.version, agreedVersion(peerset.newest.membership.members))
+    const version = Math.max(usedVersion, neededVersion)
     const data = batch.encode({ version, timeMs: this.#clocks.nowMs(), groups: [], rollback }).slice()
     return await new Promise((resolve, reject) => {
       driver.propose(data, { done: resolve, dropped: ({ detail }) => reject(notDone(detail)) })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { agreedVersion, whyNeeded, whyTooOld } from '../../src/membership/quorum.ts'
+import { whyNeeded, whyTooOld } from '../../src/membership/quorum.ts'
 import { member, peer } from '../support/samples.ts'
 
 /** Who can be removed while these do not answer. */
@@ -36,6 +36,5 @@ describe('versions', () => {
     const members = [member('a', { name: 'zoe' }), member('b', { name: 'bob' }), member('c', { supportedVersion: 2 })]
     expect(whyTooOld(members, 1)).toBeNull()
     expect(whyTooOld(members, 2)).toMatch(/newer release on bob and zoe;/)
-    expect(agreedVersion(members)).toBe(1)
   })
 })

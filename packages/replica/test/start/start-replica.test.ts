@@ -108,7 +108,7 @@ describe('startReplica()', () => {
 
   it('refuses the directory of a newer release, and changes nothing in it', async () => {
     const directory = await newDirectory()
-    const newer = await start(directory, { machine: { ...machine, version: 2 } })
+    const newer = await start(directory, { machine: { ...machine, version: 2, versionOf: () => 2 } })
     await newer.stop()
     const listFiles = async (): Promise<unknown> => {
       const names = await readdir(directory, { recursive: true })
@@ -133,7 +133,7 @@ describe('startReplica()', () => {
     expect(broken.status().haltedReason).toContain('unlucky')
     await broken.stop()
 
-    const corrected = await start(directory, { machine: { ...machine, version: 2 } })
+    const corrected = await start(directory, { machine: { ...machine, version: 2, versionOf: () => 2 } })
     await corrected.ready()
     expect((await corrected.propose(1)).outcome).toBe(15)
   })
