@@ -110,7 +110,9 @@ describe('a backup', () => {
     const [host] = await startVoters(machine)
     await host.node.propose(ONE)
     await host.start(machine)
-    const { revision } = await host.node.propose({ name: 'bob', amount: -1 })
+    // The node may halt before or after its response.
+    await host.node.propose({ name: 'bob', amount: -1 }).catch(() => {})
+    const revision = host.node.status().appliedIndex
     await expect(buffer(host.node.backup({ minRevision: revision }))).rejects.toThrow(StoppedError)
 
     for (const backup of [await buffer(host.node.backup()), await buffer((await host.start(machine)).backup())]) {

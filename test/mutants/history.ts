@@ -9,8 +9,8 @@ export const historyMutants: readonly Mutant[] = [
   {
     id: 'rollback-to-an-unchecked-backup',
     file: `${replica}/writes/rollbacks.ts`,
-    find: 'this.#checkFitsCluster(await this.#checkStaged(attempt))',
-    replace: '',
+    find: 'await this.#checkStaged(attempt)',
+    replace: '{ meta: this.#runtime.applier.meta(), clusterId: this.#runtime.storage.identity.clusterId }',
     harm: 'A damaged backup halts every member, and a backup of another program empties all tables.',
     test: { file: library, name: 'changes nothing if the backup is bad' },
   },

@@ -15,7 +15,7 @@ describe('writeBackupFile', () => {
     onTestFinished(() => snapshot.close())
     expect(decodeMembershipEntry(snapshot.meta.membership).vouchers).toHaveLength(1)
 
-    const last = (await Array.fromAsync(readBackupFile(writeBackupFile(snapshot, replica.status().clusterId)))).at(-1)
+    const last = (await Array.fromAsync(readBackupFile(writeBackupFile(snapshot, storage.identity.clusterId)))).at(-1)
     assert(last?.kind === 'meta')
 
     const entry = decodeMembershipEntry(last.meta.membership)

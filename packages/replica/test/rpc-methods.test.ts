@@ -71,6 +71,11 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
     [[], [{ peerId: peer('a'), obstacle: { kind: 'unreadable', detail: 'why' } }]],
     [null],
   ),
+  sample(
+    CONSENSUS_METHODS.logStatus,
+    [null],
+    [{ clusterId, epoch: 1, storageId: 's1', lastId: { term: 2, index: 7 }, takesEntries: true }],
+  ),
   sample(CONSENSUS_METHODS.readIndex, [null], [17]),
   sample(
     CONSENSUS_METHODS.checkpoints,
@@ -133,6 +138,7 @@ describe('rpc-methods', () => {
   it('only the methods for a peer that is not known yet are open', () => {
     const open = Object.values(CONSENSUS_METHODS).filter(({ policy }) => policy === 'open')
     expect(open.map(({ name }) => name)).toEqual([
+      'consensus.logStatus',
       'consensus.identify',
       'consensus.join',
       'consensus.membership',

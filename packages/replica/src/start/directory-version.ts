@@ -16,8 +16,6 @@ export const VERSION_FILE = 'version.json'
 const versions = z.object({ formats: z.int(), machine: z.int() })
 type Versions = z.output<typeof versions>
 
-const FIRST: Versions = { formats: 1, machine: 1 }
-
 /**
  * Locks a directory that this `StateMachine.version` can use.
  *
@@ -34,7 +32,7 @@ export async function lockForVersion(
 
   const lock = await lockDirectory(directory)
   try {
-    if ((await checkDirectoryVersion(directory, version, advise)) === undefined) await writeVersions(directory, FIRST)
+    await checkDirectoryVersion(directory, version, advise)
     return lock
   } catch (error) {
     await lock.release()
@@ -52,7 +50,7 @@ export async function openDirectoryVersion(
   directory: string,
   ownVersion: number,
 ): Promise<(version: number) => Promise<void>> {
-  let stored = (await checkDirectoryVersion(directory, ownVersion)) ?? FIRST
+  let stored = await checkDirectoryVersion(directory, ownVersion)
 
   const raise = async (machine: number): Promise<void> => {
     // Newer formats of the library come with a new version of the machine.
@@ -73,20 +71,16 @@ export async function openDirectoryVersion(
 }
 
 /**
- * Returns the versions of a directory, or undefined for a new one. Changes nothing.
+ * Returns the versions of a directory, and changes nothing.
  *
  * @throws {UpgradeRequiredError} when the directory has data of a newer version.
  * @throws {InvalidRequestError} when the file is damaged, or a build without this file has made the database.
  */
-export async function checkDirectoryVersion(
-  directory: string,
-  version: number,
-  advise?: Advise,
-): Promise<Versions | undefined> {
+export async function checkDirectoryVersion(directory: string, version: number, advise?: Advise): Promise<Versions> {
   const environment = new LevelEnvironment(directory)
   const content = await environment.readFile(VERSION_FILE)
   if (content === null) {
-    if (!(await hasStorage(environment))) return undefined
+    if (!(await hasStorage(environment))) return { formats: 1, machine: 1 }
 
     const fact = `nothing was changed: ${directory} has no ${VERSION_FILE}, so a build before the first release has made it. Move its data with a backup`
     throw diagnosedError(InvalidRequestError, fact, { code: 'older-directory', directory }, advise)

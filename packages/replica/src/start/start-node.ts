@@ -28,7 +28,7 @@ import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
 import type { StoredMachine } from '../state/replica-tables.ts'
 import { joinByList } from './bootstrap.ts'
 import { consoleLogger } from './console-logger.ts'
-import { lockForVersion } from './directory-version.ts'
+import { initDirectoryVersion, lockForVersion } from './directory-version.ts'
 import { foundIfEmpty, isEmpty } from './found.ts'
 import { claimDirectory, openKey } from './identity.ts'
 import type { Address } from './inputs.ts'
@@ -157,7 +157,10 @@ async function startParts<Node extends AnyReplica>(
     owned.push(() => lock.release())
     const environment = options.storage?.(directory) ?? new LevelEnvironment(directory, { logger })
     const { peerId, ...network } = await openIdentity(environment, options)
-    if (!(await hasStorage(environment))) await createStorage(environment, { storageId: randomUUID(), cluster: null })
+    if (!(await hasStorage(environment))) {
+      await initDirectoryVersion(directory, version)
+      await createStorage(environment, { storageId: randomUUID(), cluster: null })
+    }
     // A node that knows its cluster need not open its database twice.
     if (mode.kind === 'found' && (await readClusterFile(environment)) === null) {
       await foundIfEmpty(environment, { peerId, name, site, supportedVersion: version }, prepared, advise)
