@@ -104,7 +104,10 @@ describe('a backup', () => {
   })
 
   it('has the last stored state of a node that cannot encode a row, also after a restart', async () => {
-    const encode = (account: Account) => (account.balance < 0 ? expect.unreachable() : ACCOUNTS.encode(account))
+    const encode = (account: Account): Uint8Array => {
+      if (account.balance < 0) throw new Error('a wrong sum')
+      return ACCOUNTS.encode(account)
+    }
     const table: Table<Account> = { ...ACCOUNTS, encodeLater: true, encode }
     const machine = { ...bankOn(table), unchecked: true }
     const [host] = await startVoters(machine)
@@ -112,8 +115,8 @@ describe('a backup', () => {
     await host.start(machine)
     // The node may halt before or after its response.
     await host.node.propose({ name: 'bob', amount: -1 }).catch(() => {})
-    const revision = host.node.status().appliedIndex
-    await expect(buffer(host.node.backup({ minRevision: revision }))).rejects.toThrow(StoppedError)
+    const minRevision = host.node.status().commitIndex
+    await expect(buffer(host.node.backup({ minRevision }))).rejects.toThrow(StoppedError)
 
     for (const backup of [await buffer(host.node.backup()), await buffer((await host.start(machine)).backup())]) {
       const restored = await Host.create()

@@ -22,7 +22,7 @@ export function fingerprintOf({ fingerprint, unchecked, apply }: Machine): strin
   return hash('sha256', JSON.stringify(listTokens(String(apply)))).slice(0, 16)
 }
 
-/** Leaves out what formatters and compilers change: comments, spaces, semicolons, last commas and the kind of quotes. */
+/** Leaves out what tools change: comments, spaces, semicolons, last commas and the kind of quotes. */
 function listTokens(code: string): string[] {
   const tokens = Array.from(jsTokens(code))
     .filter(({ type, value }) => !LAYOUT.has(type) && value !== ';')

@@ -17,7 +17,7 @@ export function indexMarkerOf({ tables, version = 1 }: StoredMachine): IndexKey 
   return { index: INDEX, key: hash('sha256', JSON.stringify([version, functions]), 'buffer') }
 }
 
-/** The index keys for some rows of a new database. Nobody uses it before it is complete, so it gets the marker early. */
+/** The index keys for rows of a new database. Nobody uses an unfinished database, so the marker may come early. */
 export function listKeysForNewState(machine: StoredMachine, rows: readonly Row[]): IndexKey[] {
   return [...listIndexKeys(machine, rows), indexMarkerOf(machine)]
 }
