@@ -117,10 +117,10 @@ function committedMembership({ storage, meta }: RaftRuntime): CommittedMembershi
 }
 
 function describeLog(runtime: RaftRuntime): LogStatus {
-  const { clusterId, epoch, storageId } = runtime.storage.identity
+  const { clusterId, epoch } = runtime.storage.identity
   const { reachable, obstacle } = runtime.progress.of(runtime.peerId)
   const takesEntries = reachable && !LOCAL_FAULTS.has(obstacle?.kind)
-  return { clusterId, epoch, storageId, lastId: runtime.status().lastId, takesEntries }
+  return { clusterId, epoch, lastId: runtime.status().lastId, takesEntries }
 }
 
 async function propose(

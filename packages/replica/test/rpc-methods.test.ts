@@ -74,7 +74,7 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
   sample(
     CONSENSUS_METHODS.logStatus,
     [null],
-    [{ clusterId, epoch: 1, storageId: 's1', lastId: { term: 2, index: 7 }, takesEntries: true }],
+    [{ clusterId, epoch: 1, lastId: { term: 2, index: 7 }, takesEntries: true }],
   ),
   sample(CONSENSUS_METHODS.readIndex, [null], [17]),
   sample(

@@ -48,7 +48,6 @@ export type CommittedMembership = ValueOf<typeof committedMembership>
 const logStatus = z.object({
   clusterId: clusterId.nullable(),
   epoch: field.int(),
-  storageId,
   lastId: z.object({ term: field.int(), index }),
   takesEntries: z.boolean(),
 })

@@ -169,8 +169,7 @@ function findQuorum(
     return reachable >= size
   }
 
-  // A vote belongs to a database, so a member with a new database cannot vote for this peer.
-  const working = toVoters(replies.filter((each) => each.takesEntries && each.storageId === each.member.storageId))
+  const working = toVoters(replies.filter((each) => each.takesEntries))
   const own = members.filter(({ peerId }) => peerId === self)
   if (isQuorum([...working, ...own])) return { kind: 'not-lost', voters: working }
 
