@@ -171,7 +171,7 @@ describe('fault: two processes run with copies of one data directory (N=3, follo
     const known = original.log.length
     await Promise.all([original.start(), clone.start()])
     await until('one of them reports that there are two', async () =>
-      /runs with a copy of the data directory|still takes part with its former database/.test(
+      /another process (?:has taken|takes) part|still takes part with its former database/.test(
         original.log.slice(known) + clone.log,
       ),
     )
@@ -186,5 +186,42 @@ describe('fault: two processes run with copies of one data directory (N=3, follo
     await stream.stop()
     await cluster.agree(all)
     await expectAllHold(all, stream.acknowledged)
+  })
+})
+
+describe('fault: copies of all machines are started (N=3)', () => {
+  it('the copies halt, and the originals keep their databases and take writes, also after a crash', async () => {
+    const originals = cluster.peers.slice(0, 3)
+    await Promise.all(originals.map((peer) => peer.stop()))
+    const copies = originals.map(({ name, directory }) => {
+      const copy = new TestPeer(`copy of ${name}`, `${directory}-copy`)
+      cpSync(directory, copy.directory, { recursive: true })
+      rmSync(join(copy.directory, 'ports.json'))
+      return copy
+    })
+    cluster.peers.push(...copies)
+    await Promise.all(originals.map((peer) => peer.start()))
+    for (const peer of originals) {
+      await until('all hear each other', async () => (await peer.cluster()).quorum.reachable === 3)
+    }
+    const stream = streamOfPins(await cluster.leader(originals), 'copies')
+    const { membershipIndex } = await cluster.peer(1).cluster()
+
+    await Promise.all(copies.map((copy) => copy.start()))
+    for (const copy of copies) {
+      await until(`the ${copy.name} halts`, async () => (await copy.cluster()).role === 'halted')
+    }
+    for (const peer of originals) expect((await peer.cluster()).role).not.toBe('halted')
+    expect(await copies[0]?.must('cluster', 'status')).toContain('Stop this process')
+
+    const crashed = await cluster.follower(originals)
+    await crashed.kill()
+    await crashed.start()
+    const before = stream.acknowledged.length
+    await until('pins are acknowledged', async () => stream.acknowledged.length >= before + 20)
+    await stream.stop()
+
+    expect(await cluster.agree(originals)).toMatchObject({ membershipIndex })
+    await expectAllHold(originals, stream.acknowledged)
   })
 })

@@ -1,11 +1,12 @@
 /**
  * Mutants that give a stranger a connection on the libp2p node of a program, where only the proof of the secret keeps
- * strangers out.
+ * strangers out. Others let a second process speak for a member.
  */
 import type { Mutant } from './mutant.ts'
 
 const file = 'packages/transport/src/network/shared-network.ts'
 const tests = 'packages/transport/test/shared-node.test.ts'
+const processTests = 'packages/transport/test/processes.test.ts'
 const replayedProof = { file: tests, name: 'gives a stranger no proof' }
 
 export const transportMutants: readonly Mutant[] = [
@@ -32,5 +33,21 @@ export const transportMutants: readonly Mutant[] = [
     replace: '${step}',
     harm: 'A stranger gets a connection with the proof that a member has sent to it.',
     test: replayedProof,
+  },
+  {
+    id: 't-copy-replaces-the-original',
+    file: 'packages/transport/src/processes.ts',
+    find: 'responder !== undefined && this.#isActive(peer, responder)',
+    replace: 'false',
+    harm: 'A started copy votes for a member, and the original halts.',
+    test: { file: processTests, name: 'exchanges no message' },
+  },
+  {
+    id: 't-succeeded-process-returns',
+    file: 'packages/transport/src/processes.ts',
+    find: 'outdate(known, former)',
+    replace: 'void former',
+    harm: 'A voter comes back without the entries that its copy has confirmed.',
+    test: { file: processTests, name: 'keeps the first process out' },
   },
 ]

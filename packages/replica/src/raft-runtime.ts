@@ -373,12 +373,12 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.#handler.softStateChanged(false)
   }
 
-  /** The member `by` has seen that another process runs with a copy of this data directory. */
+  /** The member `by` refuses this process, because another process takes part with the same database. */
   duplicated(by: PeerId): void {
     this.#isDuplicated = true
     const fact =
-      `another process runs with a copy of the data directory of this peer (${by} is connected to both). ` +
-      'Stop both processes. Start only the one on the right machine again'
+      `another process has taken part as this peer, with a copy of the same data directory, so ${by} refuses this one. ` +
+      'Stop this process. If it is the right one, stop the other process instead, and restart this one'
     this.driver.halt(diagnosedError(RefusedError, fact, { code: 'copied-directory', peerId: this.peerId }, this.advise))
   }
 
@@ -502,8 +502,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   async #abandon(cause: Error): Promise<void> {
     const cluster = await this.storage.abandon()
-    // If two processes run with copies of one database, this peer does not restart by itself: the other process would
-    // do the same.
+    // A refused copy does not join again by itself. It would take the place of the original at its next restart.
     if (cluster !== null && !this.#isDuplicated) this.#handler.abandoned(cluster, cause)
   }
 

@@ -6,8 +6,8 @@ import { type Advise, explain, NotAdmittedError, type PeerId } from '@pinset/int
 
 import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 import type { FrameStream } from './network/frame-stream.ts'
-import type { Protocol } from './network/network.ts'
-import type { ProtocolContext } from './protocol-context.ts'
+import type { Connection, Protocol } from './network/network.ts'
+import { createFrameStream, type ProtocolContext } from './protocol-context.ts'
 
 const PROTOCOL_VERSION = 1
 
@@ -56,7 +56,7 @@ export function clusterMismatch(a: Side, b: Side, advise: Advise | undefined): s
 interface NewStream {
   readonly protocol: Protocol
   readonly frames: FrameStream
-  readonly peer: PeerId
+  readonly connection: Connection
 }
 
 /**
@@ -66,25 +66,27 @@ interface NewStream {
  */
 export async function greet(
   context: ProtocolContext,
-  { protocol, frames, peer }: NewStream,
+  { protocol, frames, connection }: NewStream,
   signal: AbortSignal,
 ): Promise<{ readonly own: Side; readonly other: Side }> {
   const { admission, processes } = context
+  const peer = connection.remotePeer
   try {
     const own = ownSide(context)
-    const askedAtStep = processes.ask()
     frames.send(helloFrame.encode(own.hello))
 
     const response = helloResponseFrame.decode(await frames.next(signal))
     const other: Side = { peer, hello: response.hello }
-    processes.responded(peer, other.hello, askedAtStep)
+    processes.identified(connection, other.hello)
+
+    // A copy must not halt this peer.
+    const ownRefusal = processes.refusal(peer, other.hello)
+    if (ownRefusal !== null) throw new NotAdmittedError(ownRefusal)
     if (response.isDuplicate) admission.duplicated(peer)
 
     if (response.refusal !== '') throw new NotAdmittedError(`${peer} refused: ${response.refusal}`)
     const reason =
-      versionMismatch(own, other) ??
-      processes.refusal(peer, other.hello) ??
-      (protocol === 'rpc' ? null : clusterMismatch(own, other, context.advise))
+      versionMismatch(own, other) ?? (protocol === 'rpc' ? null : clusterMismatch(own, other, context.advise))
     if (reason !== null) throw new NotAdmittedError(reason)
     return { own, other }
   } catch (err) {
@@ -93,27 +95,57 @@ export async function greet(
   }
 }
 
+/** Asks who is at the other end, with the handshake of an RPC stream. A refusal says this too. */
+export async function identify(context: ProtocolContext, connection: Connection, signal: AbortSignal): Promise<Hello> {
+  const frames = createFrameStream(context, 'rpc', await connection.openStream('rpc', signal), {
+    maxQueuedBytes: context.limits.maxHelloBytes,
+    onClose: () => {},
+  })
+
+  try {
+    frames.send(helloFrame.encode(ownSide(context).hello))
+    return helloResponseFrame.decode(await frames.next(signal)).hello
+  } finally {
+    frames.abort(new Error('only the handshake was needed'))
+  }
+}
+
 /**
  * The handshake of the side that got the stream.
  *
  * @returns null if this side has refused the stream; it is closed then.
  */
-export async function admit(context: ProtocolContext, { protocol, frames, peer }: NewStream): Promise<Side | null> {
+export async function admit(
+  context: ProtocolContext,
+  { protocol, frames, connection }: NewStream,
+): Promise<Side | null> {
   const { limits, logger, notices, processes } = context
+  const peer = connection.remotePeer
   const signal = AbortSignal.timeout(limits.handshakeMs)
   const other: Side = { peer, hello: helloFrame.decode(await frames.next(signal)) }
-  const own = ownSide(context)
+  processes.identified(connection, other.hello)
 
-  const refusal = protocol === 'rpc' ? versionMismatch(own, other) : refuseMember(context, own, other)
-  const isDuplicate = refusal !== null && processes.refusal(peer, other.hello) !== null
-  frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: refusal ?? '', isDuplicate }))
-  if (refusal === null) return other
+  // An RPC stream gets its response before the verdict, because both sides may wait for `identify`.
+  const verdict = protocol === 'rpc' ? null : await processes.verdict(connection)
+  const own = ownSide(context)
+  const copyRefusal = processes.refusal(peer, other.hello)
+  const refusal =
+    copyRefusal ?? verdict ?? (protocol === 'rpc' ? versionMismatch(own, other) : refuseMember(context, own, other))
+  frames.send(
+    helloResponseFrame.encode({ hello: own.hello, refusal: refusal ?? '', isDuplicate: copyRefusal !== null }),
+  )
+
+  if (refusal === null) {
+    if (protocol === 'raft') processes.activated(peer, other.hello)
+    if (protocol === 'rpc') await processes.accepted(connection)
+    return other
+  }
 
   // Members may open streams before this peer knows that it was added.
   if (protocol === 'raft' && own.hello.clusterId === null) {
     logger.debug('A Raft stream came too early', { peer, refusal })
   } else {
-    notices.warn(peer, `${protocol} in ${refusal}`, `A peer was refused: ${refusal}`)
+    notices.warn(peer, `in ${refusal}`, `A peer was refused: ${refusal}`, { address: connection.remoteAddress })
   }
 
   await closeAfterRefusal(frames, signal)
@@ -131,16 +163,11 @@ async function closeAfterRefusal(frames: FrameStream, signal: AbortSignal): Prom
 }
 
 /** @returns why the other peer may not open Raft and snapshot streams, for people; null if it may. */
-function refuseMember({ admission, advise, processes }: ProtocolContext, own: Side, other: Side): string | null {
+function refuseMember({ admission, advise }: ProtocolContext, own: Side, other: Side): string | null {
   const { clusterId, storageId } = other.hello
 
   // A peer that waits to be added learns of its cluster in this way.
   if (own.hello.clusterId === null && clusterId !== null) admission.contacted(other.peer)
 
-  return (
-    versionMismatch(own, other) ??
-    clusterMismatch(own, other, advise) ??
-    processes.refusal(other.peer, other.hello) ??
-    admission.refusal(other.peer, storageId)
-  )
+  return versionMismatch(own, other) ?? clusterMismatch(own, other, advise) ?? admission.refusal(other.peer, storageId)
 }

@@ -31,6 +31,7 @@ import { ConnectionManager } from './connections/connection-manager.ts'
 import type { AddressBook, TransportContext } from './connections/direct-dialer.ts'
 import { GoneMembers } from './connections/gone-members.ts'
 import { Mesh } from './connections/mesh.ts'
+import { identify } from './handshake.ts'
 import { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
 import type { ByteStream, Connection, Network, Protocol, Route } from './network/network.ts'
 import { TrafficMeters } from './network/traffic.ts'
@@ -107,6 +108,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       notices: new NoticeLog(logger),
       stopping: this.#stopping.signal,
       addressBook: init.addressBook,
+      accepted: (connection) => this.#context.processes.accepted(connection),
     }
     this.#connections = new ConnectionManager(shared)
 
@@ -117,7 +119,11 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       traffic: new TrafficMeters(),
       release,
       processId: randomUUID(),
-      processes: new Processes(init.advise),
+      processes: new Processes(shared, {
+        connections: this.#connections,
+        identify: (connection, signal) => identify(this.#context, connection, signal),
+        advise: init.advise,
+      }),
       advise: init.advise,
     })
 
@@ -151,8 +157,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     this.#context.admission = admission
 
     await this.#context.network.start({
-      onConnection: (connection) => this.#connections.opened(connection),
-      onConnectionClosed: (connection) => this.#connections.closed(connection),
+      onConnection: (connection) => this.#context.processes.opened(connection),
+      onConnectionClosed: (connection) => this.#context.processes.closed(connection),
       onStream: (protocol, stream, connection) => this.#accept(protocol, stream, connection),
       onTunnel: (socket, ticket) => this.tunnels.accept(socket, ticket),
       members: { isMember: (peer) => admission.isMember(peer), connection: (peer) => this.#connections.inUse(peer) },

@@ -6,7 +6,6 @@
  * - A peer answers member calls only to members of its own cluster and epoch.
  * - A process that has ended neither calls nor answers.
  * - A request is handled at most once, as with real streams.
- * - No peer may ever report that two processes use copies of one data directory, because no run has such processes.
  */
 import {
   type AbortOptions,
@@ -20,7 +19,7 @@ import {
   type RpcMethod,
   tryErrorOfCode,
 } from '@pinset/interface'
-import { Processes, RemoteError, type ProcessIdentity } from '@pinset/transport'
+import { RemoteError } from '@pinset/transport'
 
 import { Violation } from '../invariants/violation.ts'
 import { stranger } from './stranger.ts'
@@ -44,7 +43,6 @@ export class Calls implements Rpc {
   readonly #calls = new Map<number, Call>()
   /** Handlers that run for others. */
   readonly #serving = new Map<string, AbortController>()
-  readonly #processes = new Processes()
   #next = 0
 
   constructor(transport: SimulatedTransport) {
@@ -167,8 +165,6 @@ export class Calls implements Rpc {
       process.when(() => {
         this.#calls.get(id)?.reject(new PeerUnreachableError(`${to} could not be called`))
       }, to)
-    const askedAtStep = this.#processes.ask()
-    let responding: ProcessIdentity | null = null
     let hasArrived = false
     world.network.send({
       from: peer.id,
@@ -184,7 +180,6 @@ export class Calls implements Rpc {
           world.schedule(world.network.delay(), lost)
           return
         }
-        responding = { storageId: other.identity.storageId, processId: `${other.process.run}` }
         const serve = (): void =>
           other.calls.#serve(`${peer.id} ${process.run} ${id}`, peer.id, identity, method, body, responded)
         other.process.when(serve, peer.id, lost)
@@ -197,7 +192,6 @@ export class Calls implements Rpc {
         to: peer.id,
         arrive: () =>
           process.when(() => {
-            this.#checkProcess(to, responding, askedAtStep)
             const call = this.#calls.get(id)
             if (call !== undefined) {
               settle(call)
@@ -205,16 +199,6 @@ export class Calls implements Rpc {
           }, to),
         lost: () => world.schedule(world.network.delay(), lost),
       })
-    }
-  }
-
-  #checkProcess(peer: PeerId, responding: ProcessIdentity | null, askedAtStep: number): void {
-    if (responding !== null) {
-      this.#processes.responded(peer, responding, askedAtStep)
-      const refusal = this.#processes.refusal(peer, responding)
-      if (refusal !== null) {
-        this.#transport.world.report(new Violation('one process', refusal))
-      }
     }
   }
 

@@ -16,7 +16,7 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'other-secret': () => 'Then you need a new invitation. With --peers, give all machines the same secret',
   'split-cluster': () =>
     'Keep one of them: run `pinset invite` there, and then `pinset up --force INVITATION` on the peers of the other one',
-  'copied-directory': () => 'on the other machine, run "pinset up --force INVITATION"',
+  'copied-directory': () => 'To make a copied machine a further member, run "pinset up --force INVITATION" there',
   'other-database': () => 'Remove it with "pinset peers rm" on a member, and then invite it again',
 
   // Changes of the membership.

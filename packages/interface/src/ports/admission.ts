@@ -23,7 +23,7 @@ export interface Admission {
    * should ask `by` who the members are.
    */
   contacted(by: PeerId): void
-  /** Called when `by` reports that another process uses a copy of this peer's data directory. */
+  /** Called when `by` refuses this process for good, because another one has taken part with the same database. */
   duplicated(by: PeerId): void
 }
 

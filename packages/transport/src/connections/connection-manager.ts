@@ -96,6 +96,10 @@ export class ConnectionManager {
     return state === undefined ? null : (this.#best(state)?.connection ?? null)
   }
 
+  all(peer: PeerId): readonly Connection[] {
+    return this.#peers.get(peer)?.connections.map(({ connection }) => connection) ?? []
+  }
+
   /**
    * Gets the connection to use, or dials the peer.
    *

@@ -39,6 +39,8 @@ export interface TransportContext {
   /** Aborted when the transport stops. */
   readonly stopping: AbortSignal
   readonly addressBook: AddressBook | undefined
+  /** Resolves once a new connection may be used. Rejects if it leads to a second process of a member. */
+  readonly accepted: (connection: Connection) => Promise<void>
 }
 
 /** A member, or another peer that this peer has dialled. */
@@ -145,9 +147,10 @@ export class DirectDialer {
     const stop = signal === undefined ? stopping : AbortSignal.any([stopping, signal])
 
     try {
-      const { remotePeer } = await network.dial(null, [address], stop)
+      const connection = await network.dial(null, [address], stop)
+      await this.#context.accepted(connection)
       this.#forgetOld()
-      return remotePeer
+      return connection.remotePeer
     } catch (err) {
       stop.throwIfAborted()
       throw new PeerUnreachableError(`the peer cannot be reached: ${messageOf(err)}`, { cause: err })
@@ -284,7 +287,9 @@ export class DirectDialer {
   async #connect(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Connection> {
     const { network, stopping } = this.#context
     try {
-      return await network.dial(peer, addresses, stopping)
+      const connection = await network.dial(peer, addresses, stopping)
+      await this.#context.accepted(connection)
+      return connection
     } catch (err) {
       throw new PeerUnreachableError(`${peer} cannot be reached: ${messageOf(err)}`, { cause: err })
     }

@@ -218,7 +218,7 @@ export class RaftSender {
       maxQueuedBytes: limits.outboxBytes,
       onClose: (reason) => this.#closed(frames, reason),
     })
-    const { other } = await greet(this.#context, { protocol: 'raft', frames, peer: this.#peer }, signal)
+    const { other } = await greet(this.#context, { protocol: 'raft', frames, connection }, signal)
     if (!this.#isCurrent(attempt)) {
       frames.abort(new Error('the stream is not wanted any more'))
       return

@@ -107,7 +107,7 @@ export class RaftStreams {
   }
 
   async #admit(frames: FrameStream, connection: Connection): Promise<void> {
-    const other = await admit(this.#context, { protocol: 'raft', frames, peer: connection.remotePeer })
+    const other = await admit(this.#context, { protocol: 'raft', frames, connection })
     if (other === null) return
     frames.allowFrames(this.#context.limits.maxFrameBytes)
 

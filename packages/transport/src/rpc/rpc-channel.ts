@@ -38,7 +38,7 @@ export class RpcChannel {
     const channel = new RpcChannel(context, connection, await connection.openStream('rpc', signal))
     const frames = channel.#frames
 
-    const { own, other } = await greet(context, { protocol: 'rpc', frames, peer: connection.remotePeer }, signal)
+    const { own, other } = await greet(context, { protocol: 'rpc', frames, connection }, signal)
     channel.#mismatch = clusterMismatch(own, other, context.advise)
 
     frames.allowFrames(context.limits.maxBodyBytes + ENVELOPE_BYTES)

@@ -99,7 +99,7 @@ export class RpcServer {
   }
 
   async #admit(frames: FrameStream, connection: Connection, calls: Map<number, AbortController>): Promise<void> {
-    const other = await admit(this.#context, { protocol: 'rpc', frames, peer: connection.remotePeer })
+    const other = await admit(this.#context, { protocol: 'rpc', frames, connection })
     if (other === null) return
 
     // Non-members can open many streams, so each must need little memory. The methods for non-members have short

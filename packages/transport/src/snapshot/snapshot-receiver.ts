@@ -25,7 +25,7 @@ export async function receiveSnapshot(
   const release = connections.hold(connection)
 
   try {
-    if ((await admit(context, { protocol: 'snapshot', frames: channel.frames, peer })) === null) return
+    if ((await admit(context, { protocol: 'snapshot', frames: channel.frames, connection })) === null) return
 
     channel.open()
     connections.heard(peer)

@@ -38,7 +38,7 @@ export async function sendSnapshot(
   try {
     const handshake = AbortSignal.any([stop, AbortSignal.timeout(context.limits.handshakeMs)])
     channel = new SnapshotChannel(await connection.openStream('snapshot', handshake), context)
-    await greet(context, { protocol: 'snapshot', frames: channel.frames, peer }, handshake)
+    await greet(context, { protocol: 'snapshot', frames: channel.frames, connection }, handshake)
     return await transfer(channel, message, open, context.limits)
   } catch (err) {
     channel?.abort(err as Error)
