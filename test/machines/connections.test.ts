@@ -82,6 +82,56 @@ describe.skipIf(!canMakeMachines())('connections between machines', () => {
     expect(server.log).toContain('forward TCP port 9096 on the router there')
   })
 
+  it('let a peer join through the VPN of a host with 15 bridges', async () => {
+    await using cluster = new MachineCluster()
+    const [host, guest] = [cluster.addMachine('host'), cluster.addMachine('guest')]
+    const on = (peer: TestPeer, command: string): void => ip('-n', cluster.namespaceOf(peer), ...command.split(' '))
+    for (let at = 0; at < 15; at += 1) {
+      on(host, `link add br${at} up type bridge`)
+      on(host, `link add veth${at} up master br${at} type veth peer name inner${at}`)
+      on(host, `link set inner${at} up`)
+      on(host, `address add 172.${17 + at}.0.1/16 dev br${at}`)
+    }
+    on(host, `link add wg0 type veth peer name wg0 netns ${cluster.namespaceOf(guest)}`)
+    for (const [at, peer] of [host, guest].entries()) {
+      on(peer, `address add 10.99.0.${at + 1}/24 dev wg0`)
+      on(peer, 'link set wg0 up')
+    }
+    // All other addresses of the host are silent.
+    on(guest, `route add default via ${cluster.addressOf(host)}`)
+    cluster.isolate(host)
+
+    await host.must('init')
+    await host.start()
+    await guest.must('init', '--join', (await host.must('invite')).trim())
+    await guest.start()
+
+    await cluster.allVoters(2)
+    expect(guest.log, 'no dial has reached its time limit').not.toContain('could not join')
+  })
+
+  it('come back without multicast DNS after the machines have swapped their addresses', async () => {
+    await using cluster = await MachineCluster.of(3)
+    const rotate = async (peers: readonly TestPeer[]): Promise<void> => {
+      await Promise.all(cluster.peers.map((peer) => peer.stop()))
+      const addresses = peers.map((peer) => cluster.addressOf(peer))
+      for (const [at, peer] of peers.entries()) cluster.setAddress(peer, addresses.at(at - 1) ?? '')
+      await Promise.all(peers.map((peer) => peer.start()))
+    }
+    for (const peer of cluster.peers) await peer.must('config', 'cluster.mdns', 'false')
+
+    await rotate(cluster.peers)
+    for (const peer of cluster.peers) {
+      await statusWith(peer, `/ip4/${cluster.addressOf(peer)}/tcp/9096/p2p/${peer.runFile.peerId}`)
+    }
+    await expectWrite(cluster, cluster.peer(1), 'swapped')
+
+    // Each of the two knows the other only at its own address, and the third machine stays off.
+    const pair = cluster.peers.slice(0, 2)
+    await rotate(pair)
+    await cluster.leader(pair)
+  })
+
   it('come back after all addresses have changed, whether the peers run or not', async () => {
     await using cluster = await MachineCluster.of(3)
     const move = (subnet: string): void => {

@@ -3,6 +3,7 @@
  *
  * @module `@pinset/transport`
  */
+export { interleave } from './addresses.ts'
 export { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 export { decodeRaftFrame, encodeRaftMessage, type StreamedMessage } from './codec/raft-codec.ts'
 export { type RpcFrame, rpcFrame } from './codec/rpc-codec.ts'

@@ -202,13 +202,15 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   readonly call: Rpc['call'] = (peer, method, request, options) =>
     this.#calls.call(peer, method, request, () => this.#connect(peer), options?.signal)
 
-  readonly callAddress: Rpc['callAddress'] = async (text, method, request, options) => {
-    const { peerId, address } = this.#context.network.parseAddress(text)
-    const peer = peerId ?? (await this.#connections.dialer.findPeerAt(address, options?.signal))
+  readonly callAddress: Rpc['callAddress'] = async (given, method, request, options) => {
+    const parsed = [given].flat().map((text) => this.#context.network.parseAddress(text))
+    const addresses = parsed.map(({ address }) => address)
+    const peerId = parsed[0]?.peerId ?? null
+    const peer = peerId ?? (await this.#connections.dialer.findPeerAt(addresses, options?.signal))
 
     // `findPeerAt` has just connected, so there is no need to dial the address again.
     const connect = (): Promise<Connection> =>
-      peerId === null ? this.#connections.acquire(peer, 'now') : this.#connections.acquireAt(peer, address)
+      peerId === null ? this.#connections.acquire(peer, 'now') : this.#connections.acquireAt(peer, addresses)
     return await this.#calls.call(peer, method, request, connect, options?.signal)
   }
 
@@ -217,8 +219,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   // The port `Dialer`.
 
   /** Keeps connections to these peers from now on. Other peers stay connected, but are not dialled again. */
-  setPeers(peers: readonly PeerAddresses[]): void {
-    this.#connections.setPeers(peers)
+  setPeers(peers: readonly PeerAddresses[], recorded?: readonly MultiaddrText[]): void {
+    this.#connections.setPeers(peers, recorded)
     this.#context.mesh.peersChanged()
     this.tunnels.closeNonMembers()
 

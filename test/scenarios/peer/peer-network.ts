@@ -145,10 +145,11 @@ export class PeerNetwork implements RaftTransport, Rpc, Dialer {
   }
 
   async callAddress<Request, Response>(
-    address: MultiaddrText,
+    given: MultiaddrText | readonly MultiaddrText[],
     method: RpcMethod<Request, Response>,
     request: Request,
   ): Promise<Response> {
+    const [address = ''] = [given].flat()
     return await this.call(address.slice(address.lastIndexOf('/') + 1) as PeerId, method, request)
   }
 

@@ -70,11 +70,12 @@ export class Calls implements Rpc {
   }
 
   async callAddress<Request, Response>(
-    address: MultiaddrText,
+    given: MultiaddrText | readonly MultiaddrText[],
     method: RpcMethod<Request, Response>,
     request: Request,
     options: AbortOptions = {},
   ): Promise<Response> {
+    const [address = ''] = [given].flat()
     return await this.call(address.slice(address.lastIndexOf('/') + 1) as PeerId, method, request, options)
   }
 

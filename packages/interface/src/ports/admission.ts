@@ -52,8 +52,12 @@ export type ConnectionReport = readonly { readonly peerId: PeerId; readonly rela
 
 /** Keeps connections to peers. Never stops dialling, with growing pauses. */
 export interface Dialer {
-  /** Sets the peers to stay connected to, without this peer. Replaces the earlier list. */
-  setPeers(peers: readonly PeerAddresses[]): void
+  /**
+   * Sets the peers to stay connected to, without this peer. Replaces the earlier list.
+   *
+   * @param recorded - the addresses of this peer in the membership. Another member may have them by now.
+   */
+  setPeers(peers: readonly PeerAddresses[], recorded?: readonly MultiaddrText[]): void
   /** Sets the secrets with which peers can connect. Connections of peers that are not members end. */
   setSecrets(secrets: readonly Uint8Array[]): void
   /**
@@ -66,7 +70,7 @@ export interface Dialer {
   connectionReports?(): ReadonlyMap<PeerId, ConnectionReport>
   /**
    * Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no
-   * others.
+   * others. The best addresses come first.
    */
   listenAddresses(): readonly MultiaddrText[]
 }

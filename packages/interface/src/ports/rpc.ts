@@ -60,9 +60,13 @@ export interface Rpc {
     request: Request,
     options?: AbortOptions,
   ): Promise<Response>
-  /** Calls a peer that is not known yet. If the address lacks `/p2p/<peerId>`, any peer with the secret may respond. */
+  /**
+   * Calls a peer that is not known yet. If the address lacks `/p2p/<peerId>`, any peer with the secret may respond.
+   *
+   * @param address - or several addresses of one peer, which are dialled in parallel.
+   */
   callAddress<Request, Response>(
-    address: MultiaddrText,
+    address: MultiaddrText | readonly MultiaddrText[],
     method: RpcMethod<Request, Response>,
     request: Request,
     options?: AbortOptions,

@@ -15,7 +15,7 @@ import {
 } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { JoinInit } from '@pinset/replica/internal'
-import { parseMultiaddr } from '@pinset/transport'
+import { interleave, parseMultiaddr } from '@pinset/transport'
 import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import * as z from 'zod'
@@ -55,7 +55,7 @@ export function addressesToJoin(
 ): readonly MultiaddrText[] {
   const own = members.filter((member) => member.peerId === peerId)
   const others = members.filter((member) => member.peerId !== peerId)
-  const known = [...own, ...others].flatMap((member) => member.addresses)
+  const known = interleave([...own, ...others].map((member) => member.addresses))
   return (known.length > 0 ? known : listening).slice(0, MAX_ADDRESSES)
 }
 

@@ -109,7 +109,10 @@ export class ClusterMembers implements Admission {
     const members = peerset.relation === 'removed' ? [] : peerset.known
     const known = new Map(members.map((each) => [each.peerId, each]))
     known.delete(peerId)
-    this.#dialer.setPeers([...known.values()].map((each) => ({ peerId: each.peerId, addresses: each.addresses })))
+    this.#dialer.setPeers(
+      [...known.values()].map((each) => ({ peerId: each.peerId, addresses: each.addresses })),
+      peerset.self?.addresses,
+    )
   }
 
   /**

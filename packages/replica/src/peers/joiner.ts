@@ -24,10 +24,17 @@ import type { RaftRuntime } from '../raft-runtime.ts'
 import type { JoinInit } from '../settings.ts'
 import { fingerprintOf } from '../state/fingerprint.ts'
 import { delay } from '../waiting.ts'
-import { withPeerId } from './peer-address.ts'
+import { groupByPeer } from './peer-address.ts'
 
 /** What the joiner uses of the replica. */
 type Own = Pick<RaftRuntime, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt' | 'machine'>
+
+/** A peer that has responded at one of its addresses. */
+interface Contact {
+  readonly peerId: PeerId
+  /** The cluster that it has named. */
+  readonly clusterId: string | null
+}
 
 const MAX_PAUSE_MS = 30_000
 const NO_TICKET = new Uint8Array(0)
@@ -41,7 +48,7 @@ export class Joiner {
   #binding: Promise<void> = Promise.resolve()
   #looking: Promise<void> | null = null
   #joining: Promise<void> | null = null
-  /** Why the last attempt through each address has failed. */
+  /** Why the last attempt through each member has failed. */
   readonly #problems = new Map<MultiaddrText, string>()
   #invitation: JoinInit | undefined
 
@@ -140,48 +147,61 @@ export class Joiner {
     // Peers that start together wait for each other, so long pauses would add up.
     const maxPauseMs = join.discover === undefined ? MAX_PAUSE_MS : timing.electionTimeoutMs
     for (let pauseMs = timing.electionTimeoutMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
-      for (const address of join.discover === undefined ? join.addresses : await join.discover(signal)) {
-        if (this.#isBound() || (await this.#ask(address, join))) return
-        signal.throwIfAborted()
-      }
+      await this.#askAll(join.discover === undefined ? join.addresses : await join.discover(signal), join)
+      if (this.#isBound()) return
+
       await delay(clock, pauseMs * (0.5 + random()), signal)
       if (this.#isBound()) return
     }
   }
 
-  /** Returns whether this peer is a member now. */
-  async #ask(
-    address: MultiaddrText,
-    { ticket = NO_TICKET, mayBeAway = false, vote, ...join }: JoinInit,
-  ): Promise<boolean> {
-    const { logger, machine } = this.#runtime
-    const { signal } = this.#stopping
-    try {
-      const member = await withPeerId(address, this.#rpc, { signal })
-      const clusterId =
-        join.clusterId ?? (await this.#rpc.callAddress(member, CONSENSUS_METHODS.identify, null, { signal })).clusterId
-      if (clusterId === null) throw new InvalidRequestError(`the peer at ${address} belongs to no cluster itself`)
+  /** Dials all members at once, so that a silent member delays nothing. Asks one at a time, as they respond. */
+  async #askAll(addresses: readonly MultiaddrText[], join: JoinInit): Promise<void> {
+    const joined = new AbortController()
+    const signal = AbortSignal.any([this.#stopping.signal, joined.signal])
+    let queue = Promise.resolve()
 
-      const granted = await this.#rpc.callAddress(
-        member,
-        CONSENSUS_METHODS.join,
-        { newcomer: this.#self(), clusterId, ticket, mayBeAway, vote, fingerprint: fingerprintOf(machine) },
-        { signal },
-      )
-      if (granted.clusterId !== clusterId) {
-        throw new NotAdmittedError(`the peer at ${address} admits to ${granted.clusterId}, not to ${clusterId}`)
+    const attempts = groupByPeer(addresses).map(async (member) => {
+      try {
+        const { self, clusterId } = await this.#rpc.callAddress(member, CONSENSUS_METHODS.identify, null, { signal })
+        const asking = queue.then(() => this.#ask({ peerId: self.peerId, clusterId }, join, signal))
+        queue = asking.catch(() => {})
+        await asking
+        joined.abort()
+      } catch (err) {
+        if (!signal.aborted) this.#logFailure(member[0] ?? '', toError(err))
       }
+    })
+    await Promise.all(attempts)
+  }
 
-      await this.#admitted(granted)
-      return true
-    } catch (err) {
-      const { message } = toError(err)
-      // Say it again only when the reason has changed.
-      const level = signal.aborted || message === this.#problems.get(address) ? 'debug' : 'warn'
-      this.#problems.set(address, message)
-      logger[level]('This peer could not join the cluster yet. It tries again', { address, err: toError(err) })
-      return false
+  /** Resolves once this peer is a member. */
+  async #ask(
+    contact: Contact,
+    { ticket = NO_TICKET, mayBeAway = false, vote, ...join }: JoinInit,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (this.#isBound()) return
+
+    const { peerId } = contact
+    const clusterId = join.clusterId ?? contact.clusterId
+    if (clusterId === null) throw new InvalidRequestError(`the peer ${peerId} belongs to no cluster itself`)
+
+    const fingerprint = fingerprintOf(this.#runtime.machine)
+    const request = { newcomer: this.#self(), clusterId, ticket, mayBeAway, vote, fingerprint }
+    const granted = await this.#rpc.call(peerId, CONSENSUS_METHODS.join, request, { signal })
+    if (granted.clusterId !== clusterId) {
+      throw new NotAdmittedError(`the peer ${peerId} admits to ${granted.clusterId}, not to ${clusterId}`)
     }
+
+    await this.#admitted(granted)
+  }
+
+  #logFailure(address: MultiaddrText, err: Error): void {
+    // Say it again only when the reason has changed.
+    const level = err.message === this.#problems.get(address) ? 'debug' : 'warn'
+    this.#problems.set(address, err.message)
+    this.#runtime.logger[level]('This peer could not join the cluster yet. It tries again', { address, err })
   }
 
   #isBound(): boolean {

@@ -10,6 +10,7 @@ import type { KnownCluster, Rpc } from '@pinset/interface'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import { delay } from '../waiting.ts'
+import { groupByPeer } from './peer-address.ts'
 
 /** Ask again after so many election timeouts. */
 const PAUSE = 2
@@ -22,11 +23,11 @@ export async function replaceWhenLed(
   signal: AbortSignal,
 ): Promise<void> {
   for (; ; await delay(clock, PAUSE * timing.electionTimeoutMs, signal)) {
-    for (const address of addresses) {
+    for (const member of groupByPeer(addresses)) {
       signal.throwIfAborted()
       const confirmed = await rpc
-        .callAddress(address, CONSENSUS_METHODS.confirmLeader, null, { signal })
-        .catch((err: unknown) => logger.debug('A member has confirmed no leader', { address, err }))
+        .callAddress(member, CONSENSUS_METHODS.confirmLeader, null, { signal })
+        .catch((err: unknown) => logger.debug('A member has confirmed no leader', { addresses: member, err }))
       if (confirmed?.clusterId === clusterId) return await storage.allowReplacement()
     }
   }

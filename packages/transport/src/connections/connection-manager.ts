@@ -68,9 +68,9 @@ export class ConnectionManager {
     }
   }
 
-  setPeers(peers: readonly PeerAddresses[]): void {
+  setPeers(peers: readonly PeerAddresses[], recorded?: readonly MultiaddrText[]): void {
     const before = this.dialer.wanted()
-    this.dialer.setPeers(peers)
+    this.dialer.setPeers(peers, recorded)
 
     for (const peer of before.filter((each) => !this.isWanted(each))) {
       setTimeout(() => this.#endCircuitsOf(peer), LAST_CIRCUITS_MS).unref()
@@ -110,17 +110,13 @@ export class ConnectionManager {
     return this.inUse(peer) ?? (await this.#firstConnection(peer, () => this.dialer.dial(peer, patience)))
   }
 
-  /**
-   * Dials the peer at this address, and remembers the address. A connection to another address does not show that this
-   * one is right.
-   */
-  async acquireAt(peer: PeerId, address: MultiaddrText): Promise<Connection> {
+  /** Dials the peer at these addresses. A connection to another address does not show that one of them is right. */
+  async acquireAt(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Connection> {
     const open = this.inUse(peer)
-    const isOpenThere =
-      this.#peers.get(peer)?.connections.some(({ connection }) => connection.remoteAddress === address) === true
+    const isOpenThere = this.all(peer).some(({ remoteAddress }) => addresses.includes(remoteAddress))
     if (open !== null && isOpenThere) return open
 
-    return await this.#firstConnection(peer, () => this.dialer.dialAt(peer, address))
+    return await this.#firstConnection(peer, () => this.dialer.dialAt(peer, addresses))
   }
 
   /** Keeps the connection open until the returned function is called. */

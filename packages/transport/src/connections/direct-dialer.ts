@@ -1,4 +1,4 @@
-/** Knows the addresses of other peers, and dials each member until it has a direct connection. */
+/** Knows, dials and learns the addresses of other peers. Dials each member until it has a direct connection. */
 import {
   type Admission,
   type Logger,
@@ -11,11 +11,13 @@ import {
 
 import type { TransportLimits } from '../limits.ts'
 import { withoutPeerId } from '../multiaddrs.ts'
+import { findOtherPeers } from '../network/dial-failure.ts'
 import type { Connection, Network } from '../network/network.ts'
 import type { NoticeLog } from '../notice-log.ts'
 
 /** The peer with the larger id dials this much later, so that two peers rarely dial each other at once. */
 const HEAD_START_MS = 100
+const MAX_FOUND_ADDRESSES = 32
 /** The topics of notices about failed dials begin with this text. */
 export const NOT_REACHED = 'dial'
 
@@ -50,6 +52,8 @@ interface Target {
   addresses: readonly MultiaddrText[]
   /** Is dialled first, even if the peer does not list it. */
   lastGood: MultiaddrText | null
+  /** The peer has responded at one of these addresses, when another peer was dialled. */
+  foundAt: readonly MultiaddrText[]
   /** The peer is a member, so it is dialled until it has a direct connection. */
   wanted: boolean
   failures: number
@@ -65,6 +69,8 @@ export class DirectDialer {
   readonly #context: TransportContext
   readonly #connection: (peer: PeerId) => Connection | null
   readonly #targets = new Map<PeerId, Target>()
+  /** The addresses of this peer in the membership. */
+  #recorded: readonly MultiaddrText[] = []
   #isStarted = false
 
   /** @param connection - gets the connection in use. */
@@ -78,8 +84,9 @@ export class DirectDialer {
     for (const target of this.#targets.values()) this.#schedule(target)
   }
 
-  setPeers(peers: readonly PeerAddresses[]): void {
+  setPeers(peers: readonly PeerAddresses[], recorded: readonly MultiaddrText[] = []): void {
     const { localPeer } = this.#context
+    this.#recorded = recorded.map(withoutPeerId)
     const wanted = new Map(peers.map(({ peerId, addresses }) => [peerId, addresses.map(withoutPeerId)]))
     wanted.delete(localPeer)
 
@@ -125,29 +132,30 @@ export class DirectDialer {
     return await this.#dial(target)
   }
 
-  /** Dials the peer at this address, and remembers the address. */
-  async dialAt(peer: PeerId, address: MultiaddrText): Promise<Connection> {
-    const known = this.#targets.get(peer)
-    if (this.#connection(peer) === null && known?.addresses.includes(withoutPeerId(address)) === true) {
+  /** Dials the peer at these addresses, and remembers the one that works. */
+  async dialAt(peer: PeerId, given: readonly MultiaddrText[]): Promise<Connection> {
+    const addresses = given.map(withoutPeerId)
+    const known = this.#connection(peer) === null ? this.#targets.get(peer) : undefined
+    if (known !== undefined && addresses.every((address) => known.addresses.includes(address))) {
       return await this.#dial(known)
     }
 
-    const connection = await this.#connect(peer, [withoutPeerId(address)])
+    const connection = await this.#connect(peer, [...addresses, ...(known?.foundAt ?? [])])
     this.#forgetOld()
     return connection
   }
 
   /**
-   * Connects to whichever peer proves the secret at this address.
+   * Connects to whichever peer proves the secret at one of these addresses.
    *
    * @throws {PeerUnreachableError} when there is no such peer.
    */
-  async findPeerAt(address: MultiaddrText, signal?: AbortSignal): Promise<PeerId> {
+  async findPeerAt(addresses: readonly MultiaddrText[], signal?: AbortSignal): Promise<PeerId> {
     const { network, stopping } = this.#context
     const stop = signal === undefined ? stopping : AbortSignal.any([stopping, signal])
 
     try {
-      const connection = await network.dial(null, [address], stop)
+      const connection = await network.dial(null, addresses, stop)
       await this.#context.accepted(connection)
       this.#forgetOld()
       return connection.remotePeer
@@ -181,6 +189,7 @@ export class DirectDialer {
 
     cancel(target)
     target.problem = null
+    target.foundAt = []
 
     // The remote address of an inbound connection has a port at which nobody listens.
     if (!openedBySelf || target.lastGood === withoutPeerId(remoteAddress)) return
@@ -228,7 +237,7 @@ export class DirectDialer {
     if (target === undefined) {
       const lastGood = this.#context.addressBook?.lastGood.get(peer) ?? null
       const idle = { failures: 0, notBeforeMs: 0, timer: null, dialling: null, isTryingHint: false, problem: null }
-      target = { peer, addresses: [], lastGood, wanted: false, ...idle }
+      target = { peer, addresses: [], foundAt: [], lastGood, wanted: false, ...idle }
       this.#targets.set(peer, target)
     }
     return target
@@ -271,7 +280,7 @@ export class DirectDialer {
   }
 
   #dial(target: Target): Promise<Connection> {
-    target.dialling ??= this.#connect(target.peer, addressesOf(target))
+    target.dialling ??= this.#connect(target.peer, [...addressesOf(target), ...this.#swappedWith(target)])
       .catch((err: Error) => {
         target.problem = this.#isDirect(target.peer) ? null : messageOf(err.cause)
         this.#backOff(target)
@@ -287,12 +296,30 @@ export class DirectDialer {
   async #connect(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Connection> {
     const { network, stopping } = this.#context
     try {
-      const connection = await network.dial(peer, addresses, stopping)
+      const connection = await network.dial(peer, [...new Set(addresses)], stopping)
       await this.#context.accepted(connection)
       return connection
     } catch (err) {
+      for (const other of findOtherPeers(err)) this.#found(other, addresses)
       throw new PeerUnreachableError(`${peer} cannot be reached: ${messageOf(err)}`, { cause: err })
     }
+  }
+
+  /** Machines may have swapped their addresses. The next handshake proves who is there. */
+  #found(peer: PeerId, addresses: readonly MultiaddrText[]): void {
+    if (peer === this.#context.localPeer || this.#isDirect(peer)) return
+
+    const target = this.#target(peer)
+    target.foundAt = [...new Set(addresses)].slice(0, MAX_FOUND_ADDRESSES)
+    this.tryHint(peer, target.foundAt)
+    this.#forgetOld()
+  }
+
+  /** If this peer has got an address of the target, the target may have got a former address of this peer. */
+  #swappedWith(target: Target): readonly MultiaddrText[] {
+    const own = this.#context.network.listenAddresses().map(withoutPeerId)
+    const hasItsAddress = target.addresses.some((address) => own.includes(address))
+    return hasItsAddress ? this.#recorded.filter((address) => !own.includes(address)) : []
   }
 
   #backOff(target: Target): void {
@@ -317,8 +344,8 @@ export class DirectDialer {
   }
 }
 
-function addressesOf({ lastGood, addresses }: Target): readonly MultiaddrText[] {
-  return [...new Set(lastGood === null ? addresses : [lastGood, ...addresses])]
+function addressesOf({ lastGood, addresses, foundAt }: Target): readonly MultiaddrText[] {
+  return [...(lastGood === null ? [] : [lastGood]), ...addresses, ...foundAt]
 }
 
 function cancel(target: Target): void {

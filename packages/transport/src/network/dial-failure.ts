@@ -13,6 +13,8 @@ import { textToMultiaddr } from '@pinset/libp2p'
 
 import { isLocal } from '../multiaddrs.ts'
 
+const OTHER_PEER = /(\S+) does not match expected remote identity key/i
+
 /** An address at which the peer was not found. */
 export interface FailedAddress {
   readonly address: MultiaddrText
@@ -45,6 +47,12 @@ export function dialFailure(
   })
 }
 
+/** The peers that a failed dial has found instead of the expected peer. */
+export function findOtherPeers(failure: unknown): readonly PeerId[] {
+  const texts = failure instanceof Error ? messagesOf(failure.cause) : []
+  return texts.flatMap((text) => (OTHER_PEER.exec(text)?.[1] as PeerId | undefined) ?? [])
+}
+
 interface DialResult {
   /** The addresses replace the `%`. */
   readonly fact: string
@@ -57,11 +65,15 @@ function resultOf(peer: string, { address, error, responded }: FailedAddress): D
   const isSilent = /EHOSTUNREACH|ETIMEDOUT|abort|timeout|timed out/i.test(text)
 
   // Something listens there.
-  const [, another] = /(\S+) does not match expected remote identity key/i.exec(text) ?? []
+  const [, another] = OTHER_PEER.exec(text) ?? []
   if (another !== undefined) return { fact: `the peer at % is ${another}, not ${peer}: check the address` }
   if (/protocol selection failed/i.test(text)) {
     const fact = 'the peer at % has another secret: it belongs to another cluster, or the secret was replaced'
     return { fact, diagnosis: { code: 'other-secret', address } }
+  }
+  if (/missing newline|closed while reading [1-9]/i.test(text)) {
+    const fact = '% does not respond like a peer: is this the port of an HTTP API, or of another program?'
+    return { fact: `${fact} Use the port for peers, which is 9096 by default` }
   }
   if (responded && isSilent) return { fact: '% accepts connections but does not answer: is the peer there too busy?' }
   if (responded) return { fact: '% closed the connection at once: does another program use this port?' }

@@ -9,6 +9,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Advise, Logger, MultiaddrText, PeerId, Signer } from '@pinset/interface'
 import { createNode, findFailedIpv6, type Node, textToMultiaddr } from '@pinset/libp2p'
 
+import { rankOwnAddresses } from '../addresses.ts'
 import { peerIdOf } from '../keys.ts'
 import type { TransportLimits } from '../limits.ts'
 import { isLocal, parseMultiaddr, withoutPeerId } from '../multiaddrs.ts'
@@ -168,7 +169,8 @@ class Libp2pNetwork implements Network {
 
   discover(init: DiscoveryInit): (() => void) | null {
     const { mdns } = this.#init
-    const addresses = (): readonly Multiaddr[] => this.#node.getMultiaddrs()
+    const addresses = (): readonly Multiaddr[] =>
+      rankOwnAddresses(this.#node.getMultiaddrs().map(String)).map(textToMultiaddr)
     // So a peer that listens only on loopback sends nothing into the network.
     if (mdns === undefined || !addresses().some(isLocal)) return null
 
@@ -194,7 +196,7 @@ class Libp2pNetwork implements Network {
     const reachable = listening.filter((address) => !isLoopback(address))
     // Without a network only loopback addresses are left. Keep the previous addresses, which the other peers know.
     if (reachable.length > 0 || this.#ownAddresses.length === 0) {
-      this.#ownAddresses = (reachable.length > 0 ? reachable : listening).map(String)
+      this.#ownAddresses = rankOwnAddresses((reachable.length > 0 ? reachable : listening).map(String))
     }
 
     const addresses = this.#init.announce.length > 0 ? this.#init.announce : this.#ownAddresses

@@ -22,6 +22,7 @@ import { privateKeyOf, textToMultiaddr } from '@pinset/libp2p'
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 
+import { rankOwnAddresses } from '../addresses.ts'
 import type { TransportLimits } from '../limits.ts'
 import { parseNodeAddress, withoutPeerId } from '../multiaddrs.ts'
 import { createSigner } from '../signer.ts'
@@ -145,10 +146,7 @@ export class SharedNetwork implements Network {
   listenAddresses(): readonly MultiaddrText[] {
     const all = this.#node.getMultiaddrs()
     const reachable = all.filter((address) => !isLoopback(address))
-    const texts = (reachable.length > 0 ? reachable : all).map(String)
-
-    // A member has room for only some addresses, so the direct ones come first.
-    return texts.toSorted((a, b) => Number(a.includes('/p2p-circuit')) - Number(b.includes('/p2p-circuit')))
+    return rankOwnAddresses((reachable.length > 0 ? reachable : all).map(String))
   }
 
   async #dialRaw(
