@@ -160,7 +160,8 @@ export class RpcCalls {
 
     // Several callers may wait for this stream, so the signal of one caller must not end it.
     const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
-    const channel = await RpcChannel.open(this.#context, connection, signal)
+    const release = connections.hold(connection)
+    const channel = await RpcChannel.open(this.#context, connection, signal).finally(release)
 
     // If the peer has another connection by now, only the calls that have waited use this stream.
     if (connections.inUse(peer) === connection) this.#channels.set(peer, channel)
