@@ -21,6 +21,29 @@ beforeAll(async () => {
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 
+describe('fault: a follower is off (N=3)', () => {
+  it('the leader and the other follower show the true place of each member in Raft, and none for this one', async () => {
+    const off = await cluster.follower()
+    const running = cluster.peers.filter((peer) => peer !== off)
+    await off.stop()
+
+    for (const asked of running) {
+      await until(`${asked.name} shows what each member says`, async () => {
+        const shown = (await asked.must('cluster', 'status')).replaceAll(/ +/gu, ' ')
+        for (const peer of running) {
+          const { role, term, commitIndex } = await peer.cluster()
+          expect(shown).toContain(
+            `${peer.name} : voter | reachable | ${role} | term ${term} | index ${commitIndex} | lag 0`,
+          )
+        }
+        return shown.includes(`${off.name} : voter | UNREACHABLE | - | term - | index - | lag - | snapshot - | /ip4/`)
+      })
+    }
+    await off.start()
+    await cluster.agree()
+  })
+})
+
 describe('fault: kill -9 (N=3)', () => {
   it('of the leader, then of all three, while pins are written: writes work again, and no acknowledged pin is lost', async () => {
     const leader = await cluster.leader()

@@ -188,9 +188,15 @@ describe('local-cluster', () => {
   })
 })
 
-/** On a busy computer, the peers may elect another leader, and a new peer may have its vote already. */
+/**
+ * On a busy computer, the peers may elect another leader, and a new peer may have its vote already. The numbers and ids
+ * in `cluster status` differ too, so only their form is compared.
+ */
 function withoutTiming(text: string): string {
-  return text.replace(/(?<=peer-\d +)leader/u, 'voter').replace('has a vote', 'gets a vote once it has caught up')
+  return text
+    .replaceAll(/(?<=ready)(?: +\d+){3} +(?:\d+|none) +…\w{6}/gu, ' VALUES')
+    .replace(/(?<=peer-\d +)leader/u, 'voter')
+    .replace('has a vote', 'gets a vote once it has caught up')
 }
 
 /** The multiaddr of a running peer, without its id. */

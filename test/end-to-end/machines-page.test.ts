@@ -17,7 +17,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 
 import { hasTools } from '../tools.ts'
 import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from './browser.ts'
-import { bytesOf, cidOf, pinset, TestCluster, type TestPeer } from './harness.ts'
+import { bytesOf, cidOf, pinset, TestCluster, type TestPeer, until } from './harness.ts'
 import { startNginx } from './nginx.ts'
 
 const GUIDE = join(import.meta.dirname, '..', '..', 'docs', 'guide', 'access.md')
@@ -224,6 +224,31 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     for (const name of await page.locator('.graph text').all()) {
       expect(contains(frame, await name.boundingBox())).toBe(true)
     }
+    await expectAccessible(page)
+  })
+
+  it('adds a peer by its multiaddr, and shows its place in Raft', async () => {
+    const added = await cluster.add(['--secret', join(peer.directory, 'cluster.key')])
+    const { addresses, api, peerId } = added.runFile
+    const address = addresses[0]?.replace(`/p2p/${peerId}`, '') ?? ''
+    await link('Machines').click()
+    await button('Add by address').click()
+
+    await page.getByLabel('Multiaddr').fill(`/ip4/127.0.0.1/tcp/${new URL(api).port}`)
+    await button('Add the machine').click()
+    await page.getByRole('alert').getByText('the port of an HTTP API').waitFor()
+    await expectAccessible(page)
+    await page.getByLabel('Multiaddr').fill(address)
+    await button('Add the machine').click()
+    await page.getByText(`${added.name} is a member now`).waitFor()
+
+    const cells = page.getByRole('row', { name: added.name }).getByRole('cell')
+    await until('the table has the values of the new peer', async () => {
+      const { role, term, commitIndex } = await added.cluster()
+      const snapshot: unknown = expect.stringMatching(/^[1-9]\d*$/u)
+      expect(await cells.allTextContents()).toEqual([role, `${term}`, `${commitIndex}`, '0', snapshot, address, peerId])
+      return true
+    })
     await expectAccessible(page)
   })
 

@@ -225,7 +225,7 @@ describe('commands/cluster.ts', () => {
       /^cluster [0-9a-f]{64} \| epoch 1\npeer {4}12D3\S+ \| member \| leader\nleader {2}12D3\S+ \| p0 \| term \d+\n/,
     )
     expect(ran.stdout).toMatch(/quorum {2}2 of 3 voters reachable, 2 needed, 0 failures tolerated/)
-    expect(ran.stdout).toMatch(/> p2 {19}: voter \| UNREACHABLE \| match \d+ \| \/ip4\/10.0.0.3/)
+    expect(ran.stdout).toMatch(/> p2 {19}: voter \| UNREACHABLE \| \w+ \| term \d+ \| index \d+ .* \/ip4\/10.0.0.3/)
     const response = await fetch(`${shared.url}/cluster`)
     expect(jsonLines(await pinset(['cluster', 'status', '--json']))).toEqual([await response.json()])
   })

@@ -329,14 +329,33 @@ describe('a terminal window', () => {
     const { members } = cluster.clusterStatus()
     const oneIsOff = asVoters(members, 2)
     shared.showClusterStatus({ members: oneIsOff, quorum: { size: 2, reachable: 2, tolerates: 0 } })
+    const ids = members.map(({ peerId }) => `…${peerId.slice(-6)}`)
+    const logs = [
+      { role: 'leader', term: 7, lastIndex: 1_200_345, lag: 0, snapshotIndex: 1_190_000 },
+      { role: 'follower', term: 7, lastIndex: 1_200_340, lag: 12, snapshotIndex: null },
+    ] as const
+    override(
+      cluster,
+      'memberLogs',
+      () => async () => members.flatMap(({ peerId }, at) => (logs[at] ? { peerId, ...logs[at] } : [])),
+    )
     const terminal = openWindow()
 
+    expect(await openWindow(120).run('pinset cluster status')).toContain(
+      [
+        'NAME  ROLE    STATE            TERM  INDEX    LAG  SNAPSHOT  ID       ADDRESS',
+        `p0    leader  ready            7     1200345  0    1190000   ${ids[0]}  /ip4/10.0.0.1/tcp/9096`,
+      ].join('\n'),
+    )
     expect(await terminal.run('pinset cluster status')).toBe(
       [
-        'NAME  ROLE    STATE            ADDRESS',
-        'p0    leader  ready            /ip4/10.0.0.1/tcp/9096',
-        'p1    voter   ready            /ip4/10.0.0.2/tcp/9096',
-        'p2    voter   does not answer  /ip4/10.0.0.3/tcp/9096',
+        'NAME  ROLE    STATE            TERM  INDEX    LAG  SNAPSHOT',
+        'p0    leader  ready            7     1200345  0    1190000',
+        'p1    voter   ready            7     1200340  12   none',
+        'p2    voter   does not answer  -     -        -    -',
+        '',
+        'NAME  ID       ADDRESS',
+        ...ids.map((id, at) => `p${at}    ${id}  /ip4/10.0.0.${at + 1}/tcp/9096`),
         '2 of 3 voters ready, 2 needed: no more may fail',
         'all connections are direct',
       ].join('\n'),

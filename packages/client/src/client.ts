@@ -14,6 +14,7 @@ import type {
   Invitation,
   IpfsLink,
   ListedRequest,
+  MemberLog,
   MemberSettingsChange,
   MultiaddrText,
   OpenInvitation,
@@ -70,6 +71,8 @@ export interface ClusterCalls {
   version(options?: AbortOptions): Promise<string>
   /** Describes all members. An unreachable member is in the list too, with its `error`. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
+  /** The place of each member in Raft. Leaves out members that do not respond. Also works without a quorum. */
+  memberLogs(options?: AbortOptions): AsyncIterable<MemberLog>
   /**
    * Adds a running peer as a learner. It may become a voter when it has caught up. A write; needs the scope `admin`.
    *

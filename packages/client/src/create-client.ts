@@ -95,6 +95,7 @@ function clusterCalls(http: Http): ClusterCalls {
     id: (options) => http.value(REST.id, options),
     version: async (options) => (await http.value(REST.version, options)).version,
     peers: (options) => http.lines(REST.peers, options),
+    memberLogs: (options) => http.lines(REST.memberLogs, options),
     addPeer: (address, options) => http.value(REST.addPeer, options, { address, peer_id: '' }),
     rmPeer: (peer, options) => createOperation(http.lines(REST.rmPeer, { ...options, peer, progress: true })),
     changeMember: (peer, settings, options) => http.write(REST.changeMember, { ...options, peer }, settings),

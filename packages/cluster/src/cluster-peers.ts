@@ -19,7 +19,8 @@ import { movePinsAway } from './allocator/move-pins-away.ts'
 import { parseGivenPeerId } from './checks/given-peer-id.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
-import { REBALANCE, TRANSFER } from './rpc/methods.ts'
+import { askMembers } from './rpc/ask-members.ts'
+import { LOG_POSITION, REBALANCE, TRANSFER } from './rpc/methods.ts'
 
 const NEWCOMER_WAIT_MS = 5_000
 const NEWCOMER_PAUSE_MS = 100
@@ -37,6 +38,16 @@ export function clusterPeers(components: ClusterComponents, init: ClusterInit): 
     async *peers(options = {}) {
       const responses = members().map((member) => ask(components, member, options))
       for (const response of responses) yield await response
+    },
+    async memberLogs(options) {
+      const responses = await askMembers(rpc, members(), LOG_POSITION, null, options)
+      const commitIndex = Math.max(0, ...responses.map(({ response }) => response?.commitIndex ?? 0))
+
+      return responses.flatMap(({ peerId, response }) => {
+        if (response === null) return []
+        const { role, term, lastIndex, appliedIndex, snapshotIndex } = response
+        return { peerId, role, term, lastIndex, lag: Math.max(0, commitIndex - appliedIndex), snapshotIndex }
+      })
     },
     async connections(options) {
       const responses = await Promise.all(

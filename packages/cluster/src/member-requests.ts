@@ -18,6 +18,7 @@ import {
   HAS_DAGS,
   INFO,
   LEAVE,
+  LOG_POSITION,
   MAX_CIDS_PER_REQUEST,
   MAX_UNFINISHED,
   NEVER_FOUND,
@@ -94,6 +95,11 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(SAMPLE, async (cid, { signal }) => {
       using reader = await ipfs.open(cid, { offline: true, signal })
       return await sampleDag(cid, reader.getBlock).catch(() => null)
+    }),
+    rpc.handle(LOG_POSITION, async () => {
+      const { role, term, commitIndex, appliedIndex } = consensus.status()
+      const [lastIndex, snapshotIndex] = [consensus.lastIndex(), consensus.snapshotIndex()]
+      return { role, term, lastIndex, commitIndex, appliedIndex, snapshotIndex }
     }),
     rpc.handle(TRANSFER, (to) => consensus.transferLeadership(to)),
   ]

@@ -2,11 +2,13 @@
 import {
   type ClusterEvent,
   type ClusterStatus,
+  CONSENSUS_ROLES,
   type FeatureProblem,
   type ContentVisibility,
   type CopyCounts,
   type CreatedInvitation,
   type Invitation,
+  type MemberLog,
   type MemberSettingsChange,
   OBSTACLE_KINDS,
   type OpenInvitation,
@@ -96,6 +98,16 @@ const MEMBER = z.object({
 })
 const MEMBERS = z.array(format(MEMBER, 'Member').schema)
 
+/** What a member says about its place in Raft. */
+export const MEMBER_LOG: Json<MemberLog> = message('MemberLog', {
+  peerId,
+  role: z.enum(CONSENSUS_ROLES),
+  term: integer,
+  lastIndex: integer,
+  lag: integer,
+  snapshotIndex: z.nullable(integer),
+})
+
 const MEMBER_CONNECTION = z.object({
   peerIds: z.tuple([peerId, peerId]),
   state: z.enum(['direct', 'relayed', 'down']),
@@ -119,7 +131,7 @@ export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
   peerId,
   relation: z.enum(['member', 'removed', 'joining']),
   isLeftBehind: z.boolean(),
-  role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'halted']),
+  role: z.enum(CONSENSUS_ROLES),
   leader: z.nullable(peerId),
   term: integer,
   commitIndex: integer,

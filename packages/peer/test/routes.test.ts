@@ -56,8 +56,8 @@ const WHEN_BEHIND: Decisions<'warns' | 'local'> = {
       exportRequests pins countPins statusAll status requests removed names usage
       users invitations denyRules domains publications follows backup recover retry verifyContent`,
     local: `
-      id version peers identify cluster copies metrics events health description graph alerts bandwidth monitorNames
-      monitorMetric page pageFile me token has recoverAll collectGarbage verify addPeer`,
+      memberLogs id version peers identify cluster copies metrics events health description graph alerts bandwidth
+      monitorNames monitorMetric page pageFile me token has recoverAll collectGarbage verify addPeer`,
   },
   pinningService: { warns: 'requests', local: 'token' },
   ipfsProxy: { local: 'id version repo/stat repo/gc' },

@@ -373,9 +373,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return { passedMs: this.clocks.passedMs(), latestMs: this.clocks.latestMs() }
   }
 
-  /** The index of the last entry in the log. */
   lastIndex(): number {
     return this.#runtime.status().lastId.index
+  }
+
+  snapshotIndex(): number | null {
+    const { index } = this.#runtime.status().base
+    return index === 0 ? null : index
   }
 
   /**

@@ -83,6 +83,7 @@ function peerMethods(owned: Owned): ClusterPeers {
       counts.catch(() => {}) // thrown below
       for await (const info of cluster.peers(options)) yield withOwnCounts(info, await counts)
     },
+    memberLogs: (options) => cluster.memberLogs(options),
     connections: (options) => cluster.connections(options),
     identify: needsAdmin,
     addPeer: needsAdmin,

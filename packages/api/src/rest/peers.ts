@@ -9,6 +9,7 @@ export const PEER_HANDLERS: Handlers<typeof PEERS> = {
   id: async ({ cluster, signal }) => json(await cluster.id({ signal })),
   version: ({ cluster }) => json({ version: cluster.version() }),
   peers: ({ cluster, signal }) => lines(cluster.peers({ signal })),
+  memberLogs: async ({ cluster, signal }) => lines(Readable.from(await cluster.memberLogs({ signal }))),
 
   async identify({ cluster, query, signal }) {
     if (query.address === undefined) throw new InvalidRequestError('name the peer with the option address=MULTIADDR')

@@ -1,6 +1,12 @@
 /** `pinset cluster`. */
 import { advise, CLUSTER_STATUS } from '@pinset/endpoints'
-import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
+import {
+  type ClusterStatus,
+  type MemberLog,
+  messageOf,
+  type ReplicationFactors,
+  type Visibility,
+} from '@pinset/interface'
 import { absenceText, connectionSentences, obstacleTexts, silentNames } from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 
@@ -10,19 +16,15 @@ import type { Context } from '../context.ts'
 import { parseChoice, replicationFactors } from '../options/arguments.ts'
 import { findPeer } from '../options/names.ts'
 import {
-  byName,
   clusterText,
   dateText,
   PUBLIC_BY_DEFAULT,
   quorumText,
   replicationText,
-  stateText,
   visible,
-  voteText,
-  withoutPeerId,
   featureProblemText,
 } from '../output/format.ts'
-import type { Column } from '../output/table.ts'
+import { memberTableLines } from '../views/member-table.ts'
 import { RECOVER } from './cluster-recover.ts'
 import { RESTORE, RESUME } from './cluster-restore.ts'
 
@@ -33,7 +35,8 @@ export const CLUSTER: Command = {
   commands: {
     status: {
       summary: 'Show the peers, and how many may fail',
-      description: 'Show the peers, their connections, which one leads, and how many may fail. --json adds details.',
+      description:
+        'Show the peers, their connections, which one leads, and how many may fail. INDEX is the last entry in the Raft log of a peer, and LAG counts the committed entries that it has not applied. Its last SNAPSHOT replaces the log up to that index. --json shows only what this peer knows, in detail.',
       examples: ['pinset cluster status', 'pinset cluster status --json'],
       run: showStatus,
     },
@@ -72,12 +75,27 @@ export const CLUSTER: Command = {
 
 async function showStatus(context: Context): Promise<void> {
   const status = await context.client.cluster()
-  if (!context.isTerminal) return await context.print(CLUSTER_STATUS.write(status), clusterText(status))
+  if (context.json) return await context.printJson(CLUSTER_STATUS.write(status))
+
+  const logs = await readLogs(context)
+  if (!context.isTerminal) return await context.write(`${clusterText(status, logs)}\n`)
 
   // Members do not respond to a removed peer, so its table would be wrong.
-  const members = status.relation === 'member' ? status.members.toSorted(byName) : []
-  if (members.length > 0) await context.printTable(memberColumns(status), members)
+  if (status.relation === 'member') {
+    await context.write(`${memberTableLines(status, logs, context.io.stdout).join('\n')}\n`)
+  }
   for (const sentence of sentencesOf(status)) context.note(sentence)
+}
+
+/** The rest of the status is most needed when something fails, so a failure here does not end the command. */
+async function readLogs(context: Context): Promise<readonly MemberLog[]> {
+  try {
+    return await Array.fromAsync(context.client.memberLogs())
+  } catch (error) {
+    context.signal.throwIfAborted()
+    context.note(`warning: the members could not be asked for their logs: ${messageOf(error)}`)
+    return []
+  }
 }
 
 async function transferLeadership(context: Context, what: string | undefined): Promise<void> {
@@ -124,15 +142,6 @@ function secretText({ secretIsChanging, members }: ClusterStatus): string {
 
   const who = visible(silentNames(members).join(' and ')) || 'some peers'
   return `the old secret still works, because ${who} did not get the new one yet; start ${who} again, or see \`pinset peers rm --help\``
-}
-
-function memberColumns({ leader }: ClusterStatus): readonly Column<MemberStatus>[] {
-  return [
-    { title: 'NAME', least: 12, cell: ({ name }) => name },
-    { title: 'ROLE', least: 8, cell: (member) => (member.peerId === leader ? 'leader' : voteText(member)) },
-    { title: 'STATE', least: 15, cell: stateText },
-    { title: 'ADDRESS', least: 26, cell: ({ addresses, peerId }) => withoutPeerId(addresses[0] ?? peerId) },
-  ]
 }
 
 /** Explains the table in sentences. */

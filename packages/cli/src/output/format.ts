@@ -4,6 +4,7 @@ import type {
   FeatureProblem,
   GlobalPinInfo,
   ListedRequest,
+  MemberLog,
   MemberStatus,
   PeerInfo,
   Pin,
@@ -176,7 +177,7 @@ export function withDataOption(message: string, data: string | undefined): strin
 export const PUBLIC_BY_DEFAULT = 'added content is public, unless `pinset add` has --private'
 
 /** Returns the output of `pinset cluster status` for a pipe. The first word of a line is its subject. */
-export function clusterText(status: ClusterStatus): string {
+export function clusterText(status: ClusterStatus, logs: readonly MemberLog[]): string {
   const { quorum } = status
   const voters = status.members.filter((member) => member.suffrage === 'voter').length
   const leader = status.members.find((member) => member.peerId === status.leader)
@@ -198,12 +199,17 @@ export function clusterText(status: ClusterStatus): string {
     ...(status.problems ?? []).map((problem) => `${problem.feature.padEnd(7)} ${featureProblemText(problem)}`),
     'members',
     ...status.members.map((member) => {
-      const match = member.matchIndex === null ? '' : ` | match ${member.matchIndex}`
-      const mark = member.peerId === status.leader ? ' | leader' : ''
+      const log = logText(logs.find(({ peerId }) => peerId === member.peerId))
       const reach = member.reachable ? 'reachable' : 'UNREACHABLE'
-      return `    > ${member.name.padEnd(20)} : ${voteText(member)} | ${reach}${match}${mark} | ${member.addresses[0] ?? member.peerId}`
+      return `    > ${member.name.padEnd(20)} : ${voteText(member)} | ${reach} | ${log} | ${member.addresses[0] ?? member.peerId}`
     }),
   )
+}
+
+/** A member that has not responded gets the same fields, so that a script can count them. */
+function logText(log: MemberLog | undefined): string {
+  const { role = '-', term = '-', lastIndex = '-', lag = '-', snapshotIndex = '-' } = log ?? {}
+  return `${role} | term ${term} | index ${lastIndex} | lag ${lag} | snapshot ${snapshotIndex ?? 'none'}`
 }
 
 /**

@@ -70,6 +70,12 @@ export function tableLines<Row>(possible: readonly Column<Row>[], rows: readonly
   })
 }
 
+/** Whether a terminal can show the table without cutting a cell. */
+export function fitsWindow<Row>(columns: readonly Column<Row>[], rows: readonly Row[], output: Window): boolean {
+  const uncut = tableLines(columns, rows, { isTTY: true, columns: Infinity })
+  return uncut.every((line) => stringWidth(line) <= (output.columns || 80))
+}
+
 /** Each column gets the width of its widest cell. Then the columns shrink from the right, until the table fits. */
 function fitWidths<Row>(columns: readonly Column<Row>[], rows: readonly string[][], windowWidth: number): number[] {
   const widths = columns.map((_, at) => rows.reduce((widest, row) => Math.max(widest, stringWidth(row[at] ?? '')), 0))

@@ -2,6 +2,7 @@
 import { SAMPLE_BLOCKS } from '@pinset/dag'
 import {
   BLOCK_LIST_LIMITS,
+  CONSENSUS_ROLES,
   type Copy,
   COPY_STATES,
   MAX_DAMAGED_LISTED,
@@ -249,6 +250,18 @@ export const SAMPLE = declareCall('allocation.sample', cid, list(count, SAMPLE_B
 
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */
 export const TRANSFER = declareCall('cluster.transfer', peerId.nullable(), peerId.nullable(), { timeoutMs: 30_000 })
+
+const logPosition = z.object({
+  role: word(CONSENSUS_ROLES, 'follower'),
+  term: count,
+  lastIndex: count,
+  commitIndex: count,
+  appliedIndex: count,
+  snapshotIndex: count.nullable(),
+})
+
+/** Asks a member for its place in Raft. The time limit is short, because the status must not wait for a silent member. */
+export const LOG_POSITION = declareCall('cluster.logPosition', z.null(), logPosition, { timeoutMs: 2_000 })
 
 const garbage = z.object({ blocks: count, cids: list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() })
 

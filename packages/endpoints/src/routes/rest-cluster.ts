@@ -6,6 +6,7 @@ import { peerId, text, texts } from '../fields.ts'
 import { format } from '../format.ts'
 import { VISIBILITY } from '../options/pin-options.ts'
 import {
+  MEMBER_LOG,
   MEMBER_SETTINGS,
   CLUSTER_STATUS,
   COPY_COUNTS,
@@ -36,6 +37,11 @@ export const PEERS = {
     summary: 'Every peer of the cluster, asked in parallel',
     scope: 'list',
     response: lines(PEER),
+  }),
+  memberLogs: get('/peers/raft', {
+    summary: 'The role, term, log index, lag and last snapshot of each member that responds',
+    scope: 'list',
+    response: lines(MEMBER_LOG),
   }),
   identify: get('/peers/identify', {
     summary: 'Who answers at a multiaddr',

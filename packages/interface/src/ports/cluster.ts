@@ -25,7 +25,7 @@ import type {
   IpfsStorage,
 } from './ipfs-connector.ts'
 import type { IpfsVerification } from './ipfs-copies.ts'
-import type { Committed } from './replication.ts'
+import type { Committed, MemberLog } from './replication.ts'
 import type { ClusterRemoved, ClusterVersions, VersionOptions, VersionWriteOptions } from './versions.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */
@@ -296,6 +296,8 @@ export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
   id(options?: AbortOptions): Promise<PeerInfo>
   /** Asks all members in parallel. A member that does not respond is in the list, with its error. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
+  /** Asks all members in parallel, also without a quorum. Leaves out those that do not respond. */
+  memberLogs(options?: AbortOptions): Promise<readonly MemberLog[]>
   /** The connections of all members. */
   connections(options?: AbortOptions): Promise<readonly PeerConnections[]>
   /**

@@ -25,7 +25,23 @@ export type PeerRelation =
  *
  * @see https://github.com/ongardie/dissertation, sections 3.3, 4.2.1 and 9.6
  */
-export type ConsensusRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'halted'
+export type ConsensusRole = (typeof CONSENSUS_ROLES)[number]
+
+/** All values of `ConsensusRole`. */
+export const CONSENSUS_ROLES = ['follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'halted'] as const
+
+/** What a member says about its place in Raft. */
+export interface MemberLog {
+  readonly peerId: PeerId
+  readonly role: ConsensusRole
+  readonly term: number
+  /** The index of the last entry in its log. */
+  readonly lastIndex: number
+  /** How many entries it has not applied, of those that a responding member knows to be committed. */
+  readonly lag: number
+  /** The index up to which a snapshot has replaced its log. Null: it has the whole log. */
+  readonly snapshotIndex: number | null
+}
 
 /** The state of consensus as this peer sees it. Reads only memory. */
 export interface ReplicaStatus {
@@ -180,4 +196,8 @@ export interface Replication extends Startable {
   time(): { readonly passedMs: number; readonly latestMs: number }
   /** The role, the log indexes and the quorum, as this peer sees them. Reads only memory. */
   status(): ReplicaStatus
+  /** The index of the last entry in the log. */
+  lastIndex(): number
+  /** The index up to which a snapshot has replaced the log. Null: this peer has the whole log. */
+  snapshotIndex(): number | null
 }

@@ -9,11 +9,13 @@ import { Button, withCode } from '../parts/elements.tsx'
 import { useReading } from '../parts/hooks.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
 import { isAlmostFull } from '../summary.ts'
+import { AddMachine } from './add-machine.tsx'
 import { type Condition, conditionsOf } from './conditions.ts'
 import { ConnectionPicture } from './connection-picture.tsx'
 import { Follows } from './follows.tsx'
 import { Invite, OpenInvitations } from './invitations.tsx'
 import { Publications } from './publications.tsx'
+import { RaftTable } from './raft-table.tsx'
 import { RemoveMachine } from './remove-machine.tsx'
 
 /** Changes of the connections have no events. */
@@ -30,7 +32,10 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
         <div class="view-top row wraps spread">
           <h2>{countText(conditions.length, 'machine')}</h2>
           {session.may('admin') && (
-            <Button label="Invite a machine" icon="plus" disabled={cluster.isBlocked.value} onClick={invite} />
+            <div class="row wraps">
+              <DialogButton label="Add by address" look="link" form={<AddMachine />} />
+              <Button label="Invite a machine" icon="plus" disabled={cluster.isBlocked.value} onClick={invite} />
+            </div>
           )}
         </div>
         <ul class="rows card">
@@ -43,6 +48,7 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
         {session.user.value.seesAllOwners && <Follows everyMs={REFRESH_MS} />}
       </section>
       {conditions.length > 1 && <ConnectionPicture status={status} conditions={conditions} />}
+      {status.relation === 'member' && <RaftTable status={status} everyMs={REFRESH_MS} />}
     </div>
   )
 }
