@@ -373,6 +373,11 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.#handler.softStateChanged(false)
   }
 
+  /** Whether a member has refused this process as a copy. */
+  get isDuplicated(): boolean {
+    return this.#isDuplicated
+  }
+
   /** The member `by` refuses this process, because another process takes part with the same database. */
   duplicated(by: PeerId): void {
     this.#isDuplicated = true

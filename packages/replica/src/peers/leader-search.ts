@@ -17,18 +17,21 @@ const PAUSE = 2
 
 /** Asks the members until one has a leader. Resolves once the next start will create a new database. */
 export async function replaceWhenLed(
-  { clock, logger, storage, timing }: RaftRuntime,
+  runtime: RaftRuntime,
   rpc: Pick<Rpc, 'callAddress'>,
   { addresses, clusterId }: KnownCluster,
   signal: AbortSignal,
 ): Promise<void> {
+  const { clock, logger, storage, timing } = runtime
   for (; ; await delay(clock, PAUSE * timing.electionTimeoutMs, signal)) {
     for (const member of groupByPeer(addresses)) {
       signal.throwIfAborted()
       const confirmed = await rpc
         .callAddress(member, CONSENSUS_METHODS.confirmLeader, null, { signal })
         .catch((err: unknown) => logger.debug('A member has confirmed no leader', { addresses: member, err }))
-      if (confirmed?.clusterId === clusterId) return await storage.allowReplacement()
+
+      // A member that has restarted may respond to a refused copy, which must not replace its original.
+      if (confirmed?.clusterId === clusterId && !runtime.isDuplicated) return await storage.allowReplacement()
     }
   }
 }
