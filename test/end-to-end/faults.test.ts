@@ -238,7 +238,7 @@ describe('fault: copies of all machines are started (N=3)', () => {
     expect(await copies[0]?.must('cluster', 'status')).toContain('Stop this process')
 
     const crashed = await cluster.follower(originals)
-    const restartedCopy = copies[originals.indexOf(crashed)] as TestPeer
+    const restartedCopy = copies.at(originals.indexOf(crashed)) as TestPeer
     await restartedCopy.stop()
     await restartedCopy.start()
     expect((await restartedCopy.cluster()).role).toBe('halted')

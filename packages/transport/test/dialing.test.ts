@@ -32,6 +32,7 @@ describe('dialing', () => {
     await until('all connections are direct', () =>
       peers.every((from) => peers.every((to) => from === to || from.transport.route(to.id)?.kind === 'direct')),
     )
+    for (const { id } of peers) expect(await peers[0]?.transport.call(id, ping, null)).toBe(id)
   })
 
   it('lets a new peer find members that have swapped their addresses since the invitation', async () => {

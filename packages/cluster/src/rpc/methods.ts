@@ -260,7 +260,7 @@ const logPosition = z.object({
   snapshotIndex: count.nullable(),
 })
 
-/** Asks a member for its place in Raft. The time limit is short, because the status must not wait for a silent member. */
+/** Asks a member for its place in Raft. The status must not wait long for a silent member. */
 export const LOG_POSITION = declareCall('cluster.logPosition', z.null(), logPosition, { timeoutMs: 2_000 })
 
 const garbage = z.object({ blocks: count, cids: list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() })

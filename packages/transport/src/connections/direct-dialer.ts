@@ -317,9 +317,9 @@ export class DirectDialer {
 
   /** If this peer has got an address of the target, the target may have got a former address of this peer. */
   #swappedWith(target: Target): readonly MultiaddrText[] {
-    const own = this.#context.network.listenAddresses().map(withoutPeerId)
-    const hasItsAddress = target.addresses.some((address) => own.includes(address))
-    return hasItsAddress ? this.#recorded.filter((address) => !own.includes(address)) : []
+    const own = new Set(this.#context.network.listenAddresses().map(withoutPeerId))
+    const hasItsAddress = target.addresses.some((address) => own.has(address))
+    return hasItsAddress ? this.#recorded.filter((address) => !own.has(address)) : []
   }
 
   #backOff(target: Target): void {
