@@ -21,6 +21,29 @@ beforeAll(async () => {
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 
+describe('fault: a follower is off (N=3)', () => {
+  it('the leader and the other follower show the true place of each member in Raft, and none for this one', async () => {
+    const off = await cluster.follower()
+    const running = cluster.peers.filter((peer) => peer !== off)
+    await off.stop()
+
+    for (const asked of running) {
+      await until(`${asked.name} shows what each member says`, async () => {
+        const shown = (await asked.must('cluster', 'status')).replaceAll(/ +/gu, ' ')
+        for (const peer of running) {
+          const { role, term, commitIndex } = await peer.cluster()
+          expect(shown).toContain(
+            `${peer.name} : voter | reachable | ${role} | term ${term} | index ${commitIndex} | lag 0`,
+          )
+        }
+        return shown.includes(`${off.name} : voter | UNREACHABLE | - | term - | index - | lag - | snapshot - | /ip4/`)
+      })
+    }
+    await off.start()
+    await cluster.agree()
+  })
+})
+
 describe('fault: kill -9 (N=3)', () => {
   it('of the leader, then of all three, while pins are written: writes work again, and no acknowledged pin is lost', async () => {
     const leader = await cluster.leader()
@@ -171,7 +194,7 @@ describe('fault: two processes run with copies of one data directory (N=3, follo
     const known = original.log.length
     await Promise.all([original.start(), clone.start()])
     await until('one of them reports that there are two', async () =>
-      /runs with a copy of the data directory|still takes part with its former database/.test(
+      /another process (?:has taken|takes) part|still takes part with its former database/.test(
         original.log.slice(known) + clone.log,
       ),
     )
@@ -186,5 +209,48 @@ describe('fault: two processes run with copies of one data directory (N=3, follo
     await stream.stop()
     await cluster.agree(all)
     await expectAllHold(all, stream.acknowledged)
+  })
+})
+
+describe('fault: copies of all machines are started (N=3)', () => {
+  it('the copies halt, and the originals keep their databases and take writes, also after a crash', async () => {
+    const originals = cluster.peers.slice(0, 3)
+    await Promise.all(originals.map((peer) => peer.stop()))
+    const copies = originals.map(({ name, directory }) => {
+      const copy = new TestPeer(`copy of ${name}`, `${directory}-copy`)
+      cpSync(directory, copy.directory, { recursive: true })
+      rmSync(join(copy.directory, 'ports.json'))
+      return copy
+    })
+    cluster.peers.push(...copies)
+    await Promise.all(originals.map((peer) => peer.start()))
+    for (const peer of originals) {
+      await until('all hear each other', async () => (await peer.cluster()).quorum.reachable === 3)
+    }
+    const stream = streamOfPins(await cluster.leader(originals), 'copies')
+    const { membershipIndex } = await cluster.peer(1).cluster()
+
+    await Promise.all(copies.map((copy) => copy.start()))
+    for (const copy of copies) {
+      await until(`the ${copy.name} halts`, async () => (await copy.cluster()).role === 'halted')
+    }
+    for (const peer of originals) expect((await peer.cluster()).role).not.toBe('halted')
+    expect(await copies[0]?.must('cluster', 'status')).toContain('Stop this process')
+
+    const crashed = await cluster.follower(originals)
+    const restartedCopy = copies.at(originals.indexOf(crashed)) as TestPeer
+    await restartedCopy.stop()
+    await restartedCopy.start()
+    expect((await restartedCopy.cluster()).role).toBe('halted')
+    await restartedCopy.stop()
+
+    await crashed.kill()
+    await crashed.start()
+    const before = stream.acknowledged.length
+    await until('pins are acknowledged', async () => stream.acknowledged.length >= before + 20)
+    await stream.stop()
+
+    expect(await cluster.agree(originals)).toMatchObject({ membershipIndex })
+    await expectAllHold(originals, stream.acknowledged)
   })
 })

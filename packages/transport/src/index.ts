@@ -3,6 +3,7 @@
  *
  * @module `@pinset/transport`
  */
+export { interleave } from './addresses.ts'
 export { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 export { decodeRaftFrame, encodeRaftMessage, type StreamedMessage } from './codec/raft-codec.ts'
 export { type RpcFrame, rpcFrame } from './codec/rpc-codec.ts'
@@ -34,7 +35,6 @@ export { parseGroup } from './network/group.ts'
 export type { Mdns } from './network/local-discovery.ts'
 export { PROTOCOLS, type Route } from './network/network.ts'
 export { peerAt } from './network/peer-at.ts'
-export { Processes, type ProcessIdentity } from './processes.ts'
 export { RemoteError } from './rpc/rpc-errors.ts'
 export { NOBODY, type Transport } from './transport.ts'
 export type { TunnelExit, Tunnels } from './tunnel/tunnels.ts'

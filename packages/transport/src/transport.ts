@@ -31,6 +31,7 @@ import { ConnectionManager } from './connections/connection-manager.ts'
 import type { AddressBook, TransportContext } from './connections/direct-dialer.ts'
 import { GoneMembers } from './connections/gone-members.ts'
 import { Mesh } from './connections/mesh.ts'
+import { identify } from './handshake.ts'
 import { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
 import type { ByteStream, Connection, Network, Protocol, Route } from './network/network.ts'
 import { TrafficMeters } from './network/traffic.ts'
@@ -107,6 +108,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       notices: new NoticeLog(logger),
       stopping: this.#stopping.signal,
       addressBook: init.addressBook,
+      accepted: (connection) => this.#context.processes.accepted(connection),
     }
     this.#connections = new ConnectionManager(shared)
 
@@ -117,7 +119,11 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       traffic: new TrafficMeters(),
       release,
       processId: randomUUID(),
-      processes: new Processes(init.advise),
+      processes: new Processes(shared, {
+        connections: this.#connections,
+        identify: (connection, signal) => identify(this.#context, connection, signal),
+        advise: init.advise,
+      }),
       advise: init.advise,
     })
 
@@ -151,8 +157,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     this.#context.admission = admission
 
     await this.#context.network.start({
-      onConnection: (connection) => this.#connections.opened(connection),
-      onConnectionClosed: (connection) => this.#connections.closed(connection),
+      onConnection: (connection) => this.#context.processes.opened(connection),
+      onConnectionClosed: (connection) => this.#context.processes.closed(connection),
       onStream: (protocol, stream, connection) => this.#accept(protocol, stream, connection),
       onTunnel: (socket, ticket) => this.tunnels.accept(socket, ticket),
       members: { isMember: (peer) => admission.isMember(peer), connection: (peer) => this.#connections.inUse(peer) },
@@ -196,13 +202,15 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   readonly call: Rpc['call'] = (peer, method, request, options) =>
     this.#calls.call(peer, method, request, () => this.#connect(peer), options?.signal)
 
-  readonly callAddress: Rpc['callAddress'] = async (text, method, request, options) => {
-    const { peerId, address } = this.#context.network.parseAddress(text)
-    const peer = peerId ?? (await this.#connections.dialer.findPeerAt(address, options?.signal))
+  readonly callAddress: Rpc['callAddress'] = async (given, method, request, options) => {
+    const parsed = [given].flat().map((text) => this.#context.network.parseAddress(text))
+    const addresses = parsed.map(({ address }) => address)
+    const peerId = parsed[0]?.peerId ?? null
+    const peer = peerId ?? (await this.#connections.dialer.findPeerAt(addresses, options?.signal))
 
     // `findPeerAt` has just connected, so there is no need to dial the address again.
     const connect = (): Promise<Connection> =>
-      peerId === null ? this.#connections.acquire(peer, 'now') : this.#connections.acquireAt(peer, address)
+      peerId === null ? this.#connections.acquire(peer, 'now') : this.#connections.acquireAt(peer, addresses)
     return await this.#calls.call(peer, method, request, connect, options?.signal)
   }
 
@@ -211,8 +219,8 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   // The port `Dialer`.
 
   /** Keeps connections to these peers from now on. Other peers stay connected, but are not dialled again. */
-  setPeers(peers: readonly PeerAddresses[]): void {
-    this.#connections.setPeers(peers)
+  setPeers(peers: readonly PeerAddresses[], recorded?: readonly MultiaddrText[]): void {
+    this.#connections.setPeers(peers, recorded)
     this.#context.mesh.peersChanged()
     this.tunnels.closeNonMembers()
 

@@ -23,7 +23,7 @@ export interface Admission {
    * should ask `by` who the members are.
    */
   contacted(by: PeerId): void
-  /** Called when `by` reports that another process uses a copy of this peer's data directory. */
+  /** Called when `by` refuses this process for good, because another one has taken part with the same database. */
   duplicated(by: PeerId): void
 }
 
@@ -52,8 +52,12 @@ export type ConnectionReport = readonly { readonly peerId: PeerId; readonly rela
 
 /** Keeps connections to peers. Never stops dialling, with growing pauses. */
 export interface Dialer {
-  /** Sets the peers to stay connected to, without this peer. Replaces the earlier list. */
-  setPeers(peers: readonly PeerAddresses[]): void
+  /**
+   * Sets the peers to stay connected to, without this peer. Replaces the earlier list.
+   *
+   * @param recorded - the addresses of this peer in the membership. Another member may have them by now.
+   */
+  setPeers(peers: readonly PeerAddresses[], recorded?: readonly MultiaddrText[]): void
   /** Sets the secrets with which peers can connect. Connections of peers that are not members end. */
   setSecrets(secrets: readonly Uint8Array[]): void
   /**
@@ -65,7 +69,7 @@ export interface Dialer {
   connectionReports?(): ReadonlyMap<PeerId, ConnectionReport>
   /**
    * Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no
-   * others.
+   * others. The best addresses come first.
    */
   listenAddresses(): readonly MultiaddrText[]
 }
