@@ -54,9 +54,9 @@ describe('a node that joins without a vote', () => {
     await expect(first.addPeer(address, { vote: 'off' })).rejects.toThrow('is a member already')
 
     const vote = false as never
-    await expect(first.addPeer(address, { vote })).rejects.toThrow('`vote` must be')
+    await expect(first.addPeer(address, { vote })).rejects.toThrow('vote` is wrong')
     await expect(startCounter({ listen, mode: { kind: 'join', addresses: [address], vote } })).rejects.toThrow(
-      '`vote` must be',
+      'vote` is wrong',
     )
   })
 })

@@ -49,22 +49,21 @@ describe('an apply that is not deterministic', () => {
   it.each([
     ['Math.random()', () => Math.random()],
     ['node:crypto', () => randomInt(2 ** 47)],
-    ['Date.now()', () => Math.floor(Date.now() / 86_400_000)],
-    ['new Date()', () => new Date().getFullYear()],
     ['a variable', () => calls.push(0)],
   ])('with %s fails even on a single node, and a corrected program goes on', async (_source, bonus) => {
     const start = createCluster()
-    const globals = [Date, Math.random]
     const node = await start('a', bankWithBonus(bonus))
 
     await expect(node.propose(ONE)).rejects.toThrow('two calls differ in the row "ann" of the table account')
-    expect([Date, Math.random]).toEqual(globals)
     expect(await balanceOn(await start('a', { ...bank, version: 2 }))).toBe(1)
   })
 
-  it('fails if chance only rarely matters', async () => {
-    const node = await startWith(() => Number(Math.random() === 0))
-    await expect(node.propose(ONE)).rejects.toThrow('Math.random()')
+  it('is looked for without a change of the globals', async () => {
+    const seen = new Set<unknown>()
+    const node = await startWith(() => Math.sign(seen.add(Date).add(Math.random).size))
+    await node.propose(ONE)
+
+    expect(seen.size).toBe(2)
   })
 
   it('fails if only the outcome differs', async () => {
@@ -81,19 +80,9 @@ describe('an apply that is not deterministic', () => {
     expect((await node.propose(ONE)).outcome).toBeInstanceOf(Date)
   })
 
-  it('is not suspected if it compares constructors, as libraries for deep equality do', async () => {
-    const node = await startWith(() => Number(new Date(0).constructor === Date))
-    expect((await node.propose(ONE)).outcome).toBe(1)
-  })
-
   it('fails if it takes turns with a variable of the program', async () => {
     const calls: unknown[] = []
     const node = await startWith((deposit) => calls.push(deposit) % 2)
-    await expect(node.propose(ONE)).rejects.toThrow('not deterministic')
-  })
-
-  it('fails if it calls Date without new', async () => {
-    const node = await startWith(() => new Date(Date()).getFullYear())
     await expect(node.propose(ONE)).rejects.toThrow('not deterministic')
   })
 })

@@ -22,9 +22,19 @@ describe('testMachine', () => {
     expect(await testMachine({ machine, commands, previous })).toEqual([2, 0])
   })
 
+  it('accepts an apply that compares constructors, and restores the globals', async () => {
+    const globals = [Date, Date, Math.random]
+    const machine = bankWithBonus(() => Number(new Date(0).constructor === Date))
+
+    expect(await testMachine({ machine, commands: [ONE] })).toEqual([2])
+    expect([Date, Date.prototype.constructor, Math.random]).toEqual(globals)
+  })
+
   it.each<[string, Partial<Bank>, string]>([
     ['a promise', { apply: () => Promise.resolve() as never }, 'command 1 .*cannot be async'],
-    ['randomness', bankWithBonus(() => Math.random()), `command 1 .*name: 'ann'.*${ROW}`],
+    ['chance that rarely matters', bankWithBonus(() => Number(Math.random() === 0)), "1 .*name: 'ann'.*Math.random"],
+    ['new Date()', bankWithBonus(() => new Date().getFullYear()), `calls differ in ${ROW}`],
+    ['Date()', bankWithBonus(() => new Date(Date()).getFullYear()), `calls differ in ${ROW}`],
     [
       'the clock in an unchecked machine',
       { ...bankWithBonus(() => Date.now()), unchecked: true },

@@ -28,38 +28,39 @@ import {
 } from '@pinset/replica'
 import {
   ABORT_OPTIONS,
-  ARRAY,
-  checkNames,
+  checkArgument,
   checkOptions,
   checkStartOptions,
-  checkValue,
   ClusterNode,
-  FUNCTION,
-  NUMBER,
-  OBJECT,
-  optional,
   READ_OPTIONS,
-  type Rules,
+  type Shape,
   type StartedNode,
   startNode,
-  TEXT,
   toPeerId,
   WATCH_OPTIONS,
 } from '@pinset/replica/internal'
 import { CID } from 'multiformats/cid'
+import * as z from 'zod'
 
 import type { PinsetCommand } from './codec/command-codec.ts'
 import { createPinsetMachine } from './machine/machine.ts'
 import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 
-const PIN_FIELDS = ['cid', ...Object.keys(DEFAULT_PIN_OPTIONS), 'visibility']
+const LIST = z.array(z.unknown())
 
-const WRITE_OPTIONS: Rules<WriteOptions> = {
-  ...ABORT_OPTIONS,
-  ifModifiedIndex: optional(NUMBER),
-  idempotencyKey: optional(TEXT),
-  actor: optional(TEXT),
-}
+/** The codec of the log checks the values. */
+const PIN_FIELDS = ['cid', ...Object.keys(DEFAULT_PIN_OPTIONS), 'visibility']
+const PIN = z.strictObject({
+  ...Object.fromEntries(PIN_FIELDS.map((name) => [name, z.unknown().optional()])),
+  userAllocations: LIST.optional(),
+})
+
+const WRITE_OPTIONS = z.strictObject({
+  ...ABORT_OPTIONS.shape,
+  ifModifiedIndex: z.int().min(0).optional(),
+  idempotencyKey: z.string().optional(),
+  actor: z.string().optional(),
+} satisfies Shape<WriteOptions>)
 
 /** The options of `startPinset`. */
 export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 'admit' | 'allocate'>
@@ -88,7 +89,7 @@ export type PinCommand =
  *   await node.stop()
  */
 export async function startPinset(options: StartPinsetOptions): Promise<PinsetNode> {
-  checkStartOptions(options, { admit: optional(FUNCTION), allocate: optional(FUNCTION) })
+  checkStartOptions(options, { admit: z.function().optional(), allocate: z.function().optional() })
 
   const { admit, allocate } = options
   const started = await startNode(options, {
@@ -150,7 +151,7 @@ export class PinsetNode extends ClusterNode {
    * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
    */
   async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins & HistoryPosition> {
-    checkValue('cids', cids, ARRAY)
+    checkArgument('cids', cids, LIST)
     checkOptions(options, READ_OPTIONS)
     return { ...(await this.#consensus.find(cids.map(toCid), options)), epoch: this.#consensus.epoch }
   }
@@ -183,7 +184,7 @@ export class PinsetNode extends ClusterNode {
 function withoutHooks<Options>(
   options: Options & { readonly admit?: unknown; readonly allocate?: unknown },
 ): Omit<Options, 'admit' | 'allocate'> {
-  checkValue('options', options, OBJECT)
+  checkArgument('options', options, z.object({}))
 
   const { admit: _admit, allocate: _allocate, ...others } = options
   return others
@@ -206,9 +207,8 @@ function toPinCommand({ request }: PinsetCommand): PinCommand | undefined {
 }
 
 function toPinRequest(pin: PinInput): PinRequest {
-  checkNames('pin', pin, PIN_FIELDS)
+  checkArgument('pin', pin, PIN)
   const { cid, userAllocations = [], pinUpdate = null, ...options } = pin
-  checkValue('userAllocations', userAllocations, ARRAY)
 
   // JavaScript callers pass `undefined` for "the default".
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))

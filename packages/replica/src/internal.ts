@@ -17,17 +17,10 @@ export { foundCluster } from './membership/next-membership.ts'
 export type * from './ports.ts'
 export {
   ABORT_OPTIONS,
-  ARRAY,
-  checkNames,
+  checkArgument,
   checkOptions,
-  checkValue,
-  FUNCTION,
-  NUMBER,
-  OBJECT,
-  optional,
   READ_OPTIONS,
-  type Rules,
-  TEXT,
+  type Shape,
   WATCH_OPTIONS,
 } from './library/arguments.ts'
 export { checkStartOptions } from './library/start-arguments.ts'

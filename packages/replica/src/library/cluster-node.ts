@@ -12,23 +12,13 @@ import type {
   ReplicaEvents,
   Written,
 } from '@pinset/interface'
+import * as z from 'zod'
 
 import type { AnyReplica } from '../replica.ts'
 import type { BackupBytes } from '../snapshot/byte-reader.ts'
 import { type Address, type PeerIdInput, toPeerId } from '../start/inputs.ts'
 import type { StartedNode } from '../start/start-node.ts'
-import {
-  ABORT_OPTIONS,
-  BACKUP,
-  BOOLEAN,
-  checkObject,
-  checkOptions,
-  checkValue,
-  FUNCTION,
-  optional,
-  READ_OPTIONS,
-  VOTE,
-} from './arguments.ts'
+import { ABORT_OPTIONS, BACKUP, checkArgument, checkOptions, READ_OPTIONS, VOTE } from './arguments.ts'
 
 /** The events of a node, by name. */
 export type NodeEvents = Omit<ReplicaEvents, 'membership:change' | 'settings:change'>
@@ -87,7 +77,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   async addPeer(address: Address, options?: AddPeerOptions): Promise<Written & { readonly peerId: string }> {
-    checkOptions(options, { ...ABORT_OPTIONS, vote: VOTE })
+    checkOptions(options, ABORT_OPTIONS.extend({ vote: VOTE }))
     return await this.#replica.addPeer(String(address), options)
   }
 
@@ -101,7 +91,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   async rmPeer(peerId: PeerIdInput, options?: RemoveOptions): Promise<Written> {
-    checkOptions(options, { ...ABORT_OPTIONS, force: optional(BOOLEAN) })
+    checkOptions(options, ABORT_OPTIONS.extend({ force: z.boolean().optional() }))
     return await this.#replica.rmPeer(toPeerId(peerId), options)
   }
 
@@ -111,7 +101,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws the same errors as `rmPeer`.
    */
   async changeMember(peerId: PeerIdInput, change: MemberSettingsChange, options?: AbortOptions): Promise<Written> {
-    checkObject('change', change, { vote: VOTE, mayBeAway: optional(BOOLEAN) })
+    checkArgument('change', change, z.strictObject({ vote: VOTE, mayBeAway: z.boolean().optional() }))
     checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.changeMember(toPeerId(peerId), change, options)
   }
@@ -131,7 +121,7 @@ export class ClusterNode implements AsyncDisposable {
    * Pass the task's signal to its writes, so that they end with the term.
    */
   whileLeading(task: LeaderTask): void {
-    checkValue('task', task, FUNCTION)
+    checkArgument('task', task, z.function())
     this.#replica.whileLeading(task)
   }
 
@@ -167,7 +157,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the rollback was not confirmed. It may have taken effect.
    */
   async rollback(backup: BackupBytes, options?: AbortOptions): Promise<Written> {
-    checkValue('backup', backup, BACKUP)
+    checkArgument('backup', backup, BACKUP)
     checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.rollback(backup, options)
   }

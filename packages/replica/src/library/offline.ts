@@ -19,6 +19,7 @@ import {
 import type { SharedNodeTransportInit } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
+import * as z from 'zod'
 
 import { assessLoss, type Loss, recoverCluster, type RecoveryObstacle } from '../recovery/recovery.ts'
 import { restoreBackup } from '../recovery/restore.ts'
@@ -30,7 +31,7 @@ import { parsePreparedSecret, preparedInvitation } from '../start/prepared-secre
 import { openIdentity, type StartNetwork, type StartSettings } from '../start/start-node.ts'
 import { type Owned, stopAll } from '../start/stop-all.ts'
 import type { StoredMachine } from '../state/replica-tables.ts'
-import { BACKUP, BOOLEAN, optional, TEXT } from './arguments.ts'
+import { BACKUP } from './arguments.ts'
 import { checkOfflineOptions } from './start-arguments.ts'
 
 /** Give these options the same values as at the start of the node. */
@@ -89,7 +90,7 @@ const LEFTOVERS = new Set([
  * @throws {UpgradeRequiredError} when a newer release has written the backup.
  */
 export async function restoreReplica(options: RestoreOptions): Promise<void> {
-  checkOfflineOptions(options, { backup: BACKUP, secret: TEXT })
+  checkOfflineOptions(options, { backup: BACKUP, secret: z.string() })
 
   const { directory, machine, signal } = options
   const environment = toEnvironment(options)
@@ -124,7 +125,7 @@ export async function restoreReplica(options: RestoreOptions): Promise<void> {
  * @throws {DamagedStateError} when the state is damaged, and the log cannot rebuild it. Restore a backup.
  */
 export async function recoverReplica(options: RecoverOptions): Promise<Recovered> {
-  checkOfflineOptions(options, { force: optional(BOOLEAN) })
+  checkOfflineOptions(options, { force: z.boolean().optional() })
 
   const { directory, machine, force = false } = options
   const { version = 1 } = machine

@@ -1,4 +1,5 @@
 import type { AbortOptions, Committed, ReadOptions } from '@pinset/interface'
+import * as z from 'zod'
 
 import type { FoundRows } from '../reads.ts'
 import { Replica } from '../replica.ts'
@@ -8,38 +9,31 @@ import { type RangeOptions, type RangePage } from '../state/ranges.ts'
 import type { AppliedCommands, HistoryPosition, WatchOptions } from '../watch.ts'
 import {
   ABORT_OPTIONS,
-  arrayOf,
-  BOOLEAN,
+  checkArgument,
   checkOptions,
-  checkValue,
-  KEY,
-  NUMBER,
-  OBJECT,
-  omittable,
-  optional,
   READ_OPTIONS,
-  type Rules,
+  type Shape,
   TABLE,
-  TEXT,
   WATCH_OPTIONS,
 } from './arguments.ts'
 import { ClusterNode } from './cluster-node.ts'
-import { checkMachineFields, checkStartOptions } from './start-arguments.ts'
+import { checkStartOptions, MACHINE } from './start-arguments.ts'
 
-const KEYS = arrayOf(KEY)
+const KEY = z.union([z.string(), z.instanceof(Uint8Array)], 'expected a string or a Uint8Array')
+const KEYS = z.array(KEY)
 
-const RANGE_OPTIONS: Rules<RangeOptions> = {
-  index: optional(TEXT),
+const RANGE_OPTIONS = z.strictObject({
+  index: z.string().optional(),
   // A variable that is undefined by mistake must not select all rows.
-  equals: omittable(KEY),
-  prefix: omittable(KEY),
-  gte: optional(KEY),
-  lt: optional(KEY),
-  reverse: optional(BOOLEAN),
-  limit: optional(NUMBER),
-  cursor: optional(TEXT),
-  ...READ_OPTIONS,
-}
+  equals: KEY.exactOptional(),
+  prefix: KEY.exactOptional(),
+  gte: KEY.optional(),
+  lt: KEY.optional(),
+  reverse: z.boolean().optional(),
+  limit: z.number().optional(),
+  cursor: z.string().optional(),
+  ...READ_OPTIONS.shape,
+} satisfies Shape<RangeOptions>)
 
 /** The options of `startReplica`. */
 export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly machine: StateMachine<Command, Outcome> }
@@ -64,8 +58,7 @@ export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly ma
 export async function startReplica<Command, Outcome>(
   options: StartReplicaOptions<Command, Outcome>,
 ): Promise<ReplicaNode<Command, Outcome>> {
-  checkStartOptions(options, { machine: OBJECT })
-  checkMachineFields(options.machine)
+  checkStartOptions(options, { machine: MACHINE })
 
   const { machine } = options
   const started = await startNode(options, {
@@ -132,8 +125,8 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
     keys: readonly Key[],
     options?: ReadOptions,
   ): Promise<FoundRows<Value> & HistoryPosition> {
-    checkValue('table', table, TABLE)
-    checkValue('keys', keys, KEYS)
+    checkArgument('table', table, TABLE)
+    checkArgument('keys', keys, KEYS)
     checkOptions(options, READ_OPTIONS)
     return { ...(await this.#replica.get(table, keys, options)), epoch: this.#replica.epoch }
   }
@@ -148,14 +141,14 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws the same errors as `get`.
    */
   async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value> & HistoryPosition> {
-    checkValue('table', table, TABLE)
+    checkArgument('table', table, TABLE)
     checkOptions(options, RANGE_OPTIONS)
     return { ...(await this.#replica.range(table, options)), epoch: this.#replica.epoch }
   }
 
   /** A copy of the applied rows of a table with `inMemory`, by key. Works without a quorum. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
-    checkValue('table', table, TABLE)
+    checkArgument('table', table, TABLE)
     return this.#replica.all(table)
   }
 }

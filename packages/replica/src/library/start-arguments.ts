@@ -1,68 +1,72 @@
 /** Checks the options of a start, a restore or a recovery, before the directory is touched. */
 import { InvalidRequestError } from '@pinset/interface'
+import * as z from 'zod'
 
 import { MAX_FINGERPRINT_BYTES } from '../codec/limits.ts'
 import { DEFAULT_LIMITS } from '../settings.ts'
-import type { StartMode, StartOptions, StartSettings } from '../start/start-node.ts'
-import {
-  ABORT_OPTIONS,
-  ARRAY,
-  arrayOf,
-  BOOLEAN,
-  checkFields,
-  checkNames,
-  checkObject,
-  checkValue,
-  FUNCTION,
-  NUMBER,
-  OBJECT,
-  omittable,
-  oneOf,
-  optional,
-  type Rule,
-  type Rules,
-  TABLE,
-  TEXT,
-  VOTE,
-} from './arguments.ts'
+import type { StartOptions, StartSettings } from '../start/start-node.ts'
+import type { StateMachine } from '../state-machine.ts'
+import { ABORT_OPTIONS, checkArgument, type Shape, TABLE, VOTE } from './arguments.ts'
 
-const SETTINGS: Rules<StartSettings> = {
-  directory: TEXT,
-  secret: TEXT,
-  mode: { ...OBJECT, expected: 'an object, such as { kind: "found" }' },
-  name: optional(TEXT),
-  site: optional(TEXT),
-  electionTimeoutMs: optional(NUMBER),
-  heartbeatMs: optional(NUMBER),
-  limits: optional(OBJECT),
-  advise: optional(FUNCTION),
-  storage: optional(FUNCTION),
-  logger: optional(OBJECT),
-  ...ABORT_OPTIONS,
-}
+/** The start parses each address. */
+const ADDRESSES = z.array(z.unknown())
+const LIMIT = z.union([z.number().min(0), z.literal(Infinity)], 'expected a number from 0').exactOptional()
 
-const NETWORK = { listen: optional(ARRAY), announce: optional(ARRAY), libp2p: omittable(OBJECT), group: optional(TEXT) }
-const LIMITS = Object.fromEntries(Object.keys(DEFAULT_LIMITS).map((name) => [name, omittable(NUMBER)]))
+const MODE = z.discriminatedUnion('kind', [
+  z.strictObject({ kind: z.enum(['found', 'wait']) }),
+  z.strictObject({ kind: z.literal('join'), addresses: ADDRESSES, vote: VOTE }),
+])
 
-const STORED_MACHINE = {
-  tables: arrayOf(TABLE),
-  version: optional({
-    expected: 'an integer from 1',
-    accepts: (value) => Number.isInteger(value) && Number(value) >= 1,
-  }),
-}
+const SETTINGS = z.strictObject({
+  directory: z.string(),
+  secret: z.string(),
+  mode: MODE,
+  name: z.string().optional(),
+  site: z.string().optional(),
+  electionTimeoutMs: z.number().min(0).optional(),
+  heartbeatMs: z.number().min(0).optional(),
+  limits: z.strictObject(Object.fromEntries(Object.keys(DEFAULT_LIMITS).map((name) => [name, LIMIT]))).optional(),
+  advise: z.function().optional(),
+  storage: z.function().optional(),
+  logger: z.object({}).optional(),
+  ...ABORT_OPTIONS.shape,
+} satisfies Shape<StartSettings>)
+
+const START_OPTIONS = SETTINGS.extend({
+  listen: ADDRESSES.optional(),
+  announce: ADDRESSES.optional(),
+  libp2p: z.object({}).exactOptional(),
+  group: z.string().optional(),
+})
+
+/** A machine may be an instance of a class, with fields of its own. */
+export const MACHINE = z.object({
+  tables: z.array(TABLE),
+  version: z.int().min(1).optional(),
+  encode: z.function(),
+  decode: z.function(),
+  apply: z.function(),
+  fingerprint: z
+    .string()
+    .refine((text) => Buffer.byteLength(text) <= MAX_FINGERPRINT_BYTES, `expected up to ${MAX_FINGERPRINT_BYTES} bytes`)
+    .optional(),
+  keys: z.function().optional(),
+  prepare: z.function().optional(),
+  tookEffect: z.function().optional(),
+  versionOf: z.function().optional(),
+  unchecked: z.boolean().optional(),
+  needsChecks: z.function().optional(),
+} satisfies Shape<StateMachine<unknown, unknown>>)
 
 /**
- * @param own - the rules for the further options of this kind of node.
+ * @param own - the further options of this kind of node.
  * @throws {InvalidRequestError} when an option is missing, unknown or wrong.
  */
-export function checkStartOptions(options: StartOptions, own: Readonly<Record<string, Rule>>): void {
-  checkObject('options', options, { ...SETTINGS, ...NETWORK, ...own })
-  checkObject('limits', options.limits ?? {}, LIMITS)
-  checkMode(options.mode)
+export function checkStartOptions(options: StartOptions, own: z.ZodRawShape): void {
+  checkArgument('options', options, START_OPTIONS.extend(own))
 
   if (!('libp2p' in options)) {
-    checkValue('listen', options.listen, ARRAY)
+    checkArgument('options.listen', options.listen, ADDRESSES)
   } else if ('listen' in options || 'announce' in options) {
     throw new InvalidRequestError('the node in `libp2p` has its own addresses; leave out `listen` and `announce`')
   }
@@ -73,39 +77,7 @@ export function checkStartOptions(options: StartOptions, own: Readonly<Record<st
  *
  * @throws {InvalidRequestError} when an option is missing, unknown or wrong.
  */
-export function checkOfflineOptions(options: { readonly machine: object }, own: Readonly<Record<string, Rule>>): void {
-  const rules = { directory: TEXT, storage: SETTINGS.storage, machine: OBJECT, ...own }
-
-  checkNames('options', options, Object.keys({ ...SETTINGS, ...NETWORK, ...rules }))
-  checkFields(options, rules)
-  checkFields(options.machine, STORED_MACHINE)
-}
-
-/**
- * A machine may be an instance of a class, with fields of its own.
- *
- * @throws {InvalidRequestError} when a part of the machine is missing or has a wrong type.
- */
-export function checkMachineFields(machine: object): void {
-  checkFields(machine, {
-    ...STORED_MACHINE,
-    encode: FUNCTION,
-    decode: FUNCTION,
-    apply: FUNCTION,
-    fingerprint: optional({
-      expected: `a string of at most ${MAX_FINGERPRINT_BYTES} bytes`,
-      accepts: (value) => typeof value === 'string' && Buffer.byteLength(value) <= MAX_FINGERPRINT_BYTES,
-    }),
-    keys: optional(FUNCTION),
-    prepare: optional(FUNCTION),
-    tookEffect: optional(FUNCTION),
-    versionOf: optional(FUNCTION),
-    unchecked: optional(BOOLEAN),
-    needsChecks: optional(FUNCTION),
-  })
-}
-
-function checkMode(mode: StartMode): void {
-  checkValue('mode.kind', mode.kind, oneOf(['found', 'join', 'wait']))
-  checkObject('mode', mode, mode.kind === 'join' ? { kind: TEXT, addresses: ARRAY, vote: VOTE } : { kind: TEXT })
+export function checkOfflineOptions(options: object, own: z.ZodRawShape): void {
+  const machine = MACHINE.pick({ tables: true, version: true })
+  checkArgument('options', options, START_OPTIONS.partial().extend({ directory: z.string(), machine, ...own }))
 }

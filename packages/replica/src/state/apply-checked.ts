@@ -12,28 +12,8 @@ import type { AppliedState } from './applied-state.ts'
 import { DraftRows } from './draft-rows.ts'
 
 export const NOT_ASYNC = '`apply` cannot be async or return a promise; wait in `prepare`, or before `propose`'
-const ONLY_ARGUMENTS =
+export const ONLY_ARGUMENTS =
   'It may use only its arguments: take the time from `context.timeMs`, and add random values to the command in `prepare`'
-
-/** About 30 years. It is no round number, so that the month, the day and the time of day change too. */
-const CLOCK_SHIFT_MS = 959_876_543_210
-
-const CALLS_IN_DOUBT = 10
-
-/** What the running call of `apply` has used besides its arguments. */
-const used = { clock: false, random: false }
-
-function shiftedNow(RealDate: DateConstructor): number {
-  used.clock = true
-  return RealDate.now() + CLOCK_SHIFT_MS
-}
-
-const ShiftedDate = new Proxy(Date, {
-  get: (RealDate, name) => (name === 'now' ? () => shiftedNow(RealDate) : Reflect.get(RealDate, name)),
-  apply: (RealDate) => new RealDate(shiftedNow(RealDate)).toString(),
-  construct: (RealDate, given, Class) =>
-    Reflect.construct(RealDate, given.length === 0 ? [shiftedNow(RealDate)] : given, Class),
-})
 
 interface Draft<Outcome> {
   readonly rows: DraftRows
@@ -52,21 +32,10 @@ export function applyChecked<Command, Outcome>(
   context: ApplyContext & { readonly rows: AppliedState },
 ): Outcome {
   const first = applyToDraft(machine, command, context)
-  const repeat = (): string | undefined => findDifference(first, () => applyToDraft(machine, copyCommand(), context))
-
-  let difference = withObservedGlobals(repeat)
-  // Correct code can notice the other `Date` too, for example with `date.constructor === Date`. So try again with the
-  // real one, and often, because random results may agree.
-  if (difference !== undefined && !used.clock) {
-    difference = undefined
-    for (let call = 0; call < CALLS_IN_DOUBT; call++) difference ??= repeat()
-  }
-
+  const difference = findDifference(first, () => applyToDraft(machine, copyCommand(), context))
   if (difference !== undefined) {
     throw new TypeError(`\`apply\` is not deterministic: two calls differ in ${difference}. ${ONLY_ARGUMENTS}`)
   }
-  // Two tosses of a coin often agree.
-  if (used.random) throw new TypeError(`\`apply\` has called Math.random(). ${ONLY_ARGUMENTS}`)
 
   first.rows.checkNothingIsLost()
   first.rows.commit()
@@ -99,28 +68,5 @@ function applyToDraft<Command, Outcome>(
     return { rows, outcome }
   } finally {
     rows.close()
-  }
-}
-
-/**
- * Shifts `Date`, because two calls usually fall into the same millisecond, and observes `Math.random`. The call is
- * synchronous, so no other code sees these globals. `Reflect.set` does nothing if the program has frozen them.
- */
-function withObservedGlobals<Result>(call: () => Result): Result {
-  const real = { Date, random: Math.random }
-  const observedRandom = (): number => {
-    used.random = true
-    return real.random()
-  }
-
-  used.clock = false
-  used.random = false
-  Reflect.set(globalThis, 'Date', ShiftedDate)
-  Reflect.set(Math, 'random', observedRandom)
-  try {
-    return call()
-  } finally {
-    Reflect.set(globalThis, 'Date', real.Date)
-    Reflect.set(Math, 'random', real.random)
   }
 }

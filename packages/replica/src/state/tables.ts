@@ -38,7 +38,7 @@ export function checkTableNames(tables: readonly Table<unknown>[]): void {
   }
 }
 
-export function isKey(value: unknown): value is Key {
+function isKey(value: unknown): value is Key {
   return typeof value === 'string' || value instanceof Uint8Array
 }
 

@@ -1,12 +1,14 @@
 import { messageOf, RefusedError } from '@pinset/interface'
 import { inspect } from 'node:util'
+import * as z from 'zod'
 
-import { ABORT_OPTIONS, ARRAY, checkObject, OBJECT, optional } from '../library/arguments.ts'
-import { checkMachineFields } from '../library/start-arguments.ts'
+import { ABORT_OPTIONS, checkArgument } from '../library/arguments.ts'
+import { MACHINE } from '../library/start-arguments.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { InvalidRowError } from '../state/tables.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import type { MemoryNode } from './memory-node.ts'
+import { observeMachine } from './observed-machine.ts'
 
 /** A state machine, and commands that use all its code. */
 export interface Release<Command = unknown, Outcome = unknown> {
@@ -29,13 +31,17 @@ export class MachineTestError extends Error {
   readonly code = 'ERR_MACHINE_TEST'
 }
 
+const RELEASE = z.strictObject({ machine: MACHINE, commands: z.array(z.unknown()) })
+const TEST = RELEASE.extend({ previous: RELEASE.optional(), ...ABORT_OPTIONS.shape })
+
 const TIMEOUT_MS = 60_000
 const UPGRADE_ADVICE =
   'A release that changes commands, rows or `apply` needs a higher `version`. Let `versionOf` return it for new commands, and keep the old behaviour while `context.version` is lower'
 
 /**
  * Runs the commands on three nodes in memory, and compares their rows after each command. Then one node replays its
- * log, and a fourth node gets a snapshot. It uses no files and no ports, and leaves nothing running.
+ * log, and a fourth node gets a snapshot. It uses no files and no ports, and leaves nothing running. During each
+ * call of `apply`, it replaces the global `Date` and `Math.random`.
  *
  * @example
  *   await testMachine({ machine, commands, previous: { machine: oldMachine, commands: oldCommands } })
@@ -47,7 +53,7 @@ const UPGRADE_ADVICE =
 export async function testMachine<Command, Outcome, OldCommand = never>(
   test: MachineTest<Command, Outcome, OldCommand>,
 ): Promise<Outcome[]> {
-  checkTest(test)
+  checkArgument('options', test, TEST)
 
   const { previous, signal = AbortSignal.timeout(TIMEOUT_MS) } = test
   const release = withChecks(test)
@@ -61,17 +67,6 @@ export async function testMachine<Command, Outcome, OldCommand = never>(
     })
   }
   return outcomes as Outcome[]
-}
-
-function checkTest(test: Release & { readonly previous?: Release }): void {
-  const release = { machine: OBJECT, commands: ARRAY }
-  checkObject('options', test, { ...release, previous: optional(OBJECT), ...ABORT_OPTIONS })
-  checkMachineFields(test.machine)
-
-  if (test.previous !== undefined) {
-    checkObject('previous', test.previous, release)
-    checkMachineFields(test.previous.machine)
-  }
 }
 
 async function testRelease(release: Release, signal: AbortSignal): Promise<unknown[]> {
@@ -140,8 +135,5 @@ function ignoreRefusal(error: unknown): void {
 }
 
 function withChecks({ machine, commands }: Release): Release {
-  if (machine.unchecked !== true) return { machine, commands }
-
-  // A spread would lose the methods of a class.
-  return { machine: Object.create(machine, { unchecked: { value: false } }) as typeof machine, commands }
+  return { machine: observeMachine(machine), commands }
 }
