@@ -84,6 +84,10 @@ tests:
           series: 'pinset_member_obstacle{job="pinset", instance="alice", member="carol", obstacle="disk"}',
           values: '1x420',
         }
+      - {
+          series: 'pinset_member_obstacle{job="pinset", instance="alice", member="dave", obstacle="diverged"}',
+          values: '1x420',
+        }
       - { series: 'up{job="pinset", instance="bob"}', values: '0x420' }
       # Carol hears Alice, and not Bob. Only the leader reports that.
       - { series: 'pinset_is_leader{job="pinset", instance="carol"}', values: '0x420' }
@@ -145,6 +149,7 @@ tests:
           - { labels: '{alertname="PinsetIpfsNodeDown", instance="heidi"}', value: 1 }
           - { labels: '{alertname="PinsetLeaderChangesOften"}', value: 1 }
           - { labels: '{alertname="PinsetMemberBehind", instance="alice", member="carol"}', value: 1 }
+          - { labels: '{alertname="PinsetStateDiffers", member="dave"}', value: 1 }
           - { labels: '{alertname="PinsetMemberStuck", member="carol"}', value: 1 }
           - { labels: '{alertname="PinsetMemberUnreachable", instance="alice", member="bob"}', value: 1 }
           - { labels: '{alertname="PinsetNoLeader", instance="dave"}', value: 1 }

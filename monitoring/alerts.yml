@@ -33,13 +33,23 @@ groups:
             network. Until then, its pins have one copy less.
 
       - alert: PinsetMemberStuck
-        expr: max by (job, member, obstacle) (pinset_member_obstacle{obstacle!="behind"}) == 1
+        expr: max by (job, member, obstacle) (pinset_member_obstacle{obstacle!~"behind|diverged"}) == 1
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: >-
             The peer {{ $labels.member }} runs, but cannot confirm writes ({{ $labels.obstacle }}). Run `pinset cluster status`, which says what to do.
+
+      - alert: PinsetStateDiffers
+        expr: max by (job, member) (pinset_member_obstacle{obstacle="diverged"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The peer {{ $labels.member }} has another pinset than other voters, and refuses requests until you repair it. Run `pinset cluster status`, which
+            says what to do.
 
       - alert: PinsetMemberBehind
         expr: >-

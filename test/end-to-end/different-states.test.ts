@@ -2,7 +2,7 @@ import { BACKUP_SIGNATURE, type ClusterStatus } from '@pinset/interface'
 import { LevelEnvironment, openStorage } from '@pinset/storage'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
@@ -39,6 +39,12 @@ async function splitStates(cluster: TestCluster): Promise<string> {
   return token
 }
 
+async function untilOutvoted(peer: TestPeer): Promise<void> {
+  await until('the status names the command', async () =>
+    /verify\s+--repair/u.test((await peer.cli('cluster', 'status')).stdout),
+  )
+}
+
 /** Runs `counter-node.ts`. */
 async function startCounter(directory: string, step: string, members: readonly string[] = []) {
   const child = fork(join(import.meta.dirname, 'counter-node.ts'), [directory, step, ...members], {
@@ -63,18 +69,22 @@ async function startCounter(directory: string, step: string, members: readonly s
 }
 
 describe('peers with different states', () => {
-  it('one of three gets the state of the majority and keeps its log, and a new peer gets this state too', async () => {
+  it('one of three gets the state of the majority with one command and keeps its log, and a new peer gets this state too', async () => {
     await using cluster = await PinsetCluster.of(3)
     const odd = cluster.peer(1)
     await odd.must('pin', 'add', cidOf('earlier'))
     await splitStates(cluster)
 
+    await untilOutvoted(odd)
+    expect((await odd.cli('pin', 'add', cidOf('refused'))).stderr).toContain('different state')
+    expect(await odd.must('verify', '--repair')).toContain('3 of 3 peers hold the same 1 pin')
     await cluster.agree()
     expect(await odd.must('users', 'ls')).not.toContain('builder')
     expect(existsSync(join(odd.directory, 'consensus.set-aside'))).toBe(false)
     expect(odd.log).not.toMatch(/halted|Check the disk/)
 
-    const file = join(odd.directory, 'backups', 'outvoted-first.backup')
+    const folder = join(odd.directory, 'backups')
+    const file = join(folder, ...readdirSync(folder).filter((name) => name.startsWith('outvoted-')))
     await odd.must('pin', 'rm', cidOf('earlier'))
     expect(await odd.must('state', 'import', '--pins-only', '--dry-run', file)).toContain(cidOf('earlier'))
     const saved = readFileSync(file)
@@ -116,7 +126,10 @@ describe('peers with different states', () => {
     expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
     await kept.start()
 
+    expect((await other.cli('verify', '--repair')).stderr).toContain('no majority')
     await kept.must('peers', 'set', other.name, 'vote', 'off')
+    await untilOutvoted(other)
+    await other.must('verify', '--repair')
     await cluster.agree()
     await kept.must('peers', 'set', other.name, 'vote', 'auto')
     await cluster.allVoters(2)

@@ -18,8 +18,9 @@ import {
   type Table,
   UpgradeRequiredError,
 } from '@pinset/replica'
+import { MemoryDisk } from '@pinset/storage/testing'
 import { randomBytes } from 'node:crypto'
-import { createReadStream, existsSync, mkdtempSync } from 'node:fs'
+import { createReadStream, mkdtempSync } from 'node:fs'
 import { readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -143,7 +144,7 @@ describe('watch', { timeout: 60_000 }, () => {
 
   it('ends with its signal, and when the node stops', async () => {
     const node = await start()
-    expect(() => node.watch({ after: { revision: 1 } as never })).toThrow(InvalidRequestError)
+    expect(() => node.watch({ after: 1 as never })).toThrow(InvalidRequestError)
 
     const controller = new AbortController()
     const ends = Promise.allSettled([collect(node.watch({ signal: controller.signal })), collect(node.watch())])
@@ -160,12 +161,11 @@ describe('watch', { timeout: 60_000 }, () => {
 
     const late = await start({ mode: joining(node) })
     await late.ready()
-    const { epoch } = late.status()
-    const error = (await collect(late.watch({ after: { epoch, revision: 29 } })).catch(
+    const error = (await collect(late.watch({ after: { revision: 29 } })).catch(
       (thrown: unknown) => thrown,
     )) as CompactedError
     const { revision } = await node.propose(['b', 'new'])
-    expect(await collect(late.watch({ after: { epoch, revision: error.revision } }), revision)).toEqual([['b', 'new']])
+    expect(await collect(late.watch({ after: { revision: error.revision } }), revision)).toEqual([['b', 'new']])
   })
 })
 
@@ -191,9 +191,7 @@ describe('rollback', { timeout: 60_000 }, () => {
     await expect(collect(watch)).rejects.toMatchObject({ code: 'ERR_COMPACTED', revision })
 
     const next = await b.propose(['next', 'x'])
-    expect(await collect(a.watch({ after: { epoch: a.status().epoch, revision } }), next.revision)).toEqual([
-      ['next', 'x'],
-    ])
+    expect(await collect(a.watch({ after: { revision } }), next.revision)).toEqual([['next', 'x']])
     expect(a.status().stateDigest).toBe(b.status().stateDigest)
   })
 
@@ -278,6 +276,71 @@ describe('recoverReplica', { timeout: 90_000 }, () => {
   })
 })
 
+describe('the revisions of lost writes', { timeout: 90_000 }, () => {
+  it('are not used again after a recovery, despite a power cut at each write @long', async () => {
+    const directory = newDirectory()
+    const disk = new MemoryDisk({ location: directory })
+    const options = { directory, machine, storage: () => disk.mount() }
+    const a = await start()
+    const b = await start({ ...options, mode: { kind: 'join', addresses: a.addresses, vote: 'off' } })
+    await b.propose(['a', 'kept'])
+    await b.stop()
+    for (let count = 0; count < 10; count++) await a.propose(['a', ' and lost'])
+    const lost = await a.range(notes)
+    await a.stop()
+    await recoverReplica(options)
+
+    for (let cutAt = 0, hasCrashed = true; hasCrashed; cutAt++) {
+      let events = 0
+      disk.intercept = () => {
+        if (events++ === cutAt) disk.crash()
+      }
+      await start(options)
+        .then((node) => node.stop())
+        .catch(() => {})
+      hasCrashed = events > cutAt
+    }
+    disk.intercept = null
+
+    const recovered = await start(options)
+    expect(await read(recovered, 'a')).toEqual(['kept'])
+    expect((await recovered.propose(['b', 'x'])).revision).toBeGreaterThan(lost.revision + 1000)
+    await expect(collect(recovered.watch({ after: lost }))).rejects.toThrow(CompactedError)
+  })
+
+  it('are not used again by a second restore of the same backup', async () => {
+    const backup = await buffer((await start()).backup())
+    const restore = async (): Promise<Node> => {
+      const directory = newDirectory()
+      await restoreReplica({ directory, machine, secret, backup })
+      return await start({ directory })
+    }
+
+    const lost = await (await restore()).propose(['a', 'lost'])
+    await expect.poll(() => Date.now()).toBeGreaterThan(lost.revision)
+    const watch = (await restore()).watch({ after: lost, signal: AbortSignal.timeout(10_000) })
+    await expect(collect(watch)).rejects.toThrow(CompactedError)
+  })
+
+  it('cost a new member no writes', async () => {
+    const [restored, directory] = [newDirectory(), newDirectory()]
+    await restoreReplica({ directory: restored, machine, secret, backup: await buffer((await start()).backup()) })
+    const disk = new MemoryDisk({ location: directory })
+    let events = 0
+    disk.intercept = () => {
+      if (++events > 500) throw new Error('too many writes')
+    }
+
+    const joined = await start({
+      directory,
+      storage: () => disk.mount(),
+      mode: joining(await start({ directory: restored })),
+    })
+    await joined.ready()
+    expect((await joined.propose(['a', 'x'])).outcome).toBe(true)
+  })
+})
+
 describe('a different state @long', { timeout: 90_000 }, () => {
   const faulty: typeof machine = { ...machine, apply: ([key], context) => machine.apply([key, 'wrong'], context) }
 
@@ -294,14 +357,23 @@ describe('a different state @long', { timeout: 90_000 }, () => {
     expect(await read(await start({ directory }), 'a')).toEqual(['wrong'])
   })
 
-  it('is saved as a backup when it is outvoted', async () => {
+  it('is saved as a backup before its repair', async () => {
     const [a, directory, restored] = [await start(), newDirectory(), newDirectory()]
     await start({ mode: joining(a) })
-    await untilVoters(await start({ directory, machine: faulty, mode: joining(a) }), 3)
+    const odd = await start({ directory, machine: faulty, mode: joining(a) })
+    await untilVoters(odd, 3)
     await a.propose(['a', 'right'])
 
-    const file = join(directory, 'backups', 'outvoted-first.backup')
-    await expect.poll(() => existsSync(file), POLL).toBe(true)
+    await expect.poll(() => read(odd, 'a').catch(String), POLL).toContain('[state-outvoted]')
+    const folder = join(directory, 'backups')
+    await writeFile(folder, 'no backup can be written here')
+    await expect(odd.repair()).rejects.toThrow('EEXIST')
+
+    await rm(folder)
+    expect([await odd.repair(), await odd.repair()]).toEqual([true, false])
+    expect(await read(odd, 'a')).toEqual(['right'])
+
+    const file = join(folder, ...(await readdir(folder)))
     await restoreReplica({ directory: restored, machine, secret, backup: createReadStream(file) })
     expect(await read(await start({ directory: restored }), 'a')).toEqual(['wrong'])
   })

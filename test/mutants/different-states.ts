@@ -6,6 +6,7 @@ const compare = `${replica}/peers/compare.ts`
 const verdict = `${replica}/membership/state-verdict.ts`
 
 const file = 'packages/replica/test/different-states.test.ts'
+const gateTest = { file: 'test/library/gate.test.ts', name: 'state diverged' }
 const verdictTest = { file: 'packages/replica/test/membership/state-verdict.test.ts' }
 
 /** The comparison also keeps out a learner that has stopped, or is far behind. */
@@ -49,15 +50,15 @@ export const differentStateMutants: readonly Mutant[] = [
   {
     id: 'c-states-differing-peer-is-read',
     file: `${replica}/reads.ts`,
-    find: "if (options.consistency !== 'linearizable') return",
-    replace: "if (options.consistency !== 'local') return",
+    find: "'innerLinearizable' : 'inner'",
+    replace: "'inner' : 'inner'",
     harm: 'Linearizable reads on two peers give different values.',
     test: { file, name: 'two voters' },
   },
   {
     id: 'c-states-differing-leader-sends-snapshots',
     file: `${replica}/raft-runtime.ts`,
-    find: '      this.checkAgreement()\n',
+    find: 'if (this.#difference !== undefined) throw divergedError(this.#difference)',
     replace: '',
     harm: 'A wrong state spreads to other members.',
     test: { file, name: 'two voters' },
@@ -97,11 +98,19 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-backups-are-replaced',
-    file: 'packages/replica/src/replica.ts',
-    find: 'if (this.isDiverged())',
-    replace: 'if (false)',
+    file: `${replica}/gate.ts`,
+    find: "backup: ['stopped', 'removed', 'not-joined', 'diverged']",
+    replace: "backup: ['stopped', 'removed', 'not-joined']",
     harm: 'Backups of a wrong state replace the good ones.',
-    test: { file: 'packages/peer/test/backups.test.ts', name: 'differs' },
+    test: gateTest,
+  },
+  {
+    id: 'c-states-differing-peer-takes-writes',
+    file: `${replica}/gate.ts`,
+    find: "write: ['stopped', 'removed', 'halted', 'diverged']",
+    replace: "write: ['stopped', 'removed', 'halted']",
+    harm: 'A peer writes what it has decided from a wrong state.',
+    test: gateTest,
   },
   {
     id: 'c-states-snapshot-before-comparison',
@@ -115,7 +124,7 @@ export const differentStateMutants: readonly Mutant[] = [
     id: 'c-states-outvoted-is-not-saved',
     file: 'packages/replica/src/peers/compare.ts',
     find: 'await this.#saveOutvoted',
-    replace: 'if (index < 0) await this.#saveOutvoted',
+    replace: 'if (signal.aborted) await this.#saveOutvoted',
     harm: 'A wrong majority erases the only right state.',
     test: { file: 'test/end-to-end/different-states.test.ts', name: 'one of three' },
   },
@@ -136,20 +145,20 @@ export const differentStateMutants: readonly Mutant[] = [
     test: { file, name: 'two voters' },
   },
   {
-    id: 'c-states-outvoted-peer-stays-wrong',
+    id: 'c-states-repair-without-a-majority',
     file: compare,
-    find: "if (verdict?.kind === 'outvoted') await this.#repair(verdict.index, signal)",
+    find: '!this.#verdict.isOutvoted || ',
     replace: '',
-    harm: 'A peer with a wrong state never gives a linearizable read again.',
-    test: { file, name: 'stays a voter' },
+    harm: 'Both voters of a dispute can give up their states.',
+    test: { file, name: 'two voters' },
   },
   {
     id: 'c-states-outvoted-leader-stays',
     file: compare,
     find: 'if (runtime.isLeader) this.#handOver(voters)',
     replace: '',
-    harm: 'A leader prepares commands with a wrong state, until its next snapshot is due.',
-    test: { file, name: 'differs again' },
+    harm: 'A leader with a wrong state holds up all writes.',
+    test: { file, name: 'does not lead meanwhile' },
   },
   {
     id: 'c-states-compare-the-chain-alone',

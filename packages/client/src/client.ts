@@ -105,6 +105,14 @@ export interface ClusterCalls {
   rebalance(options?: AbortOptions & { readonly dryRun?: boolean }): Promise<RebalancePlan>
   /** Asks all members whether they have the same pinset. A difference is in the result; it is not an error. */
   verify(options?: AbortOptions): Promise<PinsetAgreement>
+  /**
+   * Gives this peer the state of the majority, and saves its own state first. A peer whose state differs accepts only
+   * the token in its file `local.token`.
+   *
+   * @returns false if the peer knows of no difference.
+   * @throws {RefusedError} when no state has a majority.
+   */
+  repair(options?: AbortOptions): Promise<boolean>
   /** Counts the pins that lack copies. Only complete copies on reachable members count. */
   copies(options?: AbortOptions): Promise<CopyCounts>
   /** The leader, the members and the quorum, as this peer sees them. Also works without a quorum. */

@@ -100,6 +100,7 @@ function clusterCalls(http: Http): ClusterCalls {
     changeMember: (peer, settings, options) => http.write(REST.changeMember, { ...options, peer }, settings),
     rebalance: (options) => http.value(REST.rebalance, options),
     verify: (options) => http.value(REST.verify, options),
+    repair: async (options) => (await http.value(REST.repair, options)).repaired,
     copies: (options) => http.value(REST.copies, options),
     cluster: (options) => http.value(REST.cluster, options),
     setDefaultVisibility: (visibility, options) => http.write(REST.setDefaultVisibility, { ...options, visibility }),

@@ -74,6 +74,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     traffic: () => dialer.traffic(),
     backup: backups.create,
     isOnHold: () => consensus.isOnHold(),
+    repair: (options) => consensus.repair(options),
     newSecret: (options) => secret.renew(options),
     clusterStatus() {
       const problems = components.featureProblems()

@@ -16,7 +16,6 @@ import {
 import { parseCid } from '@pinset/model'
 import {
   type AppliedCommands,
-  type HistoryPosition,
   type PeerIdInput,
   type Recovered,
   type RecoverOptions,
@@ -126,6 +125,7 @@ export class PinsetNode extends ClusterNode {
    * @throws {RefusedError} when `admit` has refused the pin, or this node was removed. Nothing was proposed.
    * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
    * @throws {OverloadedError} when too many writes wait. Nothing was proposed.
+   * @throws {DivergedError} when this node knows that its state differs. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown.
    */
   async logPin(pin: PinInput, options?: WriteOptions): Promise<Committed<PinOutcome>> {
@@ -148,12 +148,13 @@ export class PinsetNode extends ClusterNode {
    *
    * @throws {RevisionTimeoutError} when this node did not reach `minRevision` in time.
    * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
-   * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
    */
-  async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins & HistoryPosition> {
+  async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins> {
     checkArgument('cids', cids, LIST)
     checkOptions(options, READ_OPTIONS)
-    return { ...(await this.#consensus.find(cids.map(toCid), options)), epoch: this.#consensus.epoch }
+    return await this.#consensus.gate.guardRead(() => this.#consensus.find(cids.map(toCid), options))
   }
 
   /**
@@ -164,7 +165,9 @@ export class PinsetNode extends ClusterNode {
   async *pins(options: ReadOptions = {}): AsyncIterable<Pin> {
     checkOptions(options, READ_OPTIONS)
 
+    this.#consensus.gate.check('read')
     await using view = await this.#consensus.state(options)
+    this.#consensus.gate.check('read')
     for await (const { pin } of view.pins({ signal: options.signal })) yield pin
   }
 
@@ -172,6 +175,9 @@ export class PinsetNode extends ClusterNode {
    * The pins and unpins that have succeeded, in order and each once. See `ReplicaNode.watch`.
    *
    * @throws {CompactedError} when this node no longer has the next revision, or after a rollback or a recovery.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
+   * @throws {NoLeaderError} when there is no leader, and `requireLeader` is set.
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<PinCommand>> {

@@ -35,6 +35,7 @@ export const DIAGNOSES = {
   'members-silent': ['peerId'],
   halted: [],
   'states-disputed': [],
+  'state-outvoted': [],
 
   // Lost data.
   'no-database': ['directory'],

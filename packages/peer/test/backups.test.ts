@@ -112,7 +112,9 @@ describe('backups', () => {
 
 it('keeps the older backups while the state of this peer differs', async () => {
   const names = [await old(3), await old(2)]
-  consensus.isDiverged = () => true
+  consensus.gate.check = (access) => {
+    if (access === 'backup') throw new Error('this peer has a different state')
+  }
   const backups = start()
 
   await expect.poll(() => backups.status?.failure).toContain('different state')

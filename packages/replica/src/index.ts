@@ -62,7 +62,7 @@ export type {
 } from './state-machine.ts'
 export type { RangeOptions, RangePage, RangeRow } from './state/ranges.ts'
 export type { StoredMachine } from './state/replica-tables.ts'
-export type { AppliedCommands, HistoryPosition, WatchOptions } from './watch.ts'
+export type { AppliedCommands, WatchOptions } from './watch.ts'
 
 // Errors.
 export {
@@ -73,6 +73,7 @@ export {
   InvalidRequestError,
   LockedError,
   NoLeaderError,
+  NotAdmittedError,
   NotFoundError,
   OverloadedError,
   PeerUnreachableError,

@@ -45,7 +45,7 @@ export interface ReplicaComponents<Command = unknown, Outcome = unknown> {
   readonly logger: Logger
   /**
    * Saves an outvoted state before a snapshot replaces it, because the majority may be wrong. If this fails, the state
-   * stays, and the call is repeated later.
+   * stays.
    */
   readonly saveOutvoted?: (snapshot: StateSnapshot, options: AbortOptions) => Promise<void>
   /**

@@ -57,7 +57,7 @@ import { Conditions } from './waiting.ts'
 
 interface RuntimeHandler<Outcome> {
   ticked(): void
-  /** The role, the leader or the term has changed. */
+  /** The role, the leader or the term has changed, or whether the state can be used. */
   softStateChanged(isLeaderOrTermNew: boolean): void
   membershipChanged(): void
   /** A newer membership is committed. */
@@ -82,6 +82,11 @@ export function haltedError(cause: Error, advise: Advise | undefined): StoppedEr
 
   const diagnosis = diagnosisOf(cause) ?? { code: 'halted' }
   return new StoppedError(haltedText(cause.message, advise), { cause, diagnosis })
+}
+
+/** For callers of a peer whose state differs from that of other voters. */
+export function divergedError(difference: string): DivergedError {
+  return new DivergedError(`this peer has a different state: ${difference}`)
 }
 
 export class RaftRuntime<Command = unknown, Outcome = unknown> {
@@ -182,7 +187,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     const { raftTransport } = components
     const openSnapshot = async (to: NodeId): Promise<StateSnapshot> => {
       await handler.beforeSnapshot(to as PeerId)
-      this.checkAgreement()
+      if (this.#difference !== undefined) throw divergedError(this.#difference)
       return await this.applier.openReportedSnapshot()
     }
     this.#sender = new SnapshotSender({ id: peerId, openSnapshot, raftTransport, clock, logger, input, random, holdMs })
@@ -289,11 +294,8 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.#inBackground('this peer could not record whether its state differs', () =>
       this.storage.markDiverged(isDiverged),
     )
-  }
-
-  /** @throws {DivergedError} when this peer knows of a difference, so that nobody may rely on its state. */
-  checkAgreement(): void {
-    if (this.#difference !== undefined) throw new DivergedError(`this peer has a different state: ${this.#difference}`)
+    this.conditions.check()
+    this.#handler.softStateChanged(false)
   }
 
   connectionReports(): ReadonlyMap<PeerId, ConnectionReport> {

@@ -17,6 +17,7 @@ import {
 } from '@pinset/interface'
 
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
+import type { Access, Gate } from './gate.ts'
 import type { RaftRuntime } from './raft-runtime.ts'
 import type { Key, Table } from './state-machine.ts'
 import { type RangeOptions, type RangePage, readRange } from './state/ranges.ts'
@@ -38,7 +39,6 @@ type Own = Pick<
   | 'retryDelayMs'
   | 'describeQuorum'
   | 'difference'
-  | 'checkAgreement'
 >
 
 /** The values of some rows at one revision. */
@@ -51,6 +51,7 @@ export interface FoundRows<Value> {
 export class Reader {
   readonly #runtime: Own
   readonly #rpc: Pick<Rpc, 'call'>
+  readonly #gate: Pick<Gate, 'check' | 'until'>
   readonly #views = new Set<StateSnapshot>()
   readonly #opening = new Set<Promise<StateSnapshot>>()
   readonly #stopping = new AbortController()
@@ -67,9 +68,10 @@ export class Reader {
   /** Why the last request has failed. */
   #failure: string | undefined
 
-  constructor(runtime: Own, rpc: Pick<Rpc, 'call'>) {
+  constructor(runtime: Own, rpc: Pick<Rpc, 'call'>, gate: Pick<Gate, 'check' | 'until'>) {
     this.#runtime = runtime
     this.#rpc = rpc
+    this.#gate = gate
   }
 
   async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions): Promise<FoundRows<Value>> {
@@ -108,12 +110,13 @@ export class Reader {
 
   /**
    * Resolves once this peer is a member and has applied everything committed before the call. Waits for a leader,
-   * and for the end of a known difference, without a time limit.
+   * and for the end of a known difference, without a time limit, unless the gate refuses this access.
    */
-  async ready(options: AbortOptions): Promise<void> {
-    const { conditions, peerset } = this.#runtime
+  async ready(access: Access, options: AbortOptions): Promise<void> {
+    const { peerset } = this.#runtime
+    const isSoundMember = (): boolean => peerset.relation === 'member' && this.#runtime.difference === undefined
     for (;;) {
-      await conditions.until(() => peerset.relation === 'member' && this.#runtime.difference === undefined, options)
+      await this.#gate.until(access, isSoundMember, options)
       try {
         await this.reach({ ...options, consistency: 'linearizable' })
         return
@@ -169,11 +172,10 @@ export class Reader {
 
   /** As `reach`. A state that differs serves no linearizable read, even if the difference is found during the wait. */
   async #waitUntilReadable(options: ReadOptions): Promise<void> {
-    if (options.consistency !== 'linearizable') return await this.reach(options)
-
-    this.#runtime.checkAgreement()
+    const access = options.consistency === 'linearizable' ? 'innerLinearizable' : 'inner'
+    this.#gate.check(access)
     await this.reach(options)
-    this.#runtime.checkAgreement()
+    this.#gate.check(access)
   }
 
   /**

@@ -4,8 +4,8 @@ import {
   type AddPeerOptions,
   type Admission,
   type ReplicaStatus,
+  CommitOutcomeUnknownError,
   type Committed,
-  DivergedError,
   type Emitter,
   type KnownCluster,
   type LeaderTask,
@@ -15,7 +15,6 @@ import {
   type MultiaddrText,
   type PeerId,
   type ReadOptions,
-  RefusedError,
   type RemoveOptions,
   type ReplicaEvents,
   type Replication,
@@ -30,6 +29,7 @@ import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec
 import type { ChangeMembershipRequest } from './codec/rpc-messages.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
+import { type Access, Gate } from './gate.ts'
 import { LeaderTasks } from './leader-tasks.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './peers/changes.ts'
 import { ClusterMembers } from './peers/cluster-members.ts'
@@ -70,6 +70,7 @@ import { resumeSerials, Serials } from './writes/serials.ts'
  * @see https://raft.github.io/raft.pdf
  */
 export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEvents> implements Replication {
+  readonly gate: Gate
   protected readonly emitter: SyncEmitter<ReplicaEvents> & SyncEmitter<Events>
   protected readonly clocks: MemberClocks
   readonly #components: ReplicaComponents<Command, Outcome>
@@ -96,7 +97,6 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   readonly #loops: (() => Promise<void>)[] = []
   readonly #tickListeners = new Set<() => void>()
   #replacing: Promise<void> | null = null
-  #isStarted = false
   #stopped: Promise<void> | null = null
   #endService: () => void = () => {}
   #nextCheckMs = 0
@@ -131,6 +131,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const clocks = new MemberClocks(runtime, components.steadyMs)
     this.clocks = clocks
     this.#runtime = runtime
+    this.gate = new Gate(runtime, this.#stopping.signal)
 
     // A write waits in `Requests` until it is applied. `Forwarder` takes it to the leader, where `Proposer` or
     // `MembershipChanges` puts it into the log.
@@ -142,7 +143,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     this.#forwarder = new Forwarder(rpc, scheduler, own)
     this.#requests = new Requests(runtime, this.#serials, (...sent) => this.#forwarder.send(...sent))
     this.#rollbacks = new Rollbacks(runtime, clocks, this.#stopping.signal)
-    this.#reader = new Reader(runtime, rpc)
+    this.#reader = new Reader(runtime, rpc, this.gate)
 
     // These parts find out who the members are, and whether they agree.
     this.#joiner = new Joiner(runtime, rpc, self, (record) => this.#bound(record))
@@ -174,7 +175,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    */
   async start(options: AbortOptions = {}): Promise<void> {
     options.signal?.throwIfAborted()
-    if (this.#isStarted || this.#stopping.signal.aborted) throw new StoppedError('consensus starts only once')
+    if (this.gate.isStarted || this.#stopping.signal.aborted) throw new StoppedError('consensus starts only once')
 
     const { storage, rpc } = this.#components
     const runtime = this.#runtime
@@ -182,7 +183,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     if (this.#stopping.signal.aborted) return
 
     // Handle calls before the state is loaded, which may take long. The other members may need this peer meanwhile.
-    this.#isStarted = true
+    this.gate.isStarted = true
     this.#endService = serve(rpc, {
       runtime,
       self: () => describeSelf(this.#components, this.#init),
@@ -213,13 +214,19 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   /** Resolves when the command is applied on this peer. `ReplicaNode.propose` lists the errors. */
   async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
-    this.#checkWritable()
+    this.gate.check('write')
     const { codec, leader } = this.#runtime
     const pending = codec.toPending(command)
     // The command is decoded when it is sent. An invalid command must not wait for a leader first.
     if (leader === null) codec.fromPending(pending)
 
-    return (await this.#requests.ask({ command: pending }, signal)) as Committed<Outcome>
+    const committed = await this.#requests.ask({ command: pending }, signal)
+    if (this.isDiverged()) {
+      throw new CommitOutcomeUnknownError(
+        'the write is committed, but this peer has a different state, so its outcome may be wrong; ask another peer',
+      )
+    }
+    return committed as Committed<Outcome>
   }
 
   /**
@@ -228,13 +235,11 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * @throws the same errors as `view`.
    */
   async get<Value>(table: Table<Value>, keys: readonly Key[], options: ReadOptions = {}): Promise<FoundRows<Value>> {
-    this.#checkRunning()
     return await this.#reader.get(table, keys, options)
   }
 
   /** As `get`, for rows in the order of their keys or of an index. */
   async range<Value>(table: Table<Value>, options: RangeOptions = {}): Promise<RangePage<Value>> {
-    this.#checkRunning()
     return await this.#reader.range(table, options)
   }
 
@@ -247,7 +252,6 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * @throws {OverloadedError} when too many views are open.
    */
   async view(options: ReadOptions = {}): Promise<StateSnapshot> {
-    this.#checkRunning()
     return await this.#reader.view(options)
   }
 
@@ -259,34 +263,36 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     return this.#runtime.applier.state.all(table)
   }
 
-  /** See `HistoryPosition.epoch`. */
-  get epoch(): number {
-    return this.#components.storage.identity.epoch
-  }
-
   /** See `ReplicaNode.watch`. */
   watch(options: WatchOptions = {}): AsyncIterable<AppliedCommands<Command>> {
-    this.#checkRunning()
-    return watch(this.#runtime, options, this.#stopping.signal)
+    return watch(this.#runtime, this.gate, options)
   }
 
   /** See `ClusterNode.backup`. */
   async *backup(options: ReadOptions = {}): AsyncGenerator<Uint8Array> {
+    this.gate.check('backup')
     await using snapshot = await this.view(options)
-    if (this.isDiverged()) {
-      throw new DivergedError('this peer has a different state, so it writes no backup; use another member')
-    }
+    this.gate.check('backup')
     yield* writeBackupFile(snapshot, options.signal)
   }
 
   /** See `ClusterNode.rollback`. */
   async rollback(backup: BackupBytes, { signal }: AbortOptions = {}): Promise<Written> {
-    this.#checkWritable()
+    this.gate.check('write')
     return await this.#rollbacks.run(backup, signal)
   }
 
+  async repair(options: AbortOptions = {}): Promise<boolean> {
+    this.gate.check('repair')
+    const signal = AbortSignal.any([this.#stopping.signal, ...(options.signal ? [options.signal] : [])])
+    if (!(await this.#comparison.discardOutvoted(signal))) return false
+
+    await this.gate.until('repair', () => this.hasState(), { signal })
+    return true
+  }
+
   async addPeer(address: MultiaddrText, options: AddPeerOptions = {}): Promise<Written & { readonly peerId: PeerId }> {
-    this.#checkWritable()
+    this.gate.check('membership')
     const newcomer = await newcomerAt(address, this.#runtime, this.#components.rpc, options)
 
     const { revision } = await this.#change(
@@ -314,7 +320,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   async transferLeadership(to: PeerId | null): Promise<PeerId | null> {
-    this.#checkWritable()
+    this.gate.check('membership')
     return await transferLeadership(this.#runtime, to, this.#wait())
   }
 
@@ -348,14 +354,15 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     await leadAlone(this.#runtime, this.#wait(this.#stopping.signal))
   }
 
-  async ready(options: AbortOptions = {}): Promise<void> {
-    this.#checkRunning()
-    await this.#reader.ready(options)
+  /** @param access - by default, the wait outlasts a removal and a difference. */
+  async ready(options: AbortOptions = {}, access: Access = 'inner'): Promise<void> {
+    await this.#reader.ready(access, options)
 
     // Until the leader knows of an upgrade of this peer, it refuses the new commands. Everything else works, so
     // this wait has a deadline.
-    const { codec, conditions, peerset } = this.#runtime
-    await conditions.until(
+    const { codec, peerset } = this.#runtime
+    await this.gate.until(
+      access,
       () => (peerset.self?.supportedVersion ?? Infinity) >= codec.version,
       this.#wait(options.signal),
     )
@@ -401,7 +408,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   /** Calls `visit` for each command that was in the log at the start, and is not applied yet. */
   protected async visitUnapplied(visit: (command: Command) => void): Promise<UnappliedCommands> {
-    this.#checkRunning()
+    this.gate.check('inner')
     return await visitUnapplied(this.#runtime, visit)
   }
 
@@ -411,13 +418,13 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
    * @returns true if these were all changes of the state.
    */
   protected async visitApplied(after: number, visit: (command: Command) => boolean): Promise<boolean> {
-    this.#checkRunning()
+    this.gate.check('inner')
     return await visitApplied(this.#runtime, after, visit)
   }
 
   async #stop(): Promise<void> {
     // The handover needs all parts, so it comes first.
-    if (this.#isStarted) await handOver(this.#runtime, this.#requests)
+    if (this.gate.isStarted) await handOver(this.#runtime, this.#requests)
 
     const cause = new StoppedError('this peer has stopped')
     this.#stopping.abort(cause)
@@ -441,7 +448,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Written> {
-    this.#checkWritable()
+    this.gate.check('membership')
     const wait = this.#wait(signal)
     const { revision } = await this.#requests.ask({ change }, signal)
 
@@ -474,7 +481,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   #softStateChanged(isLeaderOrTermNew: boolean): void {
     // First end the leader tasks. Otherwise their requests would go to the next leader.
-    this.#leaderTasks.changed(this.#runtime.isLeader ? this.#runtime.term : null)
+    this.#leaderTasks.changed(this.#runtime.isLeader && !this.isDiverged() ? this.#runtime.term : null)
 
     if (isLeaderOrTermNew) {
       const { leader, term } = this.#runtime
@@ -540,22 +547,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
   #membersTold(index: number): void {
     if (this.#runtime.peerset.relation === 'removed') this.#requests.removed(index)
+    this.#runtime.conditions.check()
     this.#members.updateConnections()
     this.#statusWatch.check()
-  }
-
-  #checkRunning(): void {
-    this.#stopping.signal.throwIfAborted()
-    if (!this.#isStarted) throw new StoppedError('this peer has not started yet')
-  }
-
-  #checkWritable(): void {
-    this.#checkRunning()
-    if (this.#runtime.peerset.relation === 'removed') {
-      throw new RefusedError(`nothing was changed: ${this.#runtime.describeQuorum()}`, {
-        diagnosis: { code: 'removed' },
-      })
-    }
   }
 }
 

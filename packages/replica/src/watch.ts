@@ -2,35 +2,39 @@
  * Reads the applied commands from the log of this peer. A watch is only a position in the log: it has no queue, and the
  * writes do not know of it. So a slow watch holds up nothing, but the log may be compacted past it.
  */
-import type { AbortOptions } from '@pinset/interface'
+import { type AbortOptions, NoLeaderError } from '@pinset/interface'
 
 import type { DecodedEntry } from './codec/entry-codec.ts'
+import type { Gate } from './gate.ts'
 import type { RaftRuntime } from './raft-runtime.ts'
 import { findSkipped, RING_SIZE, SKIPPED, skippedKey, type SkippedRow } from './state/skipped-commands.ts'
 import { isRollback } from './state/staged-backup.ts'
 
 /** A watch holds about so many bytes of the log at a time. */
 const READ_BYTES = 64 * 1024
-
-/** A position in the history of a cluster. Always store both numbers. */
-export interface HistoryPosition {
-  /** A recovery begins a new epoch, which uses the revisions of the lost writes again. */
-  readonly epoch: number
-  readonly revision: number
-}
+/** An ordinary election takes fewer election timeouts. See `WatchOptions.requireLeader`. */
+const LEADER_PATIENCE = 3
 
 /** The options of `watch`. */
 export interface WatchOptions extends AbortOptions {
   /**
-   * Get the commands after this position. Pass the result of a read, or the last item of an earlier watch.
+   * Get the commands after this revision. Pass the result of a read, or the last item of an earlier watch.
    *
    * @default what this node has applied at the time of the call
    */
-  readonly after?: HistoryPosition | undefined
+  readonly after?: { readonly revision: number } | undefined
+  /**
+   * End with a `NoLeaderError` when this node has known no leader for three election timeouts. Otherwise, a node that
+   * is cut off looks like a cluster without writes.
+   *
+   * @default false
+   */
+  readonly requireLeader?: boolean | undefined
 }
 
 /** All commands that took effect at one revision. They are the same on every member. */
-export interface AppliedCommands<Command> extends HistoryPosition {
+export interface AppliedCommands<Command> {
+  readonly revision: number
   /** See `ApplyContext.timeMs`. */
   readonly timeMs: number
   /** See `ApplyContext.version`. */
@@ -55,11 +59,11 @@ export class CompactedError extends Error {
 /** This is no generator, so that the default start is the time of the call, and not that of the first read. */
 export function watch<Command>(
   runtime: RaftRuntime<Command>,
-  { after, signal }: WatchOptions,
-  stopping: AbortSignal,
+  gate: Gate,
+  options: WatchOptions,
 ): AsyncIterable<AppliedCommands<Command>> {
-  const { epoch, revision } = after ?? { epoch: runtime.storage.identity.epoch, revision: runtime.appliedIndex }
-  return readAfter(runtime, { epoch, revision }, AbortSignal.any(signal ? [signal, stopping] : [stopping]))
+  gate.check('read')
+  return readAfter(runtime, gate, options.after?.revision ?? runtime.appliedIndex, options)
 }
 
 /** See `Replica.visitApplied`. Unlike a watch, it also visits commands that had no effect. */
@@ -83,33 +87,43 @@ export async function visitApplied<Command>(
 
 async function* readAfter<Command>(
   runtime: RaftRuntime<Command>,
-  after: HistoryPosition,
-  signal: AbortSignal,
+  gate: Gate,
+  revision: number,
+  options: WatchOptions,
 ): AsyncGenerator<AppliedCommands<Command>> {
-  // A node that is still joining does not know its epoch.
-  await runtime.conditions.until(() => runtime.appliedIndex > 0, { signal })
-  const { epoch } = runtime.storage.identity
-  // Revision 0 is the start of every epoch.
-  if (after.revision > 0 && after.epoch !== epoch) {
-    throw new CompactedError('a recovery may have changed the history up to', runtime.appliedIndex)
-  }
-
-  let next = after.revision + 1
-  const isNextApplied = (): boolean => runtime.hasState && runtime.appliedIndex >= next
-
-  for (;;) {
-    await runtime.conditions.until(isNextApplied, { signal })
+  for (let next = revision + 1; ;) {
+    await waitForEntry(runtime, gate, next, options)
 
     const entries = await readEntries(runtime, next)
     const keys = entries.map(({ entry }) => skippedKey(entry.index))
     const skippedRows = await runtime.applier.read((state) => state.getMany(SKIPPED, keys))
 
     for (const [at, entry] of entries.entries()) {
-      signal.throwIfAborted()
+      options.signal?.throwIfAborted()
+      gate.check('read')
       const applied = selectCommands(entry, skippedRows[at], runtime.appliedIndex)
-      if (applied !== undefined) yield { epoch, ...applied }
+      if (applied !== undefined) yield applied
     }
     next += entries.length
+  }
+}
+
+async function waitForEntry(
+  runtime: RaftRuntime,
+  gate: Gate,
+  index: number,
+  { requireLeader = false, signal }: WatchOptions,
+): Promise<void> {
+  const isApplied = (): boolean => runtime.hasState && runtime.appliedIndex >= index
+  const lacksLeader = (): boolean => requireLeader && runtime.leader === null
+
+  for (;;) {
+    await gate.until('read', () => isApplied() || lacksLeader(), { signal })
+    if (isApplied()) return
+
+    const deadlineMs = runtime.clock.nowMs() + LEADER_PATIENCE * runtime.timing.electionTimeoutMs
+    const isInTime = await gate.until('read', () => isApplied() || !lacksLeader(), { deadlineMs, signal })
+    if (!isInTime) throw new NoLeaderError(`resume the watch later, or on another node: ${runtime.describeQuorum()}`)
   }
 }
 
@@ -130,7 +144,7 @@ function selectCommands<Command>(
   decoded: DecodedEntry<Command>,
   skippedRow: SkippedRow | undefined,
   appliedIndex: number,
-): Omit<AppliedCommands<Command>, 'epoch'> | undefined {
+): AppliedCommands<Command> | undefined {
   const { entry, content } = decoded
   if (content.kind !== 'operations') return undefined
   // No command describes this change, so a copy that the watcher keeps would be wrong from here on.

@@ -24,6 +24,12 @@ function recordOf(member: TestReplica, on = member) {
   return on.replica.status().members.find(({ peerId }) => peerId === member.peerId)
 }
 
+/** Waits until the peer knows that it is outvoted. */
+async function repair(peer: TestReplica): Promise<void> {
+  await expect.poll(() => recordOf(peer)?.obstacle?.detail, POLL).toContain('state-outvoted')
+  expect(await peer.replica.repair()).toBe(true)
+}
+
 async function addVoter(leader: TestReplica, name: string, machine = notes): Promise<TestReplica> {
   const peer = await leader.invite(name, machine)
   await expect.poll(() => recordOf(peer)?.suffrage, POLL).toBe('voter')
@@ -82,26 +88,31 @@ describe('a learner that has not noticed its difference yet @long', { timeout: 6
     await a.replica.propose({ key: 'x', value: 'right' })
 
     await a.replica.changeMember(b.peerId, { vote: 'auto' })
+    await expect.poll(() => read(b), POLL).toBe('ERR_DIVERGED')
+    expect(recordOf(b, a)?.suffrage).toBe('learner')
+
+    await repair(b)
     await expect.poll(() => recordOf(b, a)?.suffrage, POLL).toBe('voter')
     expect(await read(b)).toBe('right')
   })
 })
 
 describe('a voter that differs from the majority @long', { timeout: 60_000 }, () => {
-  it('hands over the leadership, gets a snapshot, and stays a voter', async () => {
+  it('hands over the leadership, gets a snapshot at its repair, and stays a voter', async () => {
     const a = await TestReplica.found(faulty)
     const b = await addVoter(a, 'b')
     await addVoter(a, 'c')
     const { index } = a.replica.peers()
     await a.replica.propose({ key: 'x', value: 'right' })
 
-    await expect.poll(() => read(a), POLL).toBe('right')
+    await repair(a)
+    expect(await read(a)).toBe('right')
     expect(await read(b)).toBe('right')
     expect(a.replica.status()).toMatchObject({ haltedReason: null, membershipIndex: index })
     await expect.poll(() => b.replica.status().quorum.tolerates, POLL).toBe(1)
   })
 
-  it('waits longer for its next snapshot if it differs again, and does not lead meanwhile', async () => {
+  it('keeps its state until somebody repairs it, and does not lead meanwhile', async () => {
     const a = await TestReplica.found()
     await addVoter(a, 'b')
     const c = await addVoter(a, 'c', faulty)
@@ -110,14 +121,13 @@ describe('a voter that differs from the majority @long', { timeout: 60_000 }, ()
       snapshots += 1
     })
     keepWriting(a)
-    await expect.poll(() => snapshots, POLL).toBe(2)
     await expect.poll(() => read(c), POLL).toBe('ERR_DIVERGED')
 
     const { term } = a.replica.status()
     await a.replica.transferLeadership(c.peerId)
     await expect.poll(() => c.replica.status().term, POLL).toBeGreaterThan(term + 1)
     expect(await c.replica.get(NOTES, ['x'])).toBeDefined()
-    expect(snapshots).toBe(2)
+    expect(snapshots).toBe(0)
   })
 })
 
@@ -138,6 +148,7 @@ describe('two voters that differ @long', { timeout: 60_000 }, () => {
     await a.replica.propose({ key: 'x', value: 'right' })
     await expect.poll(() => Promise.all([a, b].map(read)), POLL).toEqual(['ERR_DIVERGED', 'ERR_DIVERGED'])
     expect((await a.replica.get(NOTES, ['x'])).values).toEqual(['wrong'])
+    await expect(a.replica.repair()).rejects.toThrow('no majority')
 
     const joining = a.invite('c')
     const waiting = () => a.replica.status().members.find(({ suffrage }) => suffrage === 'learner')
@@ -145,6 +156,7 @@ describe('two voters that differ @long', { timeout: 60_000 }, () => {
 
     await b.replica.changeMember(a.peerId, { vote: 'off' })
     expect(await read(await joining)).toBe('right')
+    await repair(a)
     await expect.poll(() => Promise.all([a, b].map(read)), POLL).toEqual(['right', 'right'])
   })
 })

@@ -44,6 +44,7 @@ function setUp(maxViews = 2) {
       describeQuorum: () => '',
     }),
     { call: () => Promise.reject(new Error('nobody leads')) },
+    { check: () => {}, until: () => Promise.resolve(true) },
   )
   return { reader, state }
 }

@@ -7,7 +7,7 @@ const POLL = { interval: 10, timeout: 30_000 }
 
 async function listKeys({ replica }: TestReplica, fromRevision: number): Promise<string[]> {
   const keys: string[] = []
-  for await (const { commands } of replica.watch({ after: { epoch: replica.epoch, revision: fromRevision - 1 } })) {
+  for await (const { commands } of replica.watch({ after: { revision: fromRevision - 1 } })) {
     keys.push(...commands.map(({ key }) => key))
     if (keys.includes('last')) break
   }

@@ -25,6 +25,7 @@ export class CallCommands {
     'away',
     'invite',
     'transfer',
+    'repair',
     'on-pin',
     'wait',
   ])
@@ -85,6 +86,11 @@ export class CallCommands {
           ),
         )
       }
+      case 'repair':
+        return await this.#call(
+          command,
+          at().ask(async (consensus) => ((await consensus.repair()) ? 'repaired' : 'no difference')),
+        )
       case 'invite': {
         const ticket = command.argument('ticket')
         const expireAtMs = START_MS + this.#world.nowMs + parseDuration(command.option('for') ?? '24h')

@@ -53,6 +53,7 @@ export function createOwnerCluster(cluster: Cluster, user: Caller): Cluster {
     },
     visibility: (cid, options) => ownVisibility(owned, cid, options),
     backup: needsAdmin,
+    repair: needsAdmin,
     newSecret: needsAdmin,
     isOnHold: () => cluster.isOnHold(),
     denylist: () => cluster.denylist(),

@@ -19,6 +19,7 @@ const descriptions = new WeakMap<object, string>()
 export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
   cluster: ({ cluster }) => json(cluster.clusterStatus()),
   verify: async ({ cluster, signal }) => json(await cluster.verify({ signal })),
+  repair: async ({ cluster, signal }) => json({ repaired: await cluster.repair({ signal }) }),
   copies: async ({ cluster, signal }) => json(await cluster.copies({ signal })),
 
   async setReplication({ cluster, query, signal }) {

@@ -15,10 +15,28 @@ export const VERIFY: Command = {
   description:
     'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged or lost parts from the other peers. That may take hours. It fails if a pin has fewer sound copies than you have chosen for it. A pin for all peers needs two, or one on a single machine.',
   arguments: { '[pins...]': 'NAME, NAME@VERSION or CID; check only their content' },
-  options: { '--content': 'check the content, too', ...OWNER_OPTION },
+  options: {
+    '--content': 'check the content, too',
+    '--repair': 'first give this peer the pins of the majority, if it has other pins',
+    ...OWNER_OPTION,
+  },
   examples: ['pinset verify', 'pinset verify --content photos'],
-  run: (context, pins: string[], { content = false }) =>
-    content || pins.length > 0 ? verifyContent(context, pins) : verifyPinset(context),
+  async run(context, pins: string[], { content = false, repair = false }) {
+    if (repair) await repairState(context)
+    await (content || pins.length > 0 ? verifyContent(context, pins) : verifyPinset(context))
+  },
+}
+
+async function repairState(context: Context): Promise<void> {
+  context.progress.show('getting the state of the majority')
+  const isRepaired = await context.client.repair()
+  context.progress.remove()
+
+  context.note(
+    isRepaired
+      ? 'This peer now has the state of the majority. Its former state is in its folder "backups", unless it was damaged.'
+      : 'This peer knows of no difference, so nothing was changed.',
+  )
 }
 
 async function verifyPinset(context: Context): Promise<void> {

@@ -104,6 +104,12 @@ export const CLUSTER = {
     scope: 'list',
     response: json(PINSET_AGREEMENT),
   }),
+  repair: post('/cluster/repair', {
+    summary: 'Give this peer the state of the majority, if its own state differs. It saves its own state first',
+    scope: 'admin',
+    deadline: 'none',
+    response: json(format(z.object({ repaired: z.boolean() }))),
+  }),
   copies: get('/cluster/copies', {
     summary: 'How many pins lack copies, and how many have no copy that can be reached',
     scope: 'list',

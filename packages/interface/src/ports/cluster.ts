@@ -459,6 +459,8 @@ export interface Cluster
    * @throws {RefusedError} when the last change is not complete, because a member is away.
    */
   newSecret(options?: AbortOptions): Promise<Written>
+  /** See `Replication.repair`. */
+  repair(options?: AbortOptions): Promise<boolean>
   /** See `Consensus.isOnHold`. */
   isOnHold(): boolean
   /** A backup file with all agreed state that this peer knows, at one revision. It contains keys. Needs no quorum. */

@@ -163,6 +163,15 @@ export interface Replication extends Startable {
   /** Whether this peer knows that its state differs from that of other voters. */
   isDiverged(): boolean
   /**
+   * If a majority of the voters has another state, saves the state of this peer in its folder `backups`, and replaces
+   * it by a snapshot of the leader. The log and the vote stay.
+   *
+   * @param options.signal - ends the wait for the snapshot, which has no time limit.
+   * @returns false if no difference is known, and nothing has changed.
+   * @throws {RefusedError} when no state has a majority. Nothing has changed.
+   */
+  repair(options?: AbortOptions): Promise<boolean>
+  /**
    * Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of
    * the call.
    */

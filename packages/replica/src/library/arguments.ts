@@ -28,6 +28,7 @@ export const READ_OPTIONS = z.strictObject({
 export const WATCH_OPTIONS = z.strictObject({
   ...ABORT_OPTIONS.shape,
   after: z.object({ revision: z.int().min(0) }).optional(),
+  requireLeader: z.boolean().optional(),
 } satisfies Shape<WatchOptions>)
 
 /**

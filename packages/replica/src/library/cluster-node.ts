@@ -45,10 +45,13 @@ export class ClusterNode implements AsyncDisposable {
    * Resolves when this node is a member, knows a leader, and has applied everything that was committed before the call.
    * Only the signal limits this wait. After an upgrade, it then waits for up to `leaderWaitMs` until the cluster knows
    * the new version of this node.
+   *
+   * @throws {RefusedError} when this node was removed, or the cluster was recovered without it.
+   * @throws {DivergedError} when this node knows that its state differs.
    */
   async ready(options?: AbortOptions): Promise<void> {
     checkOptions(options, ABORT_OPTIONS)
-    await this.#replica.ready(options)
+    await this.#replica.ready(options, 'ready')
   }
 
   /** The role, the log indexes and the quorum, as this node sees them. Reads only memory. */
@@ -122,6 +125,7 @@ export class ClusterNode implements AsyncDisposable {
    */
   whileLeading(task: LeaderTask): void {
     checkArgument('task', task, z.function())
+    this.#replica.gate.check('inner')
     this.#replica.whileLeading(task)
   }
 
@@ -133,7 +137,7 @@ export class ClusterNode implements AsyncDisposable {
    *   await writeFile('monday.backup', node.backup({ consistency: 'linearizable' }))
    *
    * @throws {DivergedError} when this node knows that its state differs.
-   * @throws {RefusedError} when this node has not joined a cluster yet.
+   * @throws {RefusedError} when this node has not joined a cluster yet, or was removed.
    * @throws {CorruptError} when the stored rows do not match their digest.
    */
   backup(options?: ReadOptions): AsyncIterable<Uint8Array> {
@@ -160,6 +164,19 @@ export class ClusterNode implements AsyncDisposable {
     checkArgument('backup', backup, BACKUP)
     checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.rollback(backup, options)
+  }
+
+  /**
+   * If a majority of the voters has another state, saves the state of this node in its folder `backups`, and replaces
+   * it by a snapshot of the leader. The log and the vote stay.
+   *
+   * @param options.signal - ends the wait for the snapshot, which has no time limit.
+   * @returns false if no difference is known, and nothing has changed.
+   * @throws {RefusedError} when no state has a majority. Nothing has changed.
+   */
+  async repair(options?: AbortOptions): Promise<boolean> {
+    checkOptions(options, ABORT_OPTIONS)
+    return await this.#replica.repair(options)
   }
 
   /** Lets another node lead, stops all parts, and unlocks the directory. It is safe to repeat the call. */

@@ -77,7 +77,7 @@ const LEFTOVERS = new Set([
 
 /**
  * Creates the directory of a new cluster with the tables of a backup. Start it with `startReplica`, and let new nodes
- * join. It refuses the members of the old cluster. Its revisions begin a billion after that of the backup.
+ * join. It refuses the members of the old cluster. Its revisions begin far after that of the backup.
  *
  * After an error or a crash, the directory has no database, and the call can be repeated.
  *

@@ -6,7 +6,7 @@ import { Replica } from '../replica.ts'
 import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
-import type { AppliedCommands, HistoryPosition, WatchOptions } from '../watch.ts'
+import type { AppliedCommands, WatchOptions } from '../watch.ts'
 import {
   ABORT_OPTIONS,
   checkArgument,
@@ -39,7 +39,7 @@ const RANGE_OPTIONS = z.strictObject({
 export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly machine: StateMachine<Command, Outcome> }
 
 /**
- * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads.
+ * Starts one node of a replicated state machine. Resolves when the node listens. A member then serves local reads.
  * `ready()` also waits until it is a member and has a leader. After a crash, local reads can lack the last
  * writes until then. If the start fails, nothing keeps running, and the directory is unlocked.
  *
@@ -88,6 +88,7 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    *   Nothing was changed.
    * @throws {RefusedError} when `prepare` has refused the command, a member is too old for it, or this node was
    *   removed. Nothing was proposed.
+   * @throws {DivergedError} when this node knows that its state differs. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
    */
   async propose(command: Command, options?: AbortOptions): Promise<Committed<Outcome>> {
@@ -100,12 +101,15 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * of this node at its own pace. It can be resumed after a restart, or on another member.
    *
    * @example
-   *   for await (const { epoch, revision, commands } of node.watch({ after: saved, signal })) {
+   *   for await (const { revision, commands } of node.watch({ after: saved, signal })) {
    *     await handle(commands)
-   *     saved = { epoch, revision }
+   *     saved = { revision }
    *   }
    *
    * @throws {CompactedError} when this node no longer has the next revision, or after a rollback or a recovery.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
+   * @throws {NoLeaderError} when there is no leader, and `requireLeader` is set.
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<Command>> {
@@ -118,17 +122,14 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    *
    * @throws {RevisionTimeoutError} when this node did not reach `minRevision` in time.
    * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
-   * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
    */
-  async get<Value>(
-    table: Table<Value>,
-    keys: readonly Key[],
-    options?: ReadOptions,
-  ): Promise<FoundRows<Value> & HistoryPosition> {
+  async get<Value>(table: Table<Value>, keys: readonly Key[], options?: ReadOptions): Promise<FoundRows<Value>> {
     checkArgument('table', table, TABLE)
     checkArgument('keys', keys, KEYS)
     checkOptions(options, READ_OPTIONS)
-    return { ...(await this.#replica.get(table, keys, options)), epoch: this.#replica.epoch }
+    return await this.#replica.gate.guardRead(() => this.#replica.get(table, keys, options))
   }
 
   /**
@@ -140,15 +141,16 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {InvalidRequestError} when an option is wrong, or a range without a `limit` does not fit into one page.
    * @throws the same errors as `get`.
    */
-  async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value> & HistoryPosition> {
+  async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value>> {
     checkArgument('table', table, TABLE)
     checkOptions(options, RANGE_OPTIONS)
-    return { ...(await this.#replica.range(table, options)), epoch: this.#replica.epoch }
+    return await this.#replica.gate.guardRead(() => this.#replica.range(table, options))
   }
 
   /** A copy of the applied rows of a table with `inMemory`, by key. Works without a quorum. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
     checkArgument('table', table, TABLE)
+    this.#replica.gate.check('read')
     return this.#replica.all(table)
   }
 }

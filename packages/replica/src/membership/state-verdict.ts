@@ -36,6 +36,10 @@ export class StateVerdict {
     return this.#verdict?.index ?? 0
   }
 
+  get isOutvoted(): boolean {
+    return this.#verdict?.kind === 'outvoted'
+  }
+
   /**
    * @param own - in ascending order.
    * @returns undefined until enough voters have had an index in common with this peer.

@@ -3,7 +3,7 @@
  *
  * The responses also contain the time of the other peers (`member-clocks.ts`).
  */
-import { DataLossError, explain, type Member, messageOf, type PeerId, type Rpc } from '@pinset/interface'
+import { DataLossError, explain, type Member, type PeerId, RefusedError, type Rpc } from '@pinset/interface'
 import { isWorking, nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
@@ -22,8 +22,6 @@ import type { MemberClocks } from './member-clocks.ts'
 const PAUSE = 10
 /** A learner has so many election timeouts to apply the log up to the next checkpoint. */
 const LEARNER_PATIENCE = 10
-/** A faulty program differs again after each snapshot. So the pause between two snapshots grows up to this time. */
-const MAX_REPAIR_PAUSE_MS = 600_000
 /** The other voters may need a moment to reach the index of the leader. */
 const ATTEMPTS_BEFORE_SNAPSHOT = 2
 
@@ -33,10 +31,7 @@ export class StateComparison {
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #saveOutvoted: ReplicaComponents['saveOutvoted']
   #verdict = new StateVerdict()
-  /** Why the last repair could not save the state. */
-  #saveFailure: string | undefined
-  #repairs = 0
-  #nextRepairMs = 0
+  #isSaving = false
 
   constructor(
     runtime: RaftRuntime,
@@ -110,6 +105,27 @@ export class StateComparison {
     }
   }
 
+  /**
+   * Gives up a state that a majority contradicts. Only an operator asks for this, because the majority may be wrong.
+   *
+   * @returns false if no difference is known.
+   */
+  async discardOutvoted(signal: AbortSignal): Promise<boolean> {
+    const runtime = this.#runtime
+    if (!runtime.hasState) return true
+
+    // The operator may just have changed the voters.
+    await this.#compare(this.#reachableVoters(), signal)
+    signal.throwIfAborted()
+    if (runtime.difference === undefined) return false
+
+    this.#checkOutvoted()
+    await this.#saveState(signal)
+    this.#checkOutvoted()
+    runtime.discardState('its state differs from that of the majority, and an operator has asked for the repair')
+    return true
+  }
+
   /** A snapshot has replaced the state. */
   restored(): void {
     this.#verdict = new StateVerdict()
@@ -140,7 +156,6 @@ export class StateComparison {
     if (isStateReplaced || driver.haltCause !== null) return
     const verdict = this.#verdict.update(own, told)
     if (verdict !== undefined) this.#act(verdict)
-    if (verdict?.kind === 'outvoted') await this.#repair(verdict.index, signal)
   }
 
   /** Asks these members. */
@@ -190,9 +205,7 @@ export class StateComparison {
         return
       case 'outvoted':
         runtime.setDifference(
-          this.#saveFailure === undefined
-            ? `${fact}, and will get the state of the majority. If this happens again, run the same release on all peers`
-            : `${fact}, and cannot save its own state before the repair: ${this.#saveFailure}`,
+          explain(`${fact}. Run the same release on all peers`, { code: 'state-outvoted' }, runtime.advise),
         )
         if (runtime.isLeader) this.#handOver(voters)
         return
@@ -212,26 +225,23 @@ export class StateComparison {
     if (successor !== undefined) driver.transfer(successor, { done: () => {}, dropped: () => {} })
   }
 
-  async #repair(index: number, signal: AbortSignal): Promise<void> {
-    const { applier, clock, hasState, logger, timing } = this.#runtime
-    if (!hasState || clock.nowMs() < this.#nextRepairMs) return
-
-    const pauseMs = Math.min(2 ** this.#repairs * PAUSE * timing.electionTimeoutMs, MAX_REPAIR_PAUSE_MS)
-    this.#nextRepairMs = clock.nowMs() + pauseMs
-    this.#repairs += 1
-
-    try {
-      await using snapshot = await applier.openReportedSnapshot()
-      await this.#saveOutvoted?.(snapshot, { signal })
-      this.#saveFailure = undefined
-    } catch (err) {
-      this.#saveFailure = messageOf(err)
-      if (!signal.aborted) logger.error('This peer keeps its different state, because it cannot save a copy', { err })
-      return
+  /** @throws {RefusedError} when no majority has another state. */
+  #checkOutvoted(): void {
+    const { difference = 'the difference has ended', mayGetSnapshot } = this.#runtime
+    if (!this.#verdict.isOutvoted || !mayGetSnapshot) {
+      throw new RefusedError(`this peer keeps its state, because no majority has another one: ${difference}`)
     }
+  }
 
-    // The difference or the other voters may be gone by now.
-    if (this.#runtime.difference === undefined || !this.#runtime.mayGetSnapshot) return
-    this.#runtime.discardState(`its state at index ${index} differs from that of the majority`)
+  async #saveState(signal: AbortSignal): Promise<void> {
+    if (this.#isSaving) throw new RefusedError('another repair of this peer is running; wait for its end')
+
+    this.#isSaving = true
+    try {
+      await using snapshot = await this.#runtime.applier.openReportedSnapshot()
+      await this.#saveOutvoted?.(snapshot, { signal })
+    } finally {
+      this.#isSaving = false
+    }
   }
 }

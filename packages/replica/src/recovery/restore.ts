@@ -17,9 +17,7 @@ import { readBackupFile } from '../snapshot/backup-file.ts'
 import type { BackupBytes } from '../snapshot/byte-reader.ts'
 import { isIndexed, listIndexKeys } from '../state/index-entries.ts'
 import { allTables, type StoredMachine } from '../state/replica-tables.ts'
-
-/** Clients may have seen later revisions than that of the backup. A restored cluster must not use these again. */
-const SKIPPED_REVISIONS = 1_000_000_000
+import { revisionAfterLoss } from './skip-revisions.ts'
 
 interface RestoreInit extends AbortOptions {
   readonly machine: StoredMachine
@@ -43,7 +41,7 @@ export async function restoreBackup(
   await restoreStorage(environment, ids, async (state) => {
     const meta = await checkBackup(backup, machine, { copyTo: state, signal })
 
-    const index = meta.appliedIndex + SKIPPED_REVISIONS
+    const index = revisionAfterLoss(meta.appliedIndex, cluster.timeMs)
     return { ...meta, membership: entry.data, appliedIndex: index, membershipIndex: index }
   })
 }

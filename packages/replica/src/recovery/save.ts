@@ -1,7 +1,6 @@
 /** Writes backup files into a folder that may share its disk with the log. */
 import { renamePath, syncDirectory } from '@pinset/disk'
 import { type AbortOptions, CorruptError, type Logger, NoSpaceError, type StateSnapshot } from '@pinset/interface'
-import { existsSync } from 'node:fs'
 import { mkdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
@@ -30,23 +29,19 @@ export async function saveBackup(path: string, temporary: string, file: AsyncIte
   }
 }
 
-/**
- * Saves a state that the majority has outvoted. A faulty release differs again and again, so only the first and the
- * last of these states are kept.
- */
+/** Saves a state that the majority has outvoted, before its repair. */
 export async function saveOutvoted(
   { folder, logger }: { readonly folder: string; readonly logger: Logger },
   snapshot: StateSnapshot,
   { signal }: AbortOptions,
 ): Promise<void> {
-  const first = join(folder, 'outvoted-first.backup')
-  const file = existsSync(first) ? join(folder, 'outvoted-last.backup') : first
+  const file = join(folder, `outvoted-${snapshot.meta.appliedIndex}.backup`)
 
   try {
-    await saveBackup(file, `${file}.new`, writeBackupFile(snapshot, signal))
+    await saveBackup(file, join(folder, 'outvoted.new'), writeBackupFile(snapshot, signal))
     logger.warn('This peer has saved its different state. Check whether the cluster lacks any of its data', { file })
   } catch (error) {
-    // Any other failure puts the repair off. But a damaged state can never be saved.
+    // Any other failure ends the repair. But a damaged state can never be saved.
     if (!(error instanceof CorruptError)) throw error
     logger.warn('This peer does not save its different state, because the state is damaged', { err: error })
   }

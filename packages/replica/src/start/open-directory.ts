@@ -7,6 +7,8 @@ import { join } from 'node:path'
 
 import type { Clock, ReplicaComponents } from '../ports.ts'
 import { saveOutvoted } from '../recovery/save.ts'
+import { finishRecovery } from '../recovery/skip-revisions.ts'
+import type { StateMachine } from '../state-machine.ts'
 import { repeat } from '../waiting.ts'
 import { openAddressBook } from './address-book.ts'
 import { type DirectoryComponents, updateIndexes } from './indexes.ts'
@@ -38,12 +40,17 @@ export interface OpenedDirectory {
   readonly saveOutvoted: NonNullable<ReplicaComponents['saveOutvoted']>
 }
 
+interface OpenComponents extends DirectoryComponents {
+  readonly machine: StateMachine<unknown, unknown>
+  readonly advise?: Advise | undefined
+}
+
 /** @param owned - gets each opened part. The caller stops them, also if a later part fails. */
 export async function openDirectory(
-  { environment, logger, machine, advise }: DirectoryComponents & { readonly advise?: Advise | undefined },
+  { environment, logger, machine, advise }: OpenComponents,
   owned: Owned,
 ): Promise<OpenedDirectory> {
-  const storage = await openStorage(environment, { advise })
+  let storage = await openStorage(environment, { advise })
   owned.push(() => storage.close())
   await recordMachine({ environment, logger, machine }, storage.identity)
 
@@ -57,6 +64,10 @@ export async function openDirectory(
     logger.error('The state of this peer was damaged. The peer keeps its log, and rebuilds the state; check the disk', {
       reason: storage.stateDamage,
     })
+  }
+  if (await finishRecovery(storage, machine)) {
+    await storage.close()
+    storage = await openStorage(environment, { advise })
   }
   await updateIndexes({ environment, logger, machine }, storage.state)
   owned.push(startDiskCheck(storage, logger))

@@ -25,7 +25,7 @@ import { retryAfterDamage } from '../peers/first-state.ts'
 import type { ReplicaComponents } from '../ports.ts'
 import type { AnyReplica } from '../replica.ts'
 import { type JoinInit, type ReplicaInit, timingOf } from '../settings.ts'
-import type { StoredMachine } from '../state/replica-tables.ts'
+import type { StateMachine } from '../state-machine.ts'
 import { consoleLogger } from './console-logger.ts'
 import { lockForVersion } from './directory-version.ts'
 import { foundIfEmpty } from './found.ts'
@@ -114,8 +114,8 @@ export interface StartedNode<Node> {
 
 /** Makes a kind of replica: a `Replica` or a subclass. */
 export interface NodeFactory<Node> {
-  /** The tables and the version of the node's state machine. */
-  readonly machine: StoredMachine
+  /** Works on the directory before the node exists. */
+  readonly machine: StateMachine<unknown, unknown>
   create(components: Omit<ReplicaComponents, 'machine'>, init: ReplicaInit): Node
 }
 

@@ -101,9 +101,11 @@ export class Proposer<Command> {
    * @throws {RefusedError} when the sender of the request is not a member.
    */
   #checkLeading({ peerId, storageId }: RequestId): void {
-    const { isLeader, peerset } = this.#runtime
+    const { difference, isLeader, peerset } = this.#runtime
     if (this.#closed !== undefined) throw new NoLeaderError(this.#closed)
     if (!isLeader) throw new NoLeaderError('this peer does not lead')
+    // `prepare` would decide from rows that may be wrong.
+    if (difference !== undefined) throw new NoLeaderError('the leader has a different state')
 
     const { members } = peerset.newest.membership
     if (!members.some((member) => member.peerId === peerId && member.storageId === storageId)) {

@@ -8,7 +8,7 @@ import { bytesEqual } from '../record/bytes.ts'
 import { LogBatch } from './log-batch.ts'
 import type { StateView } from './log-batch.ts'
 import type { BootedLog } from './log-boot.ts'
-import { HEAD_KEY, decodeEntry, encodeHead, entryKey } from './log-records.ts'
+import { HEAD_KEY, decodeEntry, encodeHead, entryKey, indexOfEntryKey } from './log-records.ts'
 import type { EntryRecord, LogState } from './log-records.ts'
 
 /**
@@ -200,11 +200,25 @@ export class LogDatabase implements RaftLogStore {
 
         this.#failStop.check()
         await this.#store.batch(operations, { sync: true })
-        this.#lowestStored = end
+        this.#lowestStored = await this.#findCompacted(end)
       }
     } catch (err) {
       this.#failStop.writeFailed('the log', err)
     }
+  }
+
+  /**
+   * The next compacted entry on disk, or else the index after the base. After a restore or a recovery, a snapshot skips
+   * billions of indexes.
+   */
+  async #findCompacted(from: Index): Promise<Index> {
+    const end = this.#state.base.index + 1
+    if (from >= end) return from
+
+    const [first] = (
+      await Array.fromAsync(this.#store.range({ gte: entryKey(from), lt: entryKey(end), limit: 1 }))
+    ).flat()
+    return first === undefined ? end : (indexOfEntryKey(first.key) ?? from)
   }
 }
 
