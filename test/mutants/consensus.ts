@@ -190,7 +190,7 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-p42-key-answers-for-another-request',
-    file: `${consensus}/machine/idempotency-table.ts`,
+    file: `${replica}/state/idempotency-keys.ts`,
     find: 'bytesEqual(row.fingerprint, fingerprint)',
     replace: 'row.fingerprint.length > 0',
     harm: 'A client uses a key for another request and gets the answer to the first one.',
@@ -198,7 +198,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-p42-local-clock-in-apply',
     breaks: 'P42',
-    file: `${consensus}/machine/idempotency-table.ts`,
+    file: `${replica}/state/idempotency-keys.ts`,
     find: 'timeMs: entryMs,',
     replace: 'timeMs: entryMs + (Date.now() % 1000),',
     harm: 'Peers forget outcomes at different times: their states differ.',
@@ -206,7 +206,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-p42-committed-time-goes-back',
     breaks: 'P42',
-    file: `${consensus}/machine/idempotency-table.ts`,
+    file: `${replica}/state/idempotency-keys.ts`,
     find: 'if (passedMs > 0 || passedMs < -CLOCK_STEP_MS)',
     replace: 'if (passedMs !== 0)',
     harm: 'A key that was too old is new again after a change of leader.',
@@ -215,7 +215,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-p42-keys-age-by-a-wrong-clock',
     breaks: 'P42',
-    file: `${consensus}/machine/idempotency-table.ts`,
+    file: `${replica}/state/idempotency-keys.ts`,
     find: 'Math.min(Math.max(passedMs, 0), CLOCK_STEP_MS)',
     replace: 'Math.max(passedMs, 0)',
     harm: 'A request takes effect twice, because a clock was wrong for a moment in between.',
@@ -224,7 +224,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-p42-outcome-forgotten-before-its-key-is-too-old',
     breaks: 'P42',
-    file: `${consensus}/machine/idempotency-table.ts`,
+    file: `${replica}/state/idempotency-keys.ts`,
     find: 'IDEMPOTENCY_LIMITS.keptMs + IDEMPOTENCY_LIMITS.maxAheadMs',
     replace: 'IDEMPOTENCY_LIMITS.keptMs',
     harm: 'A used key counts as new if the clock of the client is ahead.',

@@ -7,6 +7,30 @@ const library = 'test/library/history.test.ts'
 
 export const historyMutants: readonly Mutant[] = [
   {
+    id: 'recovery-uses-lost-revisions',
+    file: `${replica}/recovery/skip-revisions.ts`,
+    find: "if (cause?.op !== 'recover') return false",
+    replace: "if (cause?.op !== 'recover' || lastIndex > 0) return false",
+    harm: 'A watch keeps lost writes, and misses the new writes with their revisions.',
+    test: { file: library, name: 'not used again after a recovery' },
+  },
+  {
+    id: 'skipped-indexes-are-deleted',
+    file: 'packages/storage/src/log/log-database.ts',
+    find: 'if (from >= end) return from',
+    replace: 'if (from > 0) return from',
+    harm: 'A new member of a restored cluster writes to its disk without end.',
+    test: { file: library, name: 'cost a new member no writes' },
+  },
+  {
+    id: 'forwarded-write-loses-its-key',
+    file: `${replica}/writes/forwarder.ts`,
+    find: 'idempotency: request.idempotency, ',
+    replace: '',
+    harm: 'A write that is repeated on a follower takes effect twice.',
+    test: { file: 'test/library/repeated-writes.test.ts', name: 'after a restart' },
+  },
+  {
     id: 'rollback-to-an-unchecked-backup',
     file: `${replica}/writes/rollbacks.ts`,
     find: 'this.#checkFitsCluster(await this.#checkStaged(attempt))',

@@ -12,11 +12,11 @@ export const mistakeMutants: readonly Mutant[] = [
   },
   {
     id: 'c-mistake-clock-is-not-shifted',
-    file: 'packages/replica/src/state/apply-checked.ts',
-    find: "Reflect.set(globalThis, 'Date', ShiftedDate)",
-    replace: '',
-    harm: 'Each node stores its own time.',
-    test: { file: 'test/library/mistakes.test.ts', name: 'not deterministic' },
+    file: 'packages/replica/src/testing/observed-machine.ts',
+    find: 'shiftMs = CLOCK_SHIFT_MS - shiftMs',
+    replace: 'shiftMs = CLOCK_SHIFT_MS',
+    harm: 'The test kit accepts a machine with which each node stores its own time.',
+    test: { file: 'test/library/test-kit.test.ts', name: 'Date' },
   },
   {
     id: 'c-mistake-change-is-lost',

@@ -18,7 +18,7 @@ export {
   StoppedError,
 } from '@pinset/interface'
 export { parseCid } from '@pinset/model'
-export { CompactedError, PeerUnreachableError, UpgradeRequiredError } from '@pinset/replica'
+export { CompactedError, createIdempotencyKey, PeerUnreachableError, UpgradeRequiredError } from '@pinset/replica'
 export type {
   AbortOptions,
   AddPeerOptions,

@@ -3,7 +3,7 @@
  *
  * @module `@pinset/consensus/internal`
  */
-export { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from './codec/limits.ts'
+export { OPERATION_VERSION } from './codec/limits.ts'
 export { createPinsetMachine } from './machine/machine.ts'
 export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 export { type PinsetPage, pinsetPages } from './pinset-pages.ts'

@@ -118,12 +118,12 @@ describe('a peer of three that has lost data', () => {
     await expectBack(peer, formerId, ['a'])
   })
 
-  it('keeps its database and gets a snapshot after a pin has vanished from its state', async () => {
+  it('keeps its database and can be repaired after a pin has vanished from its state', async () => {
     const { peer, formerId } = await start()
     peer.disk.removeRecord(stateOf(peer), await pinRow(peer, 'a'))
-    const installed = new Promise((resolve) => peer.consensus.events.on('snapshot:install', resolve))
     await (await cluster.leader()).consensus.logUnpin(await cidOf('a'))
-    await installed
+    await until(() => peer.status.members.some(({ obstacle }) => obstacle?.detail?.includes('state-outvoted') === true))
+    expect(await peer.consensus.repair()).toBe(true)
     await expectBack(peer, undefined, [])
     expect(peer.running?.storage.identity.storageId).toBe(formerId)
   })

@@ -3,6 +3,7 @@
  *
  * @module `@pinset/replica`
  */
+export { createIdempotencyKey } from './codec/idempotency-key.ts'
 export { recoverReplica, restoreReplica } from './library/offline.ts'
 export { type ReplicaNode, startReplica, type StartReplicaOptions } from './library/replica-node.ts'
 
@@ -45,6 +46,7 @@ export type { KeyValueEnvironment } from '@pinset/storage'
 export type { ClusterNode, NodeEvents } from './library/cluster-node.ts'
 export type { OfflineOptions, Recovered, RecoverOptions, RestoreOptions } from './library/offline.ts'
 export type { FoundRows } from './reads.ts'
+export type { ProposeOptions } from './replica.ts'
 export type { BackupBytes } from './snapshot/byte-reader.ts'
 export type { ReplicaLimits } from './settings.ts'
 export type { Address, PeerIdInput } from './start/inputs.ts'

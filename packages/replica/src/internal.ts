@@ -4,6 +4,7 @@
  * @module `@pinset/replica/internal`
  */
 export * as logField from './codec/fields.ts'
+export { idempotencyKey, parseIdempotencyKey } from './codec/idempotency-key.ts'
 export { LOG_LIMITS } from './codec/limits.ts'
 export {
   decodeMembershipEntry,
@@ -41,6 +42,7 @@ export { toPeerId } from './start/inputs.ts'
 export { type StartedNode, startNode } from './start/start-node.ts'
 export { type Owned, stopAll } from './start/stop-all.ts'
 export { clusterIdOf, extendChain } from './state/digests.ts'
+export { IdempotencyKeys, KEY_REFUSALS } from './state/idempotency-keys.ts'
 export type { UnappliedCommands } from './unapplied.ts'
 export { delay } from './waiting.ts'
 export { retryAfterDamage } from './peers/first-state.ts'

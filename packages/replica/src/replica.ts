@@ -21,12 +21,17 @@ import {
   type SettingsChange,
   type StateSnapshot,
   StoppedError,
+  toError,
   type Written,
 } from '@pinset/interface'
+import { hash } from 'node:crypto'
 
+import type { PendingCommand } from './codec/entry-codec.ts'
+import { bytesEqual } from './codec/fields.ts'
+import { parseIdempotencyKey } from './codec/idempotency-key.ts'
 import type { Newcomer } from './codec/membership-change.ts'
 import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec.ts'
-import type { ChangeMembershipRequest } from './codec/rpc-messages.ts'
+import { type ChangeMembershipRequest, errorToResponse } from './codec/rpc-messages.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
 import { type Access, Gate } from './gate.ts'
@@ -51,6 +56,7 @@ import { writeBackupFile } from './snapshot/backup-file.ts'
 import type { BackupBytes } from './snapshot/byte-reader.ts'
 import type { Key, Table } from './state-machine.ts'
 import type { AppliedEntry } from './state/apply-entry.ts'
+import { COMMAND_KEYS, decodeOutcome } from './state/command-keys.ts'
 import { type RangeOptions, type RangePage } from './state/ranges.ts'
 import { StatusWatch } from './status.ts'
 import { type UnappliedCommands, visitUnapplied } from './unapplied.ts'
@@ -60,6 +66,15 @@ import { Proposer } from './writes/proposer.ts'
 import { Requests } from './writes/requests.ts'
 import { Rollbacks } from './writes/rollbacks.ts'
 import { resumeSerials, Serials } from './writes/serials.ts'
+
+/** The options of `propose`. */
+export interface ProposeOptions extends AbortOptions {
+  /**
+   * From `createIdempotencyKey`. For 15 minutes, the same command with this key takes effect only once, on whichever
+   * node, and each call gets the first outcome and revision. The outcome must be plain JSON data of up to 4 KiB.
+   */
+  readonly idempotencyKey?: string | undefined
+}
 
 /**
  * One peer of a replicated state machine. It runs Raft over a transport, and applies the log to its storage.
@@ -213,14 +228,17 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   }
 
   /** Resolves when the command is applied on this peer. `ReplicaNode.propose` lists the errors. */
-  async propose(command: Command, { signal }: AbortOptions = {}): Promise<Committed<Outcome>> {
+  async propose(command: Command, { idempotencyKey, signal }: ProposeOptions = {}): Promise<Committed<Outcome>> {
     this.gate.check('write')
     const { codec, leader } = this.#runtime
     const pending = codec.toPending(command)
     // The command is decoded when it is sent. An invalid command must not wait for a leader first.
     if (leader === null) codec.fromPending(pending)
 
-    const committed = await this.#requests.ask({ command: pending }, signal)
+    const committed =
+      idempotencyKey === undefined
+        ? await this.#requests.ask({ command: pending }, signal)
+        : await this.#proposeOnce(pending, idempotencyKey, signal)
     if (this.isDiverged()) {
       throw new CommitOutcomeUnknownError(
         'the write is committed, but this peer has a different state, so its outcome may be wrong; ask another peer',
@@ -445,6 +463,27 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     await this.#reader.close(cause)
     await this.#runtime.stop()
     await this.#selfRecord.settled()
+  }
+
+  async #proposeOnce(
+    command: PendingCommand<Command>,
+    keyText: string,
+    signal: AbortSignal | undefined,
+  ): Promise<Committed<unknown>> {
+    const key = parseIdempotencyKey(keyText)
+    const fingerprint = hash('sha256', this.#runtime.codec.encodeCommand(command), 'buffer')
+
+    try {
+      return await this.#requests.ask({ command, idempotency: { key, fingerprint } }, signal)
+    } catch (error) {
+      if (errorToResponse(toError(error)).kind !== 'refused') throw error
+
+      // `prepare` may refuse a repetition just because the first attempt has taken effect.
+      this.gate.check('write')
+      const [first] = (await this.get(COMMAND_KEYS.keys, [key], { consistency: 'linearizable', signal })).values
+      if (first === undefined || !bytesEqual(first.fingerprint, fingerprint)) throw error
+      return { outcome: decodeOutcome(first.outcome), revision: first.revision }
+    }
   }
 
   async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Written> {

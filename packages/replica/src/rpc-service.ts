@@ -113,7 +113,7 @@ function committedMembership({ storage, meta }: RaftRuntime): CommittedMembershi
 
 async function propose(
   { proposer, runtime }: Served,
-  { peerId, storageId, startedMs, lowWater, serials, commands }: CommandGroup<Uint8Array>,
+  { peerId, storageId, startedMs, lowWater, serials, commands, keys }: CommandGroup<Uint8Array>,
   from: PeerId,
 ): Promise<readonly LeaderResponse[]> {
   if (peerId !== from) throw new RefusedError(`${from} proposes in the name of another peer`)
@@ -122,7 +122,11 @@ async function propose(
     new Promise((respond) => {
       try {
         const command = runtime.codec.decodeCommand(commands[at] as Uint8Array)
-        proposer.submit({ requestId: { peerId, storageId, startedMs, serial, lowWater }, command }, respond)
+        const idempotency = keys?.find((each) => each.serial === serial)
+        proposer.submit(
+          { requestId: { peerId, storageId, startedMs, serial, lowWater }, command, idempotency },
+          respond,
+        )
       } catch (err) {
         respond(errorToResponse(toError(err)))
       }

@@ -150,7 +150,7 @@ export interface StateMachine<Command, Outcome> {
   /**
    * Turns off the checks for mistakes, which call `apply` and `decode` again. Then `apply` runs once, and a row that
    * is too large halts the peers. Commands and values are shared instead of copied, so never change them. All members
-   * need the same setting. The test kit always checks.
+   * need the same setting. The test kit always checks, and so does a command with an `idempotencyKey`.
    *
    * @default false
    */

@@ -21,7 +21,12 @@ const newcomer: Newcomer = {
 const clusterId = 'ab'.repeat(32)
 const requestId = { peerId: 'a', storageId: 's1', startedMs: 0, serial: 7, lowWater: 3 }
 const { serial, ...origin } = requestId
-const group = { ...origin, serials: [serial, 5], commands: [Uint8Array.of(1), new Uint8Array(0)] }
+const group: ReturnType<typeof CONSENSUS_METHODS.propose.request.decode> = {
+  ...origin,
+  keys: null,
+  serials: [serial, 5],
+  commands: [Uint8Array.of(1), new Uint8Array(0)],
+}
 const replies: readonly LeaderResponse[] = [
   { kind: 'taken' },
   { kind: 'unchanged', revision: 3 },

@@ -5,7 +5,7 @@ import { CID } from 'multiformats/cid'
 import { listCids, type PinsetCommand } from '../../../packages/consensus/src/codec/command-codec.ts'
 import type { OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import type { CommandOutcome } from '../../../packages/consensus/src/machine/apply-command.ts'
-import { EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from '../../../packages/consensus/src/machine/idempotency-table.ts'
+import { PIN_KEYS } from '../../../packages/consensus/src/machine/idempotency-table.ts'
 import { NAMES } from '../../../packages/consensus/src/machine/name-changes.ts'
 import { decodeUsage } from '../../../packages/consensus/src/machine/owner-table.ts'
 import { decodePinRecord } from '../../../packages/consensus/src/machine/pin-table.ts'
@@ -99,7 +99,7 @@ export function describeRow({ table, key, value }: Row): string {
     case 'totals':
       return `totals pins=${TOTALS.decode(value, key).pins}`
     case 'idempotency': {
-      const { revision, outcome, dueMs } = IDEMPOTENCY_KEYS.decode(value, key)
+      const { revision, outcome, dueMs } = PIN_KEYS.keys.decode(value, key)
       return `idempotency ${nameOfKey(key)} ${outcome.kind}@${revision} due=${describeTime(dueMs)}`
     }
     case 'user':
@@ -109,11 +109,11 @@ export function describeRow({ table, key, value }: Row): string {
       return `domain ${textOf(key)} serves ${owner}:${name}`
     }
     case 'expiry': {
-      const row = EXPIRIES.decode(value, key)
+      const row = PIN_KEYS.expiries.decode(value, key)
       return `expiry ${Buffer.from(key).readDoubleBE()} ${nameOfKey(row.key)} due=${describeTime(row.dueMs)}`
     }
     case 'expiry-queue': {
-      const { head, tail, headDueMs, timeMs } = EXPIRY_QUEUE.decode(value, key)
+      const { head, tail, headDueMs, timeMs } = PIN_KEYS.queue.decode(value, key)
       return `expiry-queue [${head}, ${tail})${head === tail ? '' : ` due=${describeTime(headDueMs)}`} time=${describeTime(timeMs)}`
     }
     default:

@@ -23,8 +23,8 @@
  *   lets them wait.
  * - `fill 10 at=a [prefix=g]`: pins 10 CIDs one after the other. `on-pin y at=a`: pins y from within a listener, as soon
  *   as there is an event.
- * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c
- *   on|off|auto at=a`, `away c on|off at=a`.
+ * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `repair at=c`,
+ *   `vote c on|off|auto at=a`, `away c on|off at=a`.
  *
  * Connections
  *

@@ -2,12 +2,12 @@
 import { InvalidRequestError, PIN_MANY_LIMITS, type PinManyOptions, type PinWriteOptions } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import { logField } from '@pinset/replica/internal'
+import { idempotencyKey, logField, parseIdempotencyKey } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 import * as z from 'zod'
 
-import { actor, idempotencyKey, optional, parseIdempotencyKey } from './fields.ts'
+import { actor, optional } from './fields.ts'
 import {
   decidedName,
   encodePinsetRequest,

@@ -1,5 +1,5 @@
 /** Field types that several messages of this package share. */
-import { InvalidRequestError, PIN_LIMITS, PIN_MANY_LIMITS, type QuotaChange, USER_LIMITS } from '@pinset/interface'
+import { PIN_LIMITS, PIN_MANY_LIMITS, type QuotaChange, USER_LIMITS } from '@pinset/interface'
 import { cidOfRequestId } from '@pinset/model'
 import { field } from '@pinset/protocol'
 import { LOG_LIMITS, logField } from '@pinset/replica/internal'
@@ -31,28 +31,6 @@ export const pinDefaults = z.object({
   replication: optional(z.object({ min: replicationFactor, max: replicationFactor })),
   visibility: optionalVisibility,
 })
-
-const KEY_TEXT = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i
-
-/** A UUID of version 7. Its first 48 bits are the client's time in milliseconds. */
-export const idempotencyKey = field
-  .bytes({ min: 16, max: 16 })
-  .refine((key) => (key[6] ?? 0) >>> 4 === 7 && (key[8] ?? 0) >>> 6 === 2, 'not a UUID of version 7')
-
-/** @throws {InvalidRequestError} when the text is not a UUIDv7. */
-export function parseIdempotencyKey(text: string): Uint8Array {
-  if (!KEY_TEXT.test(text)) {
-    throw new InvalidRequestError(
-      `the idempotency key ${JSON.stringify(text.slice(0, 64))} is not a UUID of version 7; make a new key for each request, and send the same key when you retry`,
-    )
-  }
-  return Uint8Array.from(Buffer.from(text.replaceAll('-', ''), 'hex'))
-}
-
-/** The client's time, in Unix milliseconds. */
-export function idempotencyKeyTimeMs(key: Uint8Array): number {
-  return Buffer.from(key.buffer, key.byteOffset, 6).readUIntBE(0, 6)
-}
 
 /** An `optional` field, whose missing value is undefined instead of null. */
 export function optional<Value, Input>(

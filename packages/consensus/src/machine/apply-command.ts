@@ -11,7 +11,7 @@ import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
 import { changeDefaults } from './defaults-table.ts'
 import { type Extension, readExtensionRequest, renameReferences } from './extension.ts'
-import { lookUpKey, passTime, rememberKey } from './idempotency-table.ts'
+import { PIN_KEYS } from './idempotency-table.ts'
 import { setQuota } from './owner-table.ts'
 import { PinWriter } from './pin-table.ts'
 import { REFUSALS } from './refusals.ts'
@@ -29,9 +29,10 @@ export function applyCommand(
   const { rows, index, timeMs } = context
 
   // A client that got no response repeats its request. It gets the first outcome, and nothing changes.
-  passTime(rows, timeMs)
-  const known = idempotency && lookUpKey(rows, idempotency)
-  if (known !== null) return known
+  PIN_KEYS.passTime(rows, timeMs)
+  const use = idempotency && PIN_KEYS.lookUp(rows, idempotency)
+  if (use?.kind === 'known') return { ...use.outcome, revision: use.revision }
+  if (use !== null && use.kind !== 'new') return use
 
   switch (request.kind) {
     case 'pin':
@@ -41,7 +42,7 @@ export function applyCommand(
       reportRemovals(pins, extensions, context)
 
       const isFinal = outcome.kind !== 'conflict' || idempotency?.isAttempt !== true
-      if (idempotency !== null && isFinal) rememberKey(rows, idempotency, index, outcome)
+      if (idempotency !== null && isFinal) PIN_KEYS.remember(rows, idempotency, index, outcome)
       return outcome
     }
     case 'pin-many':

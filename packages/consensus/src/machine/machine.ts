@@ -12,7 +12,7 @@ import { applyCommand, type CommandOutcome } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
 import { DEFAULTS } from './defaults-table.ts'
 import { type Extension, readExtensionRequest } from './extension.ts'
-import { checkRoomForKey, EXPIRIES, EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from './idempotency-table.ts'
+import { PIN_KEYS } from './idempotency-table.ts'
 import { LISTED_NAMES, NAMES } from './name-changes.ts'
 import { SETTINGS } from './name-table.ts'
 import { OWNERS } from './owner-table.ts'
@@ -40,19 +40,7 @@ interface PinsetMachineOptions {
   readonly onSize?: (cid: CID) => void
 }
 
-const TABLES = [
-  PINS,
-  DEFAULTS,
-  TOTALS,
-  NAMES,
-  LISTED_NAMES,
-  SETTINGS,
-  OWNERS,
-  ALLOCATIONS,
-  IDEMPOTENCY_KEYS,
-  EXPIRIES,
-  EXPIRY_QUEUE,
-]
+const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, LISTED_NAMES, SETTINGS, OWNERS, ALLOCATIONS, ...PIN_KEYS.tables]
 
 /** @throws {TypeError} when two extensions or two tables have the same name. */
 export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMachine<PinsetCommand, CommandOutcome> {
@@ -106,7 +94,7 @@ function prepareCommand(
   { allocate = () => [], admit, extensions = [] }: PinsetMachineOptions,
 ): PinsetCommand | Promise<PinsetCommand> {
   const { request, idempotency } = command
-  if (idempotency !== null) checkRoomForKey(context)
+  if (idempotency !== null) PIN_KEYS.checkRoom(context)
   if (request.kind === 'extension') {
     const { extension, command: change } = readExtensionRequest(extensions, request)
     extension.check?.(change, context)

@@ -1,4 +1,5 @@
 import { QUOTA_REFUSALS } from '@pinset/interface'
+import { KEY_REFUSALS } from '@pinset/replica/internal'
 
 /**
  * Why a command is refused. The rows of idempotency keys contain these texts, so a change needs a new
@@ -8,8 +9,7 @@ export const REFUSALS = Object.freeze({
   recursiveToDirect: 'the pin is recursive and cannot become direct; unpin it first',
   publishesMore: 'only the first block is public, and this would publish all blocks; make the direct pin private first',
   publishesPart: 'this CID has a private recursive pin, so this would publish all blocks; keep the direct pin private',
-  keyOfAnotherRequest: 'the idempotency key was used for another request; make a new key for each request',
-  keyAhead: 'the time in the idempotency key is more than 5 minutes ahead of the cluster; set the clock of the client',
+  ...KEY_REFUSALS,
   tooManyRequests: 'this CID has too many pin requests; remove old versions of it, or use less metadata',
   isShard: 'this is a shard of another pin; change that pin instead',
   shardsEverywhere: 'this content is sharded, so no peer keeps all of it; choose a number of copies',

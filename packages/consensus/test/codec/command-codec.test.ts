@@ -5,8 +5,8 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
+import { idempotencyKeyTimeMs, parseIdempotencyKey } from '../../../replica/src/codec/idempotency-key.ts'
 import { commandCodec, type PinsetCommand, toCommand } from '../../src/codec/command-codec.ts'
-import { idempotencyKeyTimeMs, parseIdempotencyKey } from '../../src/codec/fields.ts'
 import { encodeRequest, type LoggedRequest } from '../../src/codec/pin-codec.ts'
 import {
   cidOf,

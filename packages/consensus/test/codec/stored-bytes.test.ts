@@ -5,7 +5,7 @@ import { decodeMembershipEntry } from '../../../replica/src/codec/membership-cod
 import { ORIGINS } from '../../../replica/src/state/origins.ts'
 import { commandCodec, toCommand } from '../../src/codec/command-codec.ts'
 import type { PinsetRequest } from '../../src/codec/pin-codec.ts'
-import { EXPIRY_QUEUE, IDEMPOTENCY_KEYS } from '../../src/machine/idempotency-table.ts'
+import { PIN_KEYS } from '../../src/machine/idempotency-table.ts'
 import { PINS } from '../../src/machine/pin-table.ts'
 import { TOTALS } from '../../src/machine/totals.ts'
 import { cidOf, loggedOf, member, membershipEntry, peer } from '../fakes/samples.ts'
@@ -51,12 +51,12 @@ describe('stored bytes', () => {
     ],
     [
       'an idempotency row',
-      IDEMPOTENCY_KEYS.encode({ fingerprint, revision: 2, outcome: { kind: 'conflict', modifiedIndex: 0 }, dueMs: 7 }),
+      PIN_KEYS.keys.encode({ fingerprint, revision: 2, outcome: { kind: 'conflict', modifiedIndex: 0 }, dueMs: 7 }),
       '0a20010101010101010101010101010101010101010101010101010101010101010110021a0218002007',
     ],
     [
       'the expiry queue',
-      EXPIRY_QUEUE.encode({ timeMs: 0, head: 1, tail: 2, headDueMs: 3, skippedMs: -(2 ** 40) }),
+      PIN_KEYS.queue.encode({ timeMs: 0, head: 1, tail: 2, headDueMs: 3, skippedMs: -(2 ** 40) }),
       '08011002180320ffffffffff3f',
     ],
     [

@@ -3,8 +3,8 @@ import type { PrepareContext } from '@pinset/replica'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
-import { IDEMPOTENCY_LIMITS } from '../../src/codec/limits.ts'
-import { EXPIRY_QUEUE } from '../../src/machine/idempotency-table.ts'
+import { IDEMPOTENCY_LIMITS } from '../../../replica/src/codec/limits.ts'
+import { PIN_KEYS } from '../../src/machine/idempotency-table.ts'
 import { bench, type MachineBench, record, tables } from '../fakes/machine-bench.ts'
 import { type Envelope, envelope, idempotency, type KeyedRequest, pinOp, START_MS, unpinOp } from '../fakes/samples.ts'
 
@@ -22,7 +22,7 @@ function passTime(machine: MachineBench, timeMs: number): void {
 
 function readQueue({ store }: MachineBench) {
   const key = new Uint8Array(0)
-  return EXPIRY_QUEUE.decode(store.get({ table: EXPIRY_QUEUE.name, key }) as Uint8Array, key)
+  return PIN_KEYS.queue.decode(store.get({ table: PIN_KEYS.queue.name, key }) as Uint8Array, key)
 }
 
 describe('idempotency keys', () => {

@@ -16,9 +16,10 @@ import { describe, expect, it } from 'vitest'
 
 import type { CommandResult } from '../../../replica/src/state/apply-entry.ts'
 import { extendChain, StateDigest } from '../../../replica/src/state/digests.ts'
+import { readQueue } from '../../../replica/src/state/idempotency-keys.ts'
 import type { PinsetCommand } from '../../src/codec/command-codec.ts'
 import type { CommandOutcome } from '../../src/machine/apply-command.ts'
-import { EXPIRIES, EXPIRY_QUEUE, readQueue } from '../../src/machine/idempotency-table.ts'
+import { PIN_KEYS } from '../../src/machine/idempotency-table.ts'
 import { listIndexKeys } from '../../src/machine/pin-index.ts'
 import { decodePinRecord } from '../../src/machine/pin-table.ts'
 import { findSum } from '../../src/machine/totals.ts'
@@ -285,7 +286,7 @@ describe('machine: every log', () => {
             stored.push(pin)
           }
           if (row.table === 'idempotency') keys.push(hex(row.key))
-          if (row.table === 'expiry') queued.push(hex(EXPIRIES.decode(row.value, row.key).key))
+          if (row.table === 'expiry') queued.push(hex(PIN_KEYS.expiries.decode(row.value, row.key).key))
         }
         expect(hex(meta.digest)).toBe(hex(digest.bytes()))
         expect(hex(meta.head)).toBe(hex(log.reduce(extendChain, EMPTY_STATE_META.head)))
@@ -304,8 +305,8 @@ describe('machine: every log', () => {
         expect(machine.totals.sums.filter(({ peerId }) => peerId !== '')).toEqual(held.filter((each) => each.pins > 0))
         expect(findSum(machine.totals)).toMatchObject(sumOf((peers) => peers.length === 0))
         expect(queued.sort()).toEqual(keys.sort())
-        const queueRow = machine.store.ordered().find(({ table }) => table === EXPIRY_QUEUE.name)
-        const queue = readQueue(queueRow && EXPIRY_QUEUE.decode(queueRow.value, queueRow.key))
+        const queueRow = machine.store.ordered().find(({ table }) => table === PIN_KEYS.queue.name)
+        const queue = readQueue(queueRow && PIN_KEYS.queue.decode(queueRow.value, queueRow.key))
         expect(queue.tail - queue.head).toBe(queued.length)
         pins += stored.length
       }),

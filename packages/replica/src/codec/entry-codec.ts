@@ -11,6 +11,7 @@ import * as z from 'zod'
 
 import type { StateMachine } from '../state-machine.ts'
 import { origin, type RequestId, timeMs } from './fields.ts'
+import { type Idempotency, idempotencyKey } from './idempotency-key.ts'
 import { LOG_LIMITS, UpgradeRequiredError } from './limits.ts'
 import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.ts'
 
@@ -18,6 +19,8 @@ import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.
 export interface CommandGroup<Command> extends Omit<RequestId, 'serial'> {
   readonly serials: readonly number[]
   readonly commands: readonly Command[]
+  /** For the commands that have an idempotency key. */
+  readonly keys?: readonly (Idempotency & { readonly serial: number })[] | null | undefined
 }
 
 /** The content of an `operations` entry. log.proto describes the fields. */
@@ -40,10 +43,13 @@ export interface DecodedEntry<Command> {
 
 const { maxBatchBytes, maxBatchCommands, maxCommandBytes, maxOpenRequests } = LOG_LIMITS
 
+const commandKey = z.object({ serial: field.int({ min: 1 }), key: idempotencyKey, fingerprint: field.hash })
+
 export const commandGroup = origin
   .extend({
     serials: field.list(field.int({ min: 1 }), maxBatchCommands),
     commands: field.list(field.bytes({ max: maxCommandBytes }), maxBatchCommands),
+    keys: field.single('items', field.list(commandKey, maxBatchCommands)).nullish(),
   })
   .check((context) => {
     const { serials, commands, lowWater } = context.value

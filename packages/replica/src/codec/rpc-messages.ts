@@ -15,12 +15,14 @@ import * as z from 'zod'
 
 import { type PendingCommand } from './entry-codec.ts'
 import { index, requestId, type RequestId } from './fields.ts'
+import type { Idempotency } from './idempotency-key.ts'
 import { change } from './membership-change.ts'
 
 /** A command before the leader has prepared it. */
 export interface ProposedCommand<Command> {
   readonly command: PendingCommand<Command>
   readonly requestId: RequestId
+  readonly idempotency?: Idempotency | undefined
 }
 
 export const changeRequest = z.object({ change, requestId })

@@ -1,8 +1,8 @@
-import type { AbortOptions, Committed, ReadOptions } from '@pinset/interface'
+import type { Committed, ReadOptions } from '@pinset/interface'
 import * as z from 'zod'
 
 import type { FoundRows } from '../reads.ts'
-import { Replica } from '../replica.ts'
+import { type ProposeOptions, Replica } from '../replica.ts'
 import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
@@ -21,6 +21,11 @@ import { checkStartOptions, MACHINE } from './start-arguments.ts'
 
 const KEY = z.union([z.string(), z.instanceof(Uint8Array)], 'expected a string or a Uint8Array')
 const KEYS = z.array(KEY)
+
+const PROPOSE_OPTIONS = z.strictObject({
+  idempotencyKey: z.string().optional(),
+  ...ABORT_OPTIONS.shape,
+} satisfies Shape<ProposeOptions>)
 
 const RANGE_OPTIONS = z.strictObject({
   index: z.string().optional(),
@@ -79,7 +84,8 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
 
   /**
    * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this node. If
-   * the leader changes, the replica sends the command again; it is applied at most once.
+   * the leader changes, the replica sends the command again; it is applied at most once. To repeat a call
+   * yourself, give each attempt the same `idempotencyKey`. An error then says nothing about the earlier attempts.
    *
    * @param options.signal - ends the waiting, not the command, which may still be committed.
    * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
@@ -91,8 +97,8 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {DivergedError} when this node knows that its state differs. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
    */
-  async propose(command: Command, options?: AbortOptions): Promise<Committed<Outcome>> {
-    checkOptions(options, ABORT_OPTIONS)
+  async propose(command: Command, options?: ProposeOptions): Promise<Committed<Outcome>> {
+    checkOptions(options, PROPOSE_OPTIONS)
     return await this.#replica.propose(command, options)
   }
 

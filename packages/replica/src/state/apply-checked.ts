@@ -22,6 +22,7 @@ interface Draft<Outcome> {
 
 /**
  * @param copyCommand - returns the command as it was, because `apply` may change its argument.
+ * @param beforeCommit - runs after all checks, and may still refuse the command.
  * @throws {InvalidRowError} when the command must be refused. Nothing was changed.
  * @throws {TypeError} when `apply` is async or not deterministic. Errors of `apply` itself pass through.
  */
@@ -30,6 +31,7 @@ export function applyChecked<Command, Outcome>(
   command: Command,
   copyCommand: () => Command,
   context: ApplyContext & { readonly rows: AppliedState },
+  beforeCommit?: (outcome: Outcome) => void,
 ): Outcome {
   const first = applyToDraft(machine, command, context)
   const difference = findDifference(first, () => applyToDraft(machine, copyCommand(), context))
@@ -38,6 +40,7 @@ export function applyChecked<Command, Outcome>(
   }
 
   first.rows.checkNothingIsLost()
+  beforeCommit?.(first.outcome)
   first.rows.commit()
   return first.outcome
 }

@@ -2,27 +2,34 @@
  * Applies one committed entry. The result depends only on the state and the entry. So all peers have the same state at
  * the same index, however many entries each of them applies or writes at a time.
  */
-import { CorruptError, messageOf, type StateMeta } from '@pinset/interface'
+import { CorruptError, messageOf, RefusedError, type StateMeta } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
 import { types } from 'node:util'
 
 import { batch, type CommandGroup, type DecodedEntry } from '../codec/entry-codec.ts'
+import type { Idempotency } from '../codec/idempotency-key.ts'
 import { UpgradeRequiredError } from '../codec/limits.ts'
 import { type MembershipEntry, membershipOrNone } from '../codec/membership-codec.ts'
 import type { ApplyContext, StateMachine } from '../state-machine.ts'
 import type { AppliedState, Position } from './applied-state.ts'
 import { applyChecked, NOT_ASYNC } from './apply-checked.ts'
+import { COMMAND_KEYS, decodeOutcome, MAX_OUTCOME_BYTES, tryEncodeOutcome } from './command-keys.ts'
 import { extendChain } from './digests.ts'
 import { claimSerials } from './origins.ts'
 import { SKIPPED, skippedKey } from './skipped-commands.ts'
 import { changeStagedBackup } from './staged-backup.ts'
 import { checkTableNames, InvalidRowError } from './tables.ts'
 
+const KEY_EXPIRED =
+  'the idempotency key is older than 15 minutes, so it can take no more effect; read the state to see whether an earlier attempt has'
+
 /** What has become of a command. */
 export type CommandResult<Outcome> =
   | { readonly kind: 'applied'; readonly outcome: Outcome }
-  /** Not applied, on any peer: one of its rows cannot be stored. */
-  | { readonly kind: 'refused'; readonly cause: InvalidRowError }
+  /** Not applied, on any peer: one of its rows cannot be stored, or its idempotency key cannot be used. */
+  | { readonly kind: 'refused'; readonly cause: Error }
+  /** Not applied: a command with the same idempotency key had this outcome. */
+  | { readonly kind: 'known'; readonly outcome: Outcome; readonly revision: number }
   /** Not applied: its serial was used before, or its origin has given it up. */
   | { readonly kind: 'repeated' }
   /** Not applied: its origin is not a member with this database. */
@@ -99,8 +106,8 @@ export function applyEntry<Command, Outcome>(
   }
 
   const groups = content.groups.map((group, groupAt) => {
-    const results = applyGroup(group, context, (command, at) =>
-      applyCommand(machine, command, () => decodeAgain(groupAt, at), context),
+    const results = applyGroup(group, context, (command, at, remember) =>
+      applyCommand(machine, command, () => decodeAgain(groupAt, at), context, remember),
     )
     return [group, results] as const
   })
@@ -130,19 +137,58 @@ export function positionAfter(before: Position, { entry, content }: DecodedEntry
   }
 }
 
+/** Stores the outcome of a command with its idempotency key, or throws an `InvalidRowError`. */
+type Remember = (outcome: unknown) => void
+
 /** Calls `apply` for those commands of one origin that may take effect. */
 function applyGroup<Command, Outcome>(
   group: CommandGroup<Command>,
-  { membership, rows }: ApplyContext,
-  apply: (command: Command, at: number) => CommandResult<Outcome>,
+  context: ApplyContext,
+  apply: (command: Command, at: number, remember?: Remember) => CommandResult<Outcome>,
 ): readonly CommandResult<Outcome>[] {
-  const { peerId, storageId, commands } = group
+  const { membership, rows } = context
+  const { peerId, storageId, commands, serials, keys } = group
   // The leader has checked this too, but the origin may have been removed while its commands waited.
   const isMember = membership.members.some((member) => member.peerId === peerId && member.storageId === storageId)
   if (!isMember) return commands.map(() => ({ kind: 'not-member' }))
 
   const areNew = claimSerials(rows, group)
-  return commands.map((command, at) => (areNew[at] ? apply(command, at) : { kind: 'repeated' }))
+  return commands.map((command, at) => {
+    if (!areNew[at]) return { kind: 'repeated' }
+
+    const idempotency = keys?.find(({ serial }) => serial === serials[at])
+    if (idempotency === undefined) return apply(command, at)
+    return applyOnce(idempotency, context, (remember) => apply(command, at, remember))
+  })
+}
+
+/** Calls `apply` only if the idempotency key is new. */
+function applyOnce<Outcome>(
+  idempotency: Idempotency,
+  { rows, index, timeMs }: ApplyContext,
+  apply: (remember: Remember) => CommandResult<Outcome>,
+): CommandResult<Outcome> {
+  const remember: Remember = (outcome) => {
+    const text = tryEncodeOutcome(outcome)
+    if (text === undefined) {
+      const problem = `cannot keep the outcome; let \`apply\` return plain JSON data of up to ${MAX_OUTCOME_BYTES} bytes`
+      throw new InvalidRowError(COMMAND_KEYS.keys, idempotency.key, problem)
+    }
+    COMMAND_KEYS.remember(rows, idempotency, index, text)
+  }
+
+  COMMAND_KEYS.passTime(rows, timeMs)
+  const use = COMMAND_KEYS.lookUp(rows, idempotency)
+  switch (use.kind) {
+    case 'new':
+      return apply(remember)
+    case 'known':
+      return { ...use, outcome: decodeOutcome(use.outcome) as Outcome }
+    case 'refused':
+      return { kind: 'refused', cause: new RefusedError(use.reason) }
+    case 'expired':
+      return { kind: 'refused', cause: new RefusedError(KEY_EXPIRED) }
+  }
 }
 
 function applyCommand<Command, Outcome>(
@@ -150,10 +196,13 @@ function applyCommand<Command, Outcome>(
   command: Command,
   copyCommand: () => Command,
   context: ApplyContext & { readonly rows: AppliedState },
+  remember: Remember | undefined,
 ): CommandResult<Outcome> {
-  const isChecked = machine.unchecked !== true || machine.needsChecks?.(command) === true
+  const isChecked = remember !== undefined || machine.unchecked !== true || machine.needsChecks?.(command) === true
   try {
-    const outcome = isChecked ? applyChecked(machine, command, copyCommand, context) : machine.apply(command, context)
+    const outcome = isChecked
+      ? applyChecked(machine, command, copyCommand, context, remember)
+      : machine.apply(command, context)
     return { kind: 'applied', outcome }
   } catch (cause) {
     // Without the checks, the command may have changed other rows already.

@@ -1,4 +1,5 @@
 import type { StateMachine, Table } from '../state-machine.ts'
+import { COMMAND_KEYS } from './command-keys.ts'
 import { ORIGINS } from './origins.ts'
 import { SKIPPED } from './skipped-commands.ts'
 import { STAGED_COUNT, STAGED_PIECES } from './staged-backup.ts'
@@ -7,7 +8,13 @@ import { STAGED_COUNT, STAGED_PIECES } from './staged-backup.ts'
 export type StoredMachine = Pick<StateMachine<unknown, unknown>, 'tables' | 'version' | 'unchecked'>
 
 /** The tables that every replica has. Their names are reserved. */
-export const REPLICA_TABLES: readonly Table<unknown>[] = [ORIGINS, SKIPPED, STAGED_COUNT, STAGED_PIECES]
+export const REPLICA_TABLES: readonly Table<unknown>[] = [
+  ORIGINS,
+  SKIPPED,
+  STAGED_COUNT,
+  STAGED_PIECES,
+  ...COMMAND_KEYS.tables,
+]
 
 export function allTables({ tables }: StoredMachine): readonly Table<unknown>[] {
   return [...REPLICA_TABLES, ...tables]

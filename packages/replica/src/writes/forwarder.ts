@@ -5,7 +5,6 @@
 import { InvalidRequestError, type PeerId, RefusedError, type Rpc, toError } from '@pinset/interface'
 
 import type { EntryCodec } from '../codec/entry-codec.ts'
-import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { type ChangeMembershipRequest, errorToResponse, type ProposedCommand } from '../codec/rpc-messages.ts'
@@ -13,7 +12,7 @@ import type { Peerset } from '../membership/peerset.ts'
 import { checkMembersKnow, whyTooOld } from '../membership/quorum.ts'
 import type { MembershipChanges } from '../peers/changes.ts'
 import type { Scheduler } from '../ports.ts'
-import { type Proposer, type Respond, toGroup } from './proposer.ts'
+import { type CommandIds, type Proposer, type Respond, toGroup } from './proposer.ts'
 import type { Sent } from './requests.ts'
 
 const MAX_COMMANDS_PER_CALL = 500
@@ -22,9 +21,10 @@ const MAX_CALLS = 4
 const ORIGIN_BYTES = 256
 /** The bytes for the field number, the length and the serial of a command. */
 const COMMAND_OVERHEAD_BYTES = 12
+/** The further bytes of a command with an idempotency key, at most. */
+const KEY_BYTES = 68
 
-interface Waiting {
-  readonly requestId: RequestId
+interface Waiting extends CommandIds {
   readonly encoded: Uint8Array
   readonly respond: Respond
 }
@@ -90,7 +90,7 @@ export class Forwarder<Command> {
       // An older leader cannot know which version the command needs, and its `decode` may drop a field.
       const version = codec.versionOf(codec.fromPending(request.command), encoded)
       checkMembersKnow(peerset.newest.membership.members, version)
-      this.#waiting.push({ requestId: request.requestId, encoded, respond })
+      this.#waiting.push({ requestId: request.requestId, idempotency: request.idempotency, encoded, respond })
     } catch (err) {
       respond(errorToResponse(toError(err)))
       return
@@ -154,10 +154,10 @@ export class Forwarder<Command> {
 }
 
 /** How many commands, from the first one, fit into one call. */
-export function countForOneCall(waiting: readonly Pick<Waiting, 'encoded'>[]): number {
+export function countForOneCall(waiting: readonly Pick<Waiting, 'encoded' | 'idempotency'>[]): number {
   let bytes = ORIGIN_BYTES
-  for (const [count, { encoded }] of waiting.entries()) {
-    bytes += encoded.length + COMMAND_OVERHEAD_BYTES
+  for (const [count, { encoded, idempotency }] of waiting.entries()) {
+    bytes += encoded.length + COMMAND_OVERHEAD_BYTES + (idempotency === undefined ? 0 : KEY_BYTES)
     if (count === MAX_COMMANDS_PER_CALL || bytes > LOG_LIMITS.maxBatchBytes) return count
   }
   return waiting.length

@@ -16,14 +16,17 @@ import { agreedVersion, checkMembersKnow } from '../membership/quorum.ts'
 import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
 import type { Key, PrepareContext, Table } from '../state-machine.ts'
+import { COMMAND_KEYS } from '../state/command-keys.ts'
 import { toRowId } from '../state/tables.ts'
 
 /** Tells the origin of a request what the leader has done with it. */
 export type Respond = (response: LeaderResponse) => void
 
+/** What goes into the log with a command. */
+export type CommandIds = Omit<ProposedCommand<unknown>, 'command'>
+
 /** A prepared command that waits for its entry. */
-interface Taken<Command> {
-  readonly requestId: RequestId
+interface Taken<Command> extends CommandIds {
   /** Decoded from `bytes`, as on every other peer. */
   readonly command: Command
   readonly bytes: Uint8Array
@@ -125,12 +128,15 @@ export class Proposer<Command> {
       isAllCurrent: meta.appliedTerm === term && meta.appliedIndex >= this.#memoryChangedAt,
     }
 
-    for (const [{ requestId, command }, respond] of this.#submitted.splice(0)) {
+    for (const [proposed, respond] of this.#submitted.splice(0)) {
+      const { command, idempotency } = proposed
       try {
+        if (idempotency !== undefined) COMMAND_KEYS.checkRoom(context)
+
         // `prepare` may change its argument, but a repeated request must have the original command.
         const prepared = machine.prepare === undefined ? command : machine.prepare(codec.fromPending(command), context)
-        if (prepared instanceof Promise) void this.#takeLater(requestId, prepared, respond)
-        else this.#take(requestId, prepared, respond)
+        if (prepared instanceof Promise) void this.#takeLater(proposed, prepared, respond)
+        else this.#take(proposed, prepared, respond)
       } catch (err) {
         respond(toRefusal(err))
       }
@@ -155,7 +161,7 @@ export class Proposer<Command> {
     throw new NoLeaderError('the leader has not applied its log yet')
   }
 
-  async #takeLater(requestId: RequestId, preparing: Promise<Command>, respond: Respond): Promise<void> {
+  async #takeLater(ids: CommandIds, preparing: Promise<Command>, respond: Respond): Promise<void> {
     const { clock, limits } = this.#runtime
     this.#preparing.set(respond, clock.nowMs() + limits.leaderWaitMs)
 
@@ -165,8 +171,8 @@ export class Proposer<Command> {
       if (isGivenUp) return
 
       // The leader and the members may have changed during the wait.
-      this.#checkLeading(requestId)
-      this.#take(requestId, command, respond)
+      this.#checkLeading(ids.requestId)
+      this.#take(ids, command, respond)
       this.#runtime.driver.wake()
     } catch (err) {
       if (this.#preparing.has(respond)) respond(toRefusal(err))
@@ -186,7 +192,7 @@ export class Proposer<Command> {
   }
 
   /** A command that the followers cannot decode would stop the log for ever. So the leader decodes it first. */
-  #take(requestId: RequestId, prepared: PendingCommand<Command>, respond: Respond): void {
+  #take({ requestId, idempotency }: CommandIds, prepared: PendingCommand<Command>, respond: Respond): void {
     const { applier, codec, machine } = this.#runtime
     if (prepared === undefined && machine.prepare !== undefined) {
       throw new InvalidRequestError('`prepare` has returned nothing; let it return the command')
@@ -202,7 +208,7 @@ export class Proposer<Command> {
     })
 
     const version = codec.versionOf(command, bytes)
-    this.#waiting.push({ requestId, command, bytes, version, isAboutMemory, keys, respond })
+    this.#waiting.push({ requestId, idempotency, command, bytes, version, isAboutMemory, keys, respond })
     this.#waitingBytes += bytes.length + COMMAND_OVERHEAD_BYTES
   }
 
@@ -298,12 +304,18 @@ function isSameOrigin(a: RequestId, b: RequestId): boolean {
 }
 
 /** @param requests - of one origin, at least one. */
-export function toGroup<Request extends { readonly requestId: RequestId }, Command>(
+export function toGroup<Request extends CommandIds, Command>(
   requests: readonly Request[],
   toCommand: (request: Request) => Command,
 ): CommandGroup<Command> {
   const { peerId, storageId, startedMs } = (requests[0] as Request).requestId
   const lowWater = requests.reduce((highest, { requestId }) => Math.max(highest, requestId.lowWater), 0)
   const serials = requests.map(({ requestId }) => requestId.serial)
-  return { peerId, storageId, startedMs, lowWater, serials, commands: requests.map(toCommand) }
+  const group = { peerId, storageId, startedMs, lowWater, serials, commands: requests.map(toCommand) }
+  if (requests.every(({ idempotency }) => idempotency === undefined)) return group
+
+  const keys = requests.flatMap(({ requestId: { serial }, idempotency }) =>
+    idempotency ? { ...idempotency, serial } : [],
+  )
+  return { ...group, keys }
 }

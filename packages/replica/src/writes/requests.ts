@@ -18,7 +18,7 @@ import {
   toError,
 } from '@pinset/interface'
 
-import type { CommandGroup, PendingCommand } from '../codec/entry-codec.ts'
+import type { CommandGroup } from '../codec/entry-codec.ts'
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { type MembershipEntry } from '../codec/membership-codec.ts'
@@ -28,7 +28,7 @@ import type { AppliedEntry, CommandResult } from '../state/apply-entry.ts'
 import type { Serials } from './serials.ts'
 
 /** A request without its id. */
-type Asked<Command> = { readonly command: PendingCommand<Command> } | Omit<ChangeMembershipRequest, 'requestId'>
+type Asked<Command> = Omit<ProposedCommand<Command>, 'requestId'> | Omit<ChangeMembershipRequest, 'requestId'>
 export type Sent<Command> = ProposedCommand<Command> | ChangeMembershipRequest
 
 /** The outcome is null for a change of the membership. */
@@ -261,7 +261,9 @@ export class Requests<Command> {
     const { attempt } = open
     this.#sendTo(
       leader,
-      'command' in asked ? { command: asked.command, requestId } : { ...asked, requestId },
+      'command' in asked
+        ? { command: asked.command, idempotency: asked.idempotency, requestId }
+        : { ...asked, requestId },
       (response) => this.#responded(open, attempt, response),
     )
   }
@@ -329,6 +331,9 @@ export class Requests<Command> {
       case 'applied':
         this.#done(open, { outcome: result.outcome, revision })
         return
+      case 'known':
+        this.#done(open, { outcome: result.outcome, revision: result.revision })
+        return
       case 'refused':
         // The serial is used now, so no other attempt can take effect.
         this.#fail(open, result.cause)
@@ -385,8 +390,13 @@ export class Requests<Command> {
     const seconds = this.#runtime.limits.leaderWaitMs / 1000
     const why = this.#runtime.describeQuorum()
     if (open.doubts > 0) {
+      // The write may still be on its way, so no read can show that it has failed.
+      const advice =
+        'command' in open.asked
+          ? 'repeat it with its idempotency key, or if a second effect does no harm'
+          : 'check whether it has, or repeat it'
       return new CommitOutcomeUnknownError(
-        `the ${nameOf(open)} was not confirmed within ${seconds} s (${why}) and may have taken effect; check whether it has, or repeat it`,
+        `the ${nameOf(open)} was not confirmed within ${seconds} s (${why}) and may have taken effect; ${advice}`,
       )
     }
 

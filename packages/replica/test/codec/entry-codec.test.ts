@@ -18,7 +18,7 @@ describe('EntryCodec', () => {
       batch.decode(
         Uint8Array.from(Buffer.from('08011080d095ffbc311a160a016112027331180520022a02030432010132020203', 'hex')),
       ),
-    ).toEqual({ ...content, rollback: null })
+    ).toEqual({ ...content, groups: [{ ...group, keys: null }], rollback: null })
   })
 
   it('decodeEntries() stops before the entry that it cannot read, names it, and skips nothing', () => {

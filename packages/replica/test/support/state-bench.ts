@@ -40,7 +40,7 @@ export class StateBench<Command, Outcome> {
 /** The outcomes of all commands, or why they were not applied. */
 export function listOutcomes<Outcome>(
   entries: readonly AppliedEntry<Outcome>[],
-): readonly (Outcome | { readonly kind: 'refused' | 'repeated' | 'not-member' })[] {
+): readonly (Outcome | { readonly kind: 'known' | 'refused' | 'repeated' | 'not-member' })[] {
   const results = entries.flatMap(({ groups }) => groups.flatMap(([, each]) => each))
   return results.map((result) => (result.kind === 'applied' ? result.outcome : result))
 }
