@@ -30,8 +30,14 @@ import { CLUSTER_SECRET, deriveKey, PASSWORD, writeKeyFiles } from './keys.ts'
 const RELEASES = globSync('*/expected.json', { cwd: import.meta.dirname }).map((path) => dirname(path))
 const WAIT = { timeout: 50_000 }
 
-/** These tables have rows only during a rollback of the library, which the program does not offer. */
-const ROLLBACK_TABLES = ['replica-staged', 'replica-staged-count']
+/** Only the library fills these tables: in a rollback, and for the idempotency keys of `propose`. */
+const LIBRARY_TABLES = [
+  'replica-staged',
+  'replica-staged-count',
+  'replica-idempotency',
+  'replica-expiry',
+  'replica-expiry-queue',
+]
 
 describe('the fixtures', () => {
   it('include this release', () => {
@@ -65,7 +71,7 @@ describe.each(RELEASES)('release %s', { timeout: 180_000 }, (release) => {
     const counts = countByTable(await readRows(createReadStream(paths.backup)))
 
     expect(counts).toEqual(expected.rowsByTable)
-    expect([...Object.keys(counts), ...ROLLBACK_TABLES].sort(), 'add a step to fill-peer.ts').toEqual(tables.sort())
+    expect([...Object.keys(counts), ...LIBRARY_TABLES].sort(), 'add a step to fill-peer.ts').toEqual(tables.sort())
   })
 
   it('has rows that this build decodes, and encodes to the same bytes', async () => {

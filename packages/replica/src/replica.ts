@@ -303,6 +303,9 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   async repair(options: AbortOptions = {}): Promise<boolean> {
     this.gate.check('repair')
     const signal = AbortSignal.any([this.#stopping.signal, ...(options.signal ? [options.signal] : [])])
+
+    // Only a leader can send a snapshot. It may also have committed a change of the voters.
+    if (this.hasState()) await this.#reader.reach({ consistency: 'linearizable', signal })
     if (!(await this.#comparison.discardOutvoted(signal))) return false
 
     await this.gate.until('repair', () => this.hasState(), { signal })

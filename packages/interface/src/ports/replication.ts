@@ -169,6 +169,7 @@ export interface Replication extends Startable {
    * @param options.signal - ends the wait for the snapshot, which has no time limit.
    * @returns false if no difference is known, and nothing has changed.
    * @throws {RefusedError} when no state has a majority. Nothing has changed.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing has changed.
    */
   repair(options?: AbortOptions): Promise<boolean>
   /**

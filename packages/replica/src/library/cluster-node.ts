@@ -173,6 +173,7 @@ export class ClusterNode implements AsyncDisposable {
    * @param options.signal - ends the wait for the snapshot, which has no time limit.
    * @returns false if no difference is known, and nothing has changed.
    * @throws {RefusedError} when no state has a majority. Nothing has changed.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing has changed.
    */
   async repair(options?: AbortOptions): Promise<boolean> {
     checkOptions(options, ABORT_OPTIONS)

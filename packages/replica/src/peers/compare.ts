@@ -114,7 +114,6 @@ export class StateComparison {
     const runtime = this.#runtime
     if (!runtime.hasState) return true
 
-    // The operator may just have changed the voters.
     await this.#compare(this.#reachableVoters(), signal)
     signal.throwIfAborted()
     if (runtime.difference === undefined) return false
