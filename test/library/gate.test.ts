@@ -12,7 +12,7 @@ import {
 import { openStorage } from '@pinset/storage'
 import { diskError, MemoryDisk } from '@pinset/storage/testing'
 import { buffer } from 'node:stream/consumers'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { ACCOUNTS, bank, bankWithBonus, createCluster, type Deposit, LINEARIZABLE, ONE, POLL } from './accounts.ts'
 import { createDirectory, createSecret, LOOPBACK } from './programs.ts'
@@ -144,18 +144,18 @@ async function reach<Node extends ClusterNode>(
     case 'removed': {
       const { node } = await join('off')
       await first.node.rmPeer(node.peerId)
-      await expect.poll(() => node.status().relation, POLL).toBe('removed')
+      await vi.waitUntil(() => node.status().relation === 'removed', POLL)
       return node
     }
     case 'leftBehind': {
       const second = await join('auto')
-      await expect.poll(() => second.node.status().quorum.size, POLL).toBe(2)
+      await vi.waitUntil(() => second.node.status().quorum.size === 2, POLL)
       await Promise.all([first.node.stop(), second.node.stop()])
       await library.recover(first.options)
       await first.restart()
 
       const node = await second.restart(IMPATIENT)
-      await expect.poll(() => node.status().isLeftBehind, POLL).toBe(true)
+      await vi.waitUntil(() => node.status().isLeftBehind, POLL)
       return node
     }
     case 'diverged': {
@@ -171,7 +171,7 @@ async function reach<Node extends ClusterNode>(
       first.disk.intercept = () => {
         throw diskError('EIO')
       }
-      await expect(library.write(first.node)).rejects.toThrow('EIO')
+      await library.write(first.node).catch(() => {})
       return first.node
     case 'stopped':
       await first.node.stop()

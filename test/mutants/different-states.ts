@@ -98,7 +98,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-backups-are-replaced',
-    file: `${replica}/gate.ts`,
+    file: `${replica}/peers/gate.ts`,
     find: "backup: ['stopped', 'removed', 'not-joined', 'diverged']",
     replace: "backup: ['stopped', 'removed', 'not-joined']",
     harm: 'Backups of a wrong state replace the good ones.',
@@ -106,7 +106,7 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-differing-peer-takes-writes',
-    file: `${replica}/gate.ts`,
+    file: `${replica}/peers/gate.ts`,
     find: "write: ['stopped', 'removed', 'halted', 'diverged']",
     replace: "write: ['stopped', 'removed', 'halted']",
     harm: 'A peer writes what it has decided from a wrong state.',

@@ -28,7 +28,7 @@ export const IDEMPOTENCY_LIMITS = Object.freeze({
   keptMs: 15 * 60_000,
   /** How far the client's clock may be ahead. */
   maxAheadMs: 5 * 60_000,
-  /** Keys in the table, about 300 MB with ordinary pins. The leader refuses more keys; it never deletes one early. */
+  /** Keys in the table, about 300 MB with small outcomes. The leader refuses more keys; it never deletes one early. */
   maxKeys: 1_000_000,
   /** Expired keys that one command deletes. It adds one at most. */
   expiredPerCommand: 4,
