@@ -41,7 +41,7 @@ async function splitStates(cluster: TestCluster): Promise<string> {
 
 async function untilOutvoted(peer: TestPeer): Promise<void> {
   await until('the status names the command', async () =>
-    /verify\s+--repair/u.test((await peer.cli('cluster', 'status')).stdout),
+    /verify\s+--replace/u.test((await peer.cli('cluster', 'status')).stdout),
   )
 }
 
@@ -77,7 +77,7 @@ describe('peers with different states', () => {
 
     await untilOutvoted(odd)
     expect((await odd.cli('pin', 'add', cidOf('refused'))).stderr).toContain('different state')
-    expect(await odd.must('verify', '--repair')).toContain('3 of 3 peers hold the same 1 pin')
+    expect(await odd.must('verify', '--replace')).toContain('3 of 3 peers hold the same 1 pin')
     await cluster.agree()
     expect(await odd.must('users', 'ls')).not.toContain('builder')
     expect(existsSync(join(odd.directory, 'consensus.set-aside'))).toBe(false)
@@ -126,10 +126,10 @@ describe('peers with different states', () => {
     expect(JSON.stringify(await other.cli('ipfs', 'gc', '--local'))).toContain('deletes no content')
     await kept.start()
 
-    expect((await other.cli('verify', '--repair')).stderr).toContain('no majority')
+    expect((await other.cli('verify', '--replace')).stderr).toContain('no majority')
     await kept.must('peers', 'set', other.name, 'vote', 'off')
     await untilOutvoted(other)
-    await other.must('verify', '--repair')
+    await other.must('verify', '--replace')
     await cluster.agree()
     await kept.must('peers', 'set', other.name, 'vote', 'auto')
     await cluster.allVoters(2)

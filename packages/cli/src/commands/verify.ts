@@ -17,12 +17,12 @@ export const VERIFY: Command = {
   arguments: { '[pins...]': 'NAME, NAME@VERSION or CID; check only their content' },
   options: {
     '--content': 'check the content, too',
-    '--repair': 'first give this peer the pins of the majority, if it has other pins',
+    '--replace': 'if this peer has other pins than the majority, replace them first',
     ...OWNER_OPTION,
   },
   examples: ['pinset verify', 'pinset verify --content photos'],
-  async run(context, pins: string[], { content = false, repair = false }) {
-    if (repair) await repairState(context)
+  async run(context, pins: string[], { content = false, replace = false }) {
+    if (replace) await repairState(context)
     await (content || pins.length > 0 ? verifyContent(context, pins) : verifyPinset(context))
   },
 }

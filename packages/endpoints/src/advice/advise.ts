@@ -45,7 +45,7 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   halted: () => 'If it halts again, run `pinset invite` on another peer, and then `pinset up --force INVITATION` here',
   'states-disputed': () =>
     'If that does not help, choose the state to keep, and run "pinset peers set NAME vote off" for the other voters',
-  'state-outvoted': () => 'Then run `pinset verify --repair` on its machine, to give it the state of the majority',
+  'state-outvoted': () => 'Then run `pinset verify --replace` on its machine, to give it the state of the majority',
 
   // Lost data.
   'no-database': () => 'run "pinset init" first, or name the right data directory',
