@@ -10,6 +10,7 @@ export {
   InvalidRequestError,
   LockedError,
   NoLeaderError,
+  NotAdmittedError,
   NotFoundError,
   OverloadedError,
   RefusedError,
@@ -17,7 +18,7 @@ export {
   StoppedError,
 } from '@pinset/interface'
 export { parseCid } from '@pinset/model'
-export { CompactedError, PeerUnreachableError, UpgradeRequiredError } from '@pinset/replica'
+export { CompactedError, createIdempotencyKey, PeerUnreachableError, UpgradeRequiredError } from '@pinset/replica'
 export type {
   AbortOptions,
   AddPeerOptions,
@@ -28,7 +29,6 @@ export type {
   Committed,
   ConsensusRole,
   Emitter,
-  HistoryPosition,
   Invitation,
   KeyValueEnvironment,
   LeaderTask,

@@ -16,7 +16,6 @@ import {
 import { parseCid } from '@pinset/model'
 import {
   type AppliedCommands,
-  type HistoryPosition,
   type PeerIdInput,
   type Recovered,
   type RecoverOptions,
@@ -28,38 +27,39 @@ import {
 } from '@pinset/replica'
 import {
   ABORT_OPTIONS,
-  ARRAY,
-  checkNames,
+  checkArgument,
   checkOptions,
   checkStartOptions,
-  checkValue,
   ClusterNode,
-  FUNCTION,
-  NUMBER,
-  OBJECT,
-  optional,
   READ_OPTIONS,
-  type Rules,
+  type Shape,
   type StartedNode,
   startNode,
-  TEXT,
   toPeerId,
   WATCH_OPTIONS,
 } from '@pinset/replica/internal'
 import { CID } from 'multiformats/cid'
+import * as z from 'zod'
 
 import type { PinsetCommand } from './codec/command-codec.ts'
 import { createPinsetMachine } from './machine/machine.ts'
 import { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 
-const PIN_FIELDS = ['cid', ...Object.keys(DEFAULT_PIN_OPTIONS), 'visibility']
+const LIST = z.array(z.unknown())
 
-const WRITE_OPTIONS: Rules<WriteOptions> = {
-  ...ABORT_OPTIONS,
-  ifModifiedIndex: optional(NUMBER),
-  idempotencyKey: optional(TEXT),
-  actor: optional(TEXT),
-}
+/** The codec of the log checks the values. */
+const PIN_FIELDS = ['cid', ...Object.keys(DEFAULT_PIN_OPTIONS), 'visibility']
+const PIN = z.strictObject({
+  ...Object.fromEntries(PIN_FIELDS.map((name) => [name, z.unknown().optional()])),
+  userAllocations: LIST.optional(),
+})
+
+const WRITE_OPTIONS = z.strictObject({
+  ...ABORT_OPTIONS.shape,
+  ifModifiedIndex: z.int().min(0).optional(),
+  idempotencyKey: z.string().optional(),
+  actor: z.string().optional(),
+} satisfies Shape<WriteOptions>)
 
 /** The options of `startPinset`. */
 export type StartPinsetOptions = StartOptions & Pick<PinsetConsensusComponents, 'admit' | 'allocate'>
@@ -88,7 +88,7 @@ export type PinCommand =
  *   await node.stop()
  */
 export async function startPinset(options: StartPinsetOptions): Promise<PinsetNode> {
-  checkStartOptions(options, { admit: optional(FUNCTION), allocate: optional(FUNCTION) })
+  checkStartOptions(options, { admit: z.function().optional(), allocate: z.function().optional() })
 
   const { admit, allocate } = options
   const started = await startNode(options, {
@@ -125,6 +125,7 @@ export class PinsetNode extends ClusterNode {
    * @throws {RefusedError} when `admit` has refused the pin, or this node was removed. Nothing was proposed.
    * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
    * @throws {OverloadedError} when too many writes wait. Nothing was proposed.
+   * @throws {DivergedError} when this node knows that its state differs. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown.
    */
   async logPin(pin: PinInput, options?: WriteOptions): Promise<Committed<PinOutcome>> {
@@ -147,12 +148,13 @@ export class PinsetNode extends ClusterNode {
    *
    * @throws {RevisionTimeoutError} when this node did not reach `minRevision` in time.
    * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
-   * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
    */
-  async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins & HistoryPosition> {
-    checkValue('cids', cids, ARRAY)
+  async find(cids: readonly (CID | string)[], options?: ReadOptions): Promise<FoundPins> {
+    checkArgument('cids', cids, LIST)
     checkOptions(options, READ_OPTIONS)
-    return { ...(await this.#consensus.find(cids.map(toCid), options)), epoch: this.#consensus.epoch }
+    return await this.#consensus.gate.guardRead(() => this.#consensus.find(cids.map(toCid), options))
   }
 
   /**
@@ -163,7 +165,9 @@ export class PinsetNode extends ClusterNode {
   async *pins(options: ReadOptions = {}): AsyncIterable<Pin> {
     checkOptions(options, READ_OPTIONS)
 
+    this.#consensus.gate.check('read')
     await using view = await this.#consensus.state(options)
+    this.#consensus.gate.check('read')
     for await (const { pin } of view.pins({ signal: options.signal })) yield pin
   }
 
@@ -171,6 +175,9 @@ export class PinsetNode extends ClusterNode {
    * The pins and unpins that have succeeded, in order and each once. See `ReplicaNode.watch`.
    *
    * @throws {CompactedError} when this node no longer has the next revision, or after a rollback or a recovery.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
+   * @throws {NoLeaderError} when there is no leader, and `requireLeader` is set.
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<PinCommand>> {
@@ -183,7 +190,7 @@ export class PinsetNode extends ClusterNode {
 function withoutHooks<Options>(
   options: Options & { readonly admit?: unknown; readonly allocate?: unknown },
 ): Omit<Options, 'admit' | 'allocate'> {
-  checkValue('options', options, OBJECT)
+  checkArgument('options', options, z.object({}))
 
   const { admit: _admit, allocate: _allocate, ...others } = options
   return others
@@ -206,9 +213,8 @@ function toPinCommand({ request }: PinsetCommand): PinCommand | undefined {
 }
 
 function toPinRequest(pin: PinInput): PinRequest {
-  checkNames('pin', pin, PIN_FIELDS)
+  checkArgument('pin', pin, PIN)
   const { cid, userAllocations = [], pinUpdate = null, ...options } = pin
-  checkValue('userAllocations', userAllocations, ARRAY)
 
   // JavaScript callers pass `undefined` for "the default".
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))

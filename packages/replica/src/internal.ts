@@ -4,6 +4,7 @@
  * @module `@pinset/replica/internal`
  */
 export * as logField from './codec/fields.ts'
+export { idempotencyKey, parseIdempotencyKey } from './codec/idempotency-key.ts'
 export { LOG_LIMITS } from './codec/limits.ts'
 export {
   decodeMembershipEntry,
@@ -17,17 +18,10 @@ export { foundCluster } from './membership/next-membership.ts'
 export type * from './ports.ts'
 export {
   ABORT_OPTIONS,
-  ARRAY,
-  checkNames,
+  checkArgument,
   checkOptions,
-  checkValue,
-  FUNCTION,
-  NUMBER,
-  OBJECT,
-  optional,
   READ_OPTIONS,
-  type Rules,
-  TEXT,
+  type Shape,
   WATCH_OPTIONS,
 } from './library/arguments.ts'
 export { checkStartOptions } from './library/start-arguments.ts'
@@ -51,6 +45,7 @@ export { type StartedNode, startNode } from './start/start-node.ts'
 export { type Owned, stopAll } from './start/stop-all.ts'
 export { StateMachineError } from './state/apply-entry.ts'
 export { clusterIdOf, extendChain } from './state/digests.ts'
+export { IdempotencyKeys, KEY_REFUSALS } from './state/idempotency-keys.ts'
 export type { UnappliedCommands } from './unapplied.ts'
 export { delay } from './waiting.ts'
 export { retryAfterDamage } from './peers/first-state.ts'

@@ -12,23 +12,13 @@ import type {
   ReplicaEvents,
   Written,
 } from '@pinset/interface'
+import * as z from 'zod'
 
 import type { AnyReplica } from '../replica.ts'
 import type { BackupBytes } from '../snapshot/byte-reader.ts'
 import { type Address, type PeerIdInput, toPeerId } from '../start/inputs.ts'
 import type { StartedNode } from '../start/start-node.ts'
-import {
-  ABORT_OPTIONS,
-  BACKUP,
-  BOOLEAN,
-  checkObject,
-  checkOptions,
-  checkValue,
-  FUNCTION,
-  optional,
-  READ_OPTIONS,
-  VOTE,
-} from './arguments.ts'
+import { ABORT_OPTIONS, BACKUP, checkArgument, checkOptions, READ_OPTIONS, VOTE } from './arguments.ts'
 
 /** The events of a node, by name. */
 export type NodeEvents = Omit<ReplicaEvents, 'membership:change' | 'settings:change'>
@@ -55,10 +45,13 @@ export class ClusterNode implements AsyncDisposable {
    * Resolves when this node is a member, knows a leader, and has applied everything that was committed before the call.
    * Only the signal limits this wait. After an upgrade, it then waits for up to `leaderWaitMs` until the cluster knows
    * the new version of this node.
+   *
+   * @throws {RefusedError} when this node was removed, or the cluster was recovered without it.
+   * @throws {DivergedError} when this node knows that its state differs.
    */
   async ready(options?: AbortOptions): Promise<void> {
     checkOptions(options, ABORT_OPTIONS)
-    await this.#replica.ready(options)
+    await this.#replica.ready(options, 'ready')
   }
 
   /** The role, the log indexes and the quorum, as this node sees them. Reads only memory. */
@@ -87,7 +80,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   async addPeer(address: Address, options?: AddPeerOptions): Promise<Written & { readonly peerId: string }> {
-    checkOptions(options, { ...ABORT_OPTIONS, vote: VOTE })
+    checkOptions(options, ABORT_OPTIONS.extend({ vote: VOTE }))
     return await this.#replica.addPeer(String(address), options)
   }
 
@@ -101,7 +94,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the change was not confirmed. It may have taken effect.
    */
   async rmPeer(peerId: PeerIdInput, options?: RemoveOptions): Promise<Written> {
-    checkOptions(options, { ...ABORT_OPTIONS, force: optional(BOOLEAN) })
+    checkOptions(options, ABORT_OPTIONS.extend({ force: z.boolean().optional() }))
     return await this.#replica.rmPeer(toPeerId(peerId), options)
   }
 
@@ -111,7 +104,7 @@ export class ClusterNode implements AsyncDisposable {
    * @throws the same errors as `rmPeer`.
    */
   async changeMember(peerId: PeerIdInput, change: MemberSettingsChange, options?: AbortOptions): Promise<Written> {
-    checkObject('change', change, { vote: VOTE, mayBeAway: optional(BOOLEAN) })
+    checkArgument('change', change, z.strictObject({ vote: VOTE, mayBeAway: z.boolean().optional() }))
     checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.changeMember(toPeerId(peerId), change, options)
   }
@@ -131,7 +124,8 @@ export class ClusterNode implements AsyncDisposable {
    * Pass the task's signal to its writes, so that they end with the term.
    */
   whileLeading(task: LeaderTask): void {
-    checkValue('task', task, FUNCTION)
+    checkArgument('task', task, z.function())
+    this.#replica.gate.check('inner')
     this.#replica.whileLeading(task)
   }
 
@@ -144,7 +138,7 @@ export class ClusterNode implements AsyncDisposable {
    *   await writeFile('monday.backup', node.backup({ consistency: 'linearizable' }))
    *
    * @throws {DivergedError} when this node knows that its state differs.
-   * @throws {RefusedError} when this node has not joined a cluster yet.
+   * @throws {RefusedError} when this node has not joined a cluster yet, or was removed.
    * @throws {CorruptError} when the stored rows do not match their digest.
    */
   backup(options?: ReadOptions): AsyncIterable<Uint8Array> {
@@ -166,9 +160,23 @@ export class ClusterNode implements AsyncDisposable {
    * @throws {CommitOutcomeUnknownError} when the rollback was not confirmed. It may have taken effect.
    */
   async rollback(backup: BackupBytes, options?: AbortOptions): Promise<Written> {
-    checkValue('backup', backup, BACKUP)
+    checkArgument('backup', backup, BACKUP)
     checkOptions(options, ABORT_OPTIONS)
     return await this.#replica.rollback(backup, options)
+  }
+
+  /**
+   * If a majority of the voters has another state, saves the state of this node in its folder `backups`, and replaces
+   * it by a snapshot of the leader. The log and the vote stay.
+   *
+   * @param options.signal - ends the wait for the snapshot, which has no time limit.
+   * @returns false if no difference is known, and nothing has changed.
+   * @throws {RefusedError} when no state has a majority. Nothing has changed.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing has changed.
+   */
+  async repair(options?: AbortOptions): Promise<boolean> {
+    checkOptions(options, ABORT_OPTIONS)
+    return await this.#replica.repair(options)
   }
 
   /** Lets another node lead, stops all parts, and unlocks the directory. It is safe to repeat the call. */

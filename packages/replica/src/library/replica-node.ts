@@ -1,52 +1,51 @@
-import type { AbortOptions, Committed, ReadOptions } from '@pinset/interface'
+import type { Committed, ReadOptions } from '@pinset/interface'
+import * as z from 'zod'
 
 import type { FoundRows } from '../reads.ts'
-import { Replica } from '../replica.ts'
+import { type ProposeOptions, Replica } from '../replica.ts'
 import { type StartedNode, startNode, type StartOptions } from '../start/start-node.ts'
 import type { Key, StateMachine, Table } from '../state-machine.ts'
 import { checkMachine } from '../state/apply-entry.ts'
 import { type RangeOptions, type RangePage } from '../state/ranges.ts'
-import type { AppliedCommands, HistoryPosition, WatchOptions } from '../watch.ts'
+import type { AppliedCommands, WatchOptions } from '../watch.ts'
 import {
   ABORT_OPTIONS,
-  arrayOf,
-  BOOLEAN,
+  checkArgument,
   checkOptions,
-  checkValue,
-  KEY,
-  NUMBER,
-  OBJECT,
-  omittable,
-  optional,
   READ_OPTIONS,
-  type Rules,
+  type Shape,
   TABLE,
-  TEXT,
   WATCH_OPTIONS,
 } from './arguments.ts'
 import { ClusterNode } from './cluster-node.ts'
-import { checkMachineFields, checkStartOptions } from './start-arguments.ts'
+import { checkStartOptions, MACHINE } from './start-arguments.ts'
 
-const KEYS = arrayOf(KEY)
+const KEY = z.union([z.string(), z.instanceof(Uint8Array)], 'expected a string or a Uint8Array')
+const KEYS = z.array(KEY)
 
-const RANGE_OPTIONS: Rules<RangeOptions> = {
-  index: optional(TEXT),
+const PROPOSE_OPTIONS = z.strictObject({
+  idempotencyKey: z.string().optional(),
+  ...ABORT_OPTIONS.shape,
+} satisfies Shape<ProposeOptions>)
+
+const RANGE_OPTIONS = z.strictObject({
+  index: z.string().optional(),
   // A variable that is undefined by mistake must not select all rows.
-  equals: omittable(KEY),
-  prefix: omittable(KEY),
-  gte: optional(KEY),
-  lt: optional(KEY),
-  reverse: optional(BOOLEAN),
-  limit: optional(NUMBER),
-  cursor: optional(TEXT),
-  ...READ_OPTIONS,
-}
+  equals: KEY.exactOptional(),
+  prefix: KEY.exactOptional(),
+  gte: KEY.optional(),
+  lt: KEY.optional(),
+  reverse: z.boolean().optional(),
+  limit: z.number().optional(),
+  cursor: z.string().optional(),
+  ...READ_OPTIONS.shape,
+} satisfies Shape<RangeOptions>)
 
 /** The options of `startReplica`. */
 export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly machine: StateMachine<Command, Outcome> }
 
 /**
- * Starts one node of a replicated state machine. Resolves when the node listens and can serve local reads.
+ * Starts one node of a replicated state machine. Resolves when the node listens. A member then serves local reads.
  * `ready()` also waits until it is a member and has a leader. After a crash, local reads can lack the last
  * writes until then. If the start fails, nothing keeps running, and the directory is unlocked.
  *
@@ -69,8 +68,7 @@ export type StartReplicaOptions<Command, Outcome> = StartOptions & { readonly ma
 export async function startReplica<Command, Outcome>(
   options: StartReplicaOptions<Command, Outcome>,
 ): Promise<ReplicaNode<Command, Outcome>> {
-  checkStartOptions(options, { machine: OBJECT })
-  checkMachineFields(options.machine)
+  checkStartOptions(options, { machine: MACHINE })
 
   const { machine } = options
   checkMachine(machine)
@@ -92,7 +90,8 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
 
   /**
    * Has the leader append a command to the log. Resolves with the outcome when the command is applied on this node. If
-   * the leader changes, the replica sends the command again; it is applied at most once.
+   * the leader changes, the replica sends the command again; it is applied at most once. To repeat a call
+   * yourself, give each attempt the same `idempotencyKey`. An error then says nothing about the earlier attempts.
    *
    * @param options.signal - ends the waiting, not the command, which may still be committed.
    * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
@@ -101,10 +100,11 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    *   Nothing was changed.
    * @throws {RefusedError} when `prepare` has refused the command, a member is too old for it, or this node was
    *   removed. Nothing was proposed.
+   * @throws {DivergedError} when this node knows that its state differs. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the command was proposed, but its outcome is unknown.
    */
-  async propose(command: Command, options?: AbortOptions): Promise<Committed<Outcome>> {
-    checkOptions(options, ABORT_OPTIONS)
+  async propose(command: Command, options?: ProposeOptions): Promise<Committed<Outcome>> {
+    checkOptions(options, PROPOSE_OPTIONS)
     return await this.#replica.propose(command, options)
   }
 
@@ -113,12 +113,15 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * of this node at its own pace. It can be resumed after a restart, or on another member.
    *
    * @example
-   *   for await (const { epoch, revision, commands } of node.watch({ after: saved, signal })) {
+   *   for await (const { revision, commands } of node.watch({ after: saved, signal })) {
    *     await handle(commands)
-   *     saved = { epoch, revision }
+   *     saved = { revision }
    *   }
    *
    * @throws {CompactedError} when this node no longer has the next revision, or after a rollback or a recovery.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
+   * @throws {NoLeaderError} when there is no leader, and `requireLeader` is set.
    * @throws {StoppedError} when this node stops or halts.
    */
   watch(options?: WatchOptions): AsyncIterable<AppliedCommands<Command>> {
@@ -131,17 +134,14 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    *
    * @throws {RevisionTimeoutError} when this node did not reach `minRevision` in time.
    * @throws {NoLeaderError} when the read is `linearizable`, and no leader has confirmed it in time.
-   * @throws {DivergedError} when the read is `linearizable`, and this node knows that its state differs.
+   * @throws {RefusedError} when this node is no member.
+   * @throws {DivergedError} when this node knows that its state differs.
    */
-  async get<Value>(
-    table: Table<Value>,
-    keys: readonly Key[],
-    options?: ReadOptions,
-  ): Promise<FoundRows<Value> & HistoryPosition> {
-    checkValue('table', table, TABLE)
-    checkValue('keys', keys, KEYS)
+  async get<Value>(table: Table<Value>, keys: readonly Key[], options?: ReadOptions): Promise<FoundRows<Value>> {
+    checkArgument('table', table, TABLE)
+    checkArgument('keys', keys, KEYS)
     checkOptions(options, READ_OPTIONS)
-    return { ...(await this.#replica.get(table, keys, options)), epoch: this.#replica.epoch }
+    return await this.#replica.gate.guardRead(() => this.#replica.get(table, keys, options))
   }
 
   /**
@@ -153,15 +153,16 @@ export class ReplicaNode<Command, Outcome> extends ClusterNode {
    * @throws {InvalidRequestError} when an option is wrong, or a range without a `limit` does not fit into one page.
    * @throws the same errors as `get`.
    */
-  async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value> & HistoryPosition> {
-    checkValue('table', table, TABLE)
+  async range<Value>(table: Table<Value>, options?: RangeOptions): Promise<RangePage<Value>> {
+    checkArgument('table', table, TABLE)
     checkOptions(options, RANGE_OPTIONS)
-    return { ...(await this.#replica.range(table, options)), epoch: this.#replica.epoch }
+    return await this.#replica.gate.guardRead(() => this.#replica.range(table, options))
   }
 
   /** A copy of the applied rows of a table with `inMemory`, by key. Works without a quorum. */
   all<Value>(table: Table<Value>): ReadonlyMap<string, Value> {
-    checkValue('table', table, TABLE)
+    checkArgument('table', table, TABLE)
+    this.#replica.gate.check('read')
     return this.#replica.all(table)
   }
 }
