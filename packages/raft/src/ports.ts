@@ -43,10 +43,16 @@ export interface RaftTransportHandler {
 
 export type SnapshotSendResult = { readonly kind: 'received' } | { readonly kind: 'refused'; readonly reason: string }
 
+export interface SnapshotSendOptions {
+  readonly signal?: AbortSignal
+  /** The receiver has written so many more bytes. */
+  readonly onWritten?: (bytes: number) => void
+}
+
 export interface RaftTransport {
   /** Call this once, before the first message can arrive. */
   setHandler(handler: RaftTransportHandler): void
-  /** Queue a message. It may be lost. Messages to one node stay in order. */
+  /** Queue a message. It may be lost. Messages to one node stay in order, but others may overtake entries. */
   send(message: Exclude<Message, InstallSnapshot>): void
   /**
    * Send a snapshot on a stream of its own.
@@ -57,6 +63,6 @@ export interface RaftTransport {
   sendSnapshot(
     message: InstallSnapshot,
     open: (resumeAfter: Uint8Array) => AsyncIterable<Uint8Array>,
-    options?: { readonly signal?: AbortSignal },
+    options?: SnapshotSendOptions,
   ): Promise<SnapshotSendResult>
 }

@@ -20,7 +20,7 @@ export function ownSide({ localPeer, admission, release, processId }: ProtocolCo
   const { clusterId, epoch, storageId } = admission.identity()
   return {
     peer: localPeer,
-    hello: { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, storageId, release, processId },
+    hello: { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, storageId, release, processId, pacesFrames: true },
   }
 }
 
@@ -86,6 +86,8 @@ export async function greet(
       processes.refusal(peer, other.hello) ??
       (protocol === 'rpc' ? null : clusterMismatch(own, other, context.advise))
     if (reason !== null) throw new NotAdmittedError(reason)
+
+    if (other.hello.pacesFrames === true) frames.pace(context.line)
     return { own, other }
   } catch (err) {
     frames.abort(err as Error)
@@ -107,7 +109,10 @@ export async function admit(context: ProtocolContext, { protocol, frames, peer }
   const refusal = protocol === 'rpc' ? versionMismatch(own, other) : refuseMember(context, own, other)
   const isDuplicate = refusal !== null && processes.refusal(peer, other.hello) !== null
   frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: refusal ?? '', isDuplicate }))
-  if (refusal === null) return other
+  if (refusal === null) {
+    if (other.hello.pacesFrames === true) frames.pace(context.line)
+    return other
+  }
 
   // Members may open streams before this peer knows that it was added.
   if (protocol === 'raft' && own.hello.clusterId === null) {

@@ -15,9 +15,9 @@ export const DEFAULT_LIMITS = {
    */
   outboxBytes: 16 * 1024 * 1024,
   outboxFrames: 16_384,
-  /** Bytes of a snapshot that are sent but not written by the receiver. With more, heartbeats would be late. */
-  snapshotWindowBytes: 512 * 1024,
-  /** A snapshot transfer fails after this time without a frame. */
+  /** Bytes of a snapshot that are sent but not written by the receiver. This limits its memory. */
+  snapshotWindowBytes: 1024 * 1024,
+  /** A snapshot transfer fails after this time without a byte. */
   snapshotStallMs: 30_000,
   /** Longest time to read or write one chunk, or to verify a snapshot. */
   snapshotStepMs: 600_000,

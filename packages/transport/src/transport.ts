@@ -33,6 +33,7 @@ import { GoneMembers } from './connections/gone-members.ts'
 import { Mesh } from './connections/mesh.ts'
 import { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
 import type { ByteStream, Connection, Network, Protocol, Route } from './network/network.ts'
+import { createLine } from './network/send-window.ts'
 import { TrafficMeters } from './network/traffic.ts'
 import { NoticeLog } from './notice-log.ts'
 import { Processes } from './processes.ts'
@@ -115,6 +116,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       connections: this.#connections,
       mesh: new Mesh(shared, this.#connections),
       traffic: new TrafficMeters(),
+      line: createLine(electionTimeoutMs),
       release,
       processId: randomUUID(),
       processes: new Processes(init.advise),
@@ -189,7 +191,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
   }
 
   readonly sendSnapshot: RaftTransport['sendSnapshot'] = (message, open, options) =>
-    sendSnapshot(this.#context, message, open, options?.signal)
+    sendSnapshot(this.#context, message, open, options)
 
   // The port `Rpc`.
 

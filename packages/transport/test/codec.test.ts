@@ -124,6 +124,7 @@ const hello: fc.Arbitrary<Hello> = fc.record({
   storageId: text,
   release: text,
   processId: text,
+  pacesFrames: fc.option(fc.boolean()),
 })
 
 /** Every codec: a value, its bytes, and the way back. */

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { FrameStream } from '../src/network/frame-stream.ts'
 import type { FrameStreamInit } from '../src/network/frame-stream.ts'
 import type { ByteStream, ByteStreamHandler } from '../src/network/network.ts'
+import { createLine } from '../src/network/send-window.ts'
 import { ProtocolTraffic } from '../src/network/traffic.ts'
 
 /** A stream whose other end is the test. */
@@ -242,5 +243,33 @@ describe('FrameStream', () => {
     stream.writable = true
     stream.handler.onDrain()
     expect(stream.finished).toBe(true)
+  })
+})
+
+describe('a paced FrameStream', () => {
+  it('finishes only after the frames that wait for the window', async () => {
+    const { stream, frames } = create()
+    frames.pace(createLine(1000))
+    frames.send(new Uint8Array(100_000).fill(8))
+    frames.finish()
+    await turn()
+    expect(stream.finished).toBe(false)
+
+    stream.handler.onEnd()
+    await turn()
+    expect(Buffer.concat(stream.sent).length).toBeGreaterThan(100_000)
+    expect(stream.finished).toBe(true)
+  })
+
+  it('does not collect pongs without a limit', () => {
+    const { stream, frames } = create({ maxQueuedFrames: 10 })
+    frames.pace(createLine(1000))
+    frames.receive(
+      () => {},
+      () => {},
+    )
+    for (let count = 0; count < 10_000; count += 1) stream.handler.onData(Uint8Array.of(1, 0))
+
+    expect(stream.aborted?.message).toMatch(/reads no pongs/)
   })
 })

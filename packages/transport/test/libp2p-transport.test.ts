@@ -370,7 +370,13 @@ describe('the libp2p transport', () => {
       async (protocol) => {
         const hub = await lab.peer('hub', { limits: { handshakeMs: 200 } })
         const identity = { clusterId: 'cluster-1', epoch: 1, storageId: 'storage' }
-        const hello = helloFrame.encode({ ...identity, protocolVersion: 99, release: '9.9.9', processId: 'p1' })
+        const hello = helloFrame.encode({
+          ...identity,
+          protocolVersion: 99,
+          release: '9.9.9',
+          processId: 'p1',
+          pacesFrames: null,
+        })
         const closed = openedTo(await connectionTo(hub), protocol, Uint8Array.of(hello.byteLength, ...hello))
         expect(await closed).toBeInstanceOf(Error)
         expect(hub.logger.matching(/is too old to talk to/)).toHaveLength(1)

@@ -7,7 +7,7 @@ import { Processes } from '../src/processes.ts'
 const peer = 'a' as PeerId
 
 function helloOf(processId: string, storageId = 's1'): Hello {
-  return { protocolVersion: 1, clusterId: 'c', epoch: 1, storageId, release: 'test', processId }
+  return { protocolVersion: 1, clusterId: 'c', epoch: 1, storageId, release: 'test', processId, pacesFrames: true }
 }
 
 /** Processes that answer one after the other, each to a frame that was sent after the response before it. */

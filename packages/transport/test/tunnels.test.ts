@@ -8,12 +8,12 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { isWindows } from '../../../test/tools.ts'
 import { generateSecret } from '../src/index.ts'
+import { createLine } from '../src/network/send-window.ts'
 import { createTicket, TUNNEL_PREFIX } from '../src/network/tickets.ts'
 import { ProtocolTraffic } from '../src/network/traffic.ts'
 import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
 import { Leg } from '../src/tunnel/leg.ts'
 import { OPEN_TUNNEL } from '../src/tunnel/tunnels.ts'
-import { Uplink } from '../src/tunnel/uplink.ts'
 import { UploadLimit } from '../src/upload-limit.ts'
 import { addressOf, Lab, type LabPeer, type PeerInit } from './conformance/lab.ts'
 import { createFirewall } from './firewall.ts'
@@ -212,7 +212,7 @@ describe('tunnels', () => {
     await connection(office, server)
     await startNode(office)
     const socket = present(server, await ticketFor(home, server, office))
-    const leg = new Leg(socket, new Uplink(undefined, new ProtocolTraffic()))
+    const leg = new Leg(socket, { line: createLine(1000), limit: undefined, traffic: new ProtocolTraffic() })
     const bytes = randomBytes(16 << 20)
     const received = new PassThrough()
     let count = 0

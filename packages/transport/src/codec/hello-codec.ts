@@ -9,6 +9,7 @@ const hello = z.object({
   storageId: field.text({ max: 128 }),
   release: field.text({ max: 64 }),
   processId: field.text({ max: 64 }),
+  pacesFrames: z.boolean().nullable(),
 })
 /** transport.proto describes the fields. */
 export type Hello = ValueOf<typeof hello>

@@ -9,7 +9,9 @@ import { CorruptError } from '@pinset/interface'
 import { addAbortListener } from 'node:events'
 import { Uint8ArrayList } from 'uint8arraylist'
 
+import { type FrameOrder, FramePacer, PING_FRAME } from './frame-pacer.ts'
 import type { ByteStream } from './network.ts'
+import type { Line } from './send-window.ts'
 import type { ProtocolTraffic } from './traffic.ts'
 
 export interface FrameStreamInit {
@@ -28,11 +30,15 @@ export interface FrameStreamInit {
   readonly onClose: (reason: Error | null) => void
 }
 
+/** Parts, pings and pongs that may wait beside the frames. No window needs so many. */
+const MAX_PACING_FRAMES = 8192
+
 type FrameListener = (frame: Uint8Array) => void
 
 export class FrameStream {
   readonly #stream: ByteStream
   readonly #init: FrameStreamInit
+  #pacer: FramePacer | undefined
 
   // sending
   #waiting: Uint8Array[] = []
@@ -80,6 +86,7 @@ export class FrameStream {
       },
       onEnd: () => {
         this.#remoteEnded = true
+        this.#pacer?.stop()
         this.#deliver()
       },
       onClose: (reason) => this.#close(reason),
@@ -92,7 +99,7 @@ export class FrameStream {
   }
 
   get queuedBytes(): number {
-    return this.#queuedBytes
+    return this.#queuedBytes + (this.#pacer?.queuedBytes ?? 0)
   }
 
   get lastSentMs(): number {
@@ -104,22 +111,17 @@ export class FrameStream {
    *
    * @returns false if the queue is full or the stream is closed; the frame is then not sent.
    */
-  send(frame: Uint8Array): boolean {
-    if (!this.isOpen) return false
+  send(frame: Uint8Array, order?: FrameOrder): boolean {
+    if (!this.isOpen || !this.#hasRoomFor(frame)) return false
 
-    const bytes = prefixedBytes(frame)
-    const { maxQueuedBytes, maxQueuedFrames } = this.#init
-    const isFull = this.#queuedBytes + bytes > maxQueuedBytes || this.#waiting.length >= maxQueuedFrames
-    // An empty queue takes a frame of any size. Otherwise a long frame could never be sent.
-    if (isFull && this.#waiting.length > 0) return false
-
-    this.#waiting.push(frame)
-    this.#queuedBytes += bytes
-    this.#flushing ??= setImmediate(() => {
-      this.#flushing = null
-      this.#flush()
-    })
+    if (this.#pacer === undefined) this.#write(frame)
+    else this.#pacer.send(frame, order)
     return true
+  }
+
+  /** From now on, frames leave no faster than the line carries them. The other side must call this too. */
+  pace(line: Line): void {
+    this.#pacer = new FramePacer(line, (frame) => this.#write(frame))
   }
 
   /** Changes the limit for received frames. */
@@ -174,6 +176,28 @@ export class FrameStream {
     this.#close(reason)
   }
 
+  #hasRoomFor(frame: Uint8Array): boolean {
+    const { maxQueuedBytes, maxQueuedFrames } = this.#init
+    const pacer = this.#pacer
+    if (this.#waiting.length + (pacer?.queuedFrames ?? 0) >= maxQueuedFrames) return false
+    if (this.queuedBytes + prefixedBytes(frame) <= maxQueuedBytes) return true
+
+    // An empty queue takes a frame of any size. Otherwise a long frame could never be sent.
+    if (pacer === undefined) return this.#waiting.length === 0
+    return pacer.queuedFrames === 0 && this.#queuedBytes <= maxQueuedBytes
+  }
+
+  #write(frame: Uint8Array): void {
+    if (this.#writeEnded || this.#closed !== null) return
+
+    this.#waiting.push(frame)
+    this.#queuedBytes += prefixedBytes(frame)
+    this.#flushing ??= setImmediate(() => {
+      this.#flushing = null
+      this.#flush()
+    })
+  }
+
   #flush(): void {
     while (!this.#blocked && this.#closed === null && this.#queuedBytes > 0) {
       const bytes = this.#takeSend()
@@ -188,7 +212,7 @@ export class FrameStream {
       }
     }
 
-    const isAllSent = this.#closed === null && this.#queuedBytes === 0
+    const isAllSent = this.#closed === null && this.queuedBytes === 0
     if (isAllSent && this.#finishing && !this.#writeEnded) {
       this.#writeEnded = true
       this.#stream.finish()
@@ -205,6 +229,9 @@ export class FrameStream {
         bytes += prefixedBytes(frame)
         if (bytes > limit) break
         fitting += 1
+
+        // The other side decrypts a send only as a whole. So further bytes would delay its pong.
+        if (frame === PING_FRAME) break
       }
       this.#joined = join(this.#waiting.splice(0, Math.max(1, fitting)))
       this.#sentBytes = 0
@@ -234,7 +261,7 @@ export class FrameStream {
       while (this.#reading && this.#closed === null) {
         const frame = this.#takeFrame()
         if (frame === null) break
-        this.#onFrame?.(frame)
+        this.#pass(frame)
       }
     } catch (err) {
       this.abort(err as Error)
@@ -249,6 +276,15 @@ export class FrameStream {
       if (this.#unread.length > 0) this.abort(new CorruptError('the stream ended inside a frame'))
       else this.#onEnd?.()
     }
+  }
+
+  #pass(received: Uint8Array): void {
+    const frame = this.#pacer === undefined ? received : this.#pacer.receive(received, this.#maxFrameBytes)
+    if (this.#waiting.length > this.#init.maxQueuedFrames + MAX_PACING_FRAMES) {
+      throw new Error('the other side sends pings, but reads no pongs')
+    }
+
+    if (frame !== undefined) this.#onFrame?.(frame)
   }
 
   /**
@@ -291,6 +327,7 @@ export class FrameStream {
 
     this.#reading = false
     if (this.#flushing !== null) clearImmediate(this.#flushing)
+    this.#pacer?.stop()
     this.#waiting = []
     this.#queuedBytes = 0
     this.#unread = new Uint8ArrayList()

@@ -1,8 +1,8 @@
 /**
  * Sends Raft messages to one peer, on one stream that stays open.
  *
- * Messages keep their order. If the stream breaks or the peer reads too slowly, all waiting messages are dropped and
- * `onUnreachable` is called. Raft then sends again what is needed.
+ * Messages keep their order, except as `message-order.ts` says. If the stream breaks or the peer reads too slowly, all
+ * waiting messages are dropped and `onUnreachable` is called. Raft then sends again what is needed.
  *
  * The stream goes from `idle` through `opening` to `open`. When the peer gets a better connection, the stream is
  * `ending` first. Otherwise messages on the new stream could overtake those on the old stream.
@@ -12,6 +12,7 @@ import { NotAdmittedError, type PeerId } from '@pinset/interface'
 import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
 import type { OwnReport } from '../connections/mesh.ts'
 import { greet } from '../handshake.ts'
+import type { FrameOrder } from '../network/frame-pacer.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
 import type { Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
@@ -44,7 +45,7 @@ export class RaftSender {
 
   #state: State = { kind: 'idle' }
   /** Frames that wait until the stream is open. */
-  #backlog: Uint8Array[] = []
+  #backlog: (readonly [Uint8Array, FrameOrder])[] = []
   #backlogBytes = 0
   /** The database of the other peer when the newest stream was opened. */
   #storageId: string | null = null
@@ -66,11 +67,11 @@ export class RaftSender {
     return this.#state.kind === 'idle'
   }
 
-  send(frame: Uint8Array): void {
+  send(frame: Uint8Array, order: FrameOrder): void {
     this.#lastMessageMs = performance.now()
 
     if (this.#state.kind === 'open') {
-      if (!this.#state.frames.send(frame)) this.#overflowed()
+      if (!this.#state.frames.send(frame, order)) this.#overflowed()
       return
     }
 
@@ -83,7 +84,7 @@ export class RaftSender {
       this.#open()
     }
 
-    this.#addToBacklog(frame)
+    this.#addToBacklog(frame, order)
   }
 
   /** Moves the stream to the connection that the peer uses now. Null: the peer has lost its last connection. */
@@ -152,16 +153,16 @@ export class RaftSender {
   #sendReport(frames: FrameStream): void {
     const { own } = this.#context.mesh
     const isSent = this.#report !== null && Buffer.compare(this.#report.frame, own.frame) === 0
-    if (!isSent && frames.send(own.frame)) this.#report = { ...own, sentMs: performance.now() }
+    if (!isSent && frames.send(own.frame, { isUrgent: true })) this.#report = { ...own, sentMs: performance.now() }
   }
 
-  #addToBacklog(frame: Uint8Array): void {
+  #addToBacklog(frame: Uint8Array, order: FrameOrder): void {
     const { outboxBytes, outboxFrames } = this.#context.limits
     if (this.#backlogBytes + frame.byteLength > outboxBytes || this.#backlog.length >= outboxFrames) {
       this.#dropBacklog()
       this.#onUnreachable()
     } else {
-      this.#backlog.push(frame)
+      this.#backlog.push([frame, order])
       this.#backlogBytes += frame.byteLength
     }
   }
@@ -266,7 +267,7 @@ export class RaftSender {
       return
     }
 
-    for (const frame of backlog) frames.send(frame)
+    for (const [frame, order] of backlog) frames.send(frame, order)
   }
 
   #failed(attempt: Attempt, err: Error): void {

@@ -14,6 +14,7 @@ import { admit } from '../handshake.ts'
 import type { FrameStream } from '../network/frame-stream.ts'
 import type { ByteStream, Connection } from '../network/network.ts'
 import { createFrameStream, type ProtocolContext } from '../protocol-context.ts'
+import { orderOf } from './message-order.ts'
 import { RaftSender } from './raft-sender.ts'
 
 /** A connection is closed after so many election timeouts without a frame. */
@@ -61,7 +62,7 @@ export class RaftStreams {
       )
     }
 
-    this.#sender(message.to as PeerId).send(frame)
+    this.#sender(message.to as PeerId).send(frame, orderOf(message))
   }
 
   accept(stream: ByteStream, connection: Connection): void {
@@ -69,6 +70,10 @@ export class RaftStreams {
     const peer = connection.remotePeer
     const frames = createFrameStream(this.#context, 'raft', stream, {
       maxQueuedBytes: limits.maxHelloBytes,
+      // On a slow line, one frame may take longer than an election timeout.
+      onProgress: () => {
+        if (this.#inbound.get(peer)?.connection === connection) this.#context.connections.heard(peer)
+      },
       onClose: (reason) => {
         if (this.#inbound.get(peer)?.frames === frames) this.#inbound.delete(peer)
         if (reason !== null) logger.debug('A Raft stream ended', { peer, reason: reason.message })

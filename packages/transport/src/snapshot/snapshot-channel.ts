@@ -26,7 +26,7 @@ export class SnapshotChannel {
   /** Why no more frames will arrive. Those in the inbox can still be taken. */
   #ended: Error | undefined
   readonly #gone = Promise.withResolvers<never>()
-  /** Checks in a row without a frame. A clock would also count the time in which this process was paused. */
+  /** Checks in a row without a byte. A clock would also count the time in which this process was paused. */
   #silentChecks = 0
   /** Silence counts only while this side waits for a frame. */
   #waiting = false
@@ -40,6 +40,9 @@ export class SnapshotChannel {
     this.frames = createFrameStream(context, 'snapshot', stream, {
       maxQueuedBytes: 2 * (limits.maxBodyBytes + ENVELOPE_BYTES),
       maxQueuedFrames: MAX_WAITING_FRAMES,
+      onProgress: () => {
+        this.#silentChecks = 0
+      },
       onClose: (reason) => {
         clearInterval(this.#watch)
         const failure = reason ?? new Error('the other side closed the stream')
@@ -126,7 +129,6 @@ export class SnapshotChannel {
   }
 
   #received(bytes: Uint8Array): void {
-    this.#silentChecks = 0
     const frame = snapshotFrame.decode(bytes)
     if (frame.kind === 'working') return
 

@@ -4,7 +4,7 @@
  * At most `snapshotWindowBytes` are sent before the receiver has written them. A larger chunk is sent alone.
  */
 import { InvalidRequestError, messageOf, NotAdmittedError, type PeerId, PeerUnreachableError } from '@pinset/interface'
-import type { InstallSnapshot, SnapshotSendResult } from '@pinset/raft'
+import type { InstallSnapshot, SnapshotSendOptions, SnapshotSendResult } from '@pinset/raft'
 import { addAbortListener } from 'node:events'
 
 import { greet } from '../handshake.ts'
@@ -24,7 +24,7 @@ export async function sendSnapshot(
   context: ProtocolContext,
   message: InstallSnapshot,
   open: OpenChunks,
-  signal?: AbortSignal,
+  { signal, onWritten = () => {} }: SnapshotSendOptions = {},
 ): Promise<SnapshotSendResult> {
   const peer = message.to as PeerId
   const stop = signal === undefined ? context.stopping : AbortSignal.any([context.stopping, signal])
@@ -39,7 +39,7 @@ export async function sendSnapshot(
     const handshake = AbortSignal.any([stop, AbortSignal.timeout(context.limits.handshakeMs)])
     channel = new SnapshotChannel(await connection.openStream('snapshot', handshake), context)
     await greet(context, { protocol: 'snapshot', frames: channel.frames, peer }, handshake)
-    return await transfer(channel, message, open, context.limits)
+    return await transfer(channel, message, open, context.limits, onWritten)
   } catch (err) {
     channel?.abort(err as Error)
 
@@ -65,6 +65,7 @@ async function transfer(
   message: InstallSnapshot,
   open: OpenChunks,
   limits: TransportLimits,
+  onWritten: (bytes: number) => void,
 ): Promise<SnapshotSendResult> {
   channel.open()
   const { id, term, index, membership, membershipIndex } = message.snapshot
@@ -77,13 +78,17 @@ async function transfer(
   }
   if (response.kind !== 'accept') throw new Error(`the snapshot got the response "${response.kind}"`)
 
-  await sendChunks(channel, open(response.resumeAfter)[Symbol.asyncIterator](), limits)
+  await sendChunks(channel, open(response.resumeAfter)[Symbol.asyncIterator](), limits, onWritten)
   channel.send({ kind: 'end' })
 
   // Credits for the last chunks come before the result.
   for (;;) {
     const last = await takeResponse(channel)
-    if (last.kind === 'credit') continue
+    if (last.kind === 'credit') {
+      onWritten(last.bytes)
+      continue
+    }
+
     if (last.kind !== 'received') throw new Error(`the end of the snapshot got the response "${last.kind}"`)
     channel.frames.finish()
     return { kind: 'received' }
@@ -94,6 +99,7 @@ async function sendChunks(
   channel: SnapshotChannel,
   chunks: AsyncIterator<Uint8Array>,
   { maxBodyBytes, snapshotWindowBytes }: TransportLimits,
+  onWritten: (bytes: number) => void,
 ): Promise<void> {
   let bytesInFlight = 0
   try {
@@ -114,6 +120,7 @@ async function sendChunks(
           throw new Error(`a chunk got the response "${frame.kind}"`)
         }
         bytesInFlight -= frame.bytes
+        onWritten(frame.bytes)
       }
 
       bytesInFlight += bytes

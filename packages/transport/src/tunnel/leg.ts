@@ -1,9 +1,5 @@
 /**
- * The flow control of one leg. It keeps the queue of a slow line short, so that Raft's messages are not late.
- *
- * TCP alone fills the queue of a router. So a leg has a delay-based window, as LEDBAT has (RFC 6817): it keeps only as
- * many bytes in flight as were acknowledged in the shortest round trip plus `TARGET_DELAY_MS`. If the queue is shorter
- * than that, the window grows; if it is longer, the window shrinks.
+ * The flow control of one leg. Its `SendWindow` keeps the queue of a slow line short.
  *
  * Each frame begins with a signed 32-bit number, big-endian. N > 0: N bytes of data follow. N < 0: the other side has
  * passed on −N more bytes. A leg never stops reading, because acknowledgements must arrive; the window limits its
@@ -11,17 +7,12 @@
  */
 import type { Writable } from 'node:stream'
 
+import { MAX_WINDOW_BYTES, MIN_WRITE_BYTES, SendWindow } from '../network/send-window.ts'
 import type { UploadLimit } from '../upload-limit.ts'
 import type { Uplink } from './uplink.ts'
 
 const HEADER_BYTES = 4
-const TARGET_DELAY_MS = 200
-/** A longer round trip comes from a queue, not from the distance. */
-const MAX_BASE_DELAY_MS = 600
-/** Allows 80 MB/s at a round trip of 100 ms. */
-const MAX_WINDOW_BYTES = 8 << 20
-/** A frame may exceed the window to reach this size. Smaller frames would waste packets. */
-const MIN_FRAME_BYTES = 4 << 10
+const WINDOW = { targetDelayMs: 200, growthBytes: 32 << 10 }
 
 /**
  * Takes bytes, and uses their memory until they are sent or dropped.
@@ -41,12 +32,7 @@ export class Leg {
 
   // sending
   readonly #queue: Chunk[] = []
-  #bytesInFlight = 0
-  /** The acknowledged bytes, with exponential decay. */
-  #recent = { bytes: 0, atMs: 0 }
-  #baseDelayMs = MAX_BASE_DELAY_MS
-  /** When a frame was sent while no other frame was in flight. */
-  #probeAtMs: number | undefined
+  readonly #window: SendWindow
   #isWaitingForTokens = false
   #isClosing = false
 
@@ -60,8 +46,9 @@ export class Leg {
   constructor(socket: Writable, uplink: Uplink) {
     this.#socket = socket
     this.#uplink = uplink
+    this.#window = new SendWindow(uplink.line, WINDOW)
     socket.once('close', () => {
-      uplink.sending.delete(this)
+      this.#window.close()
       for (const { onSent } of this.#queue.splice(0)) onSent()
     })
   }
@@ -113,7 +100,7 @@ export class Leg {
       else this.#heldBytes += data.length
     }
 
-    if (this.#heldBytes > MAX_WINDOW_BYTES + MIN_FRAME_BYTES) this.#socket.destroy()
+    if (this.#heldBytes > MAX_WINDOW_BYTES + MIN_WRITE_BYTES) this.#socket.destroy()
     this.#acknowledge(passedBytes)
     this.#pump()
   }
@@ -128,43 +115,28 @@ export class Leg {
     const number = this.#header.readInt32BE()
     this.#headerBytes = 0
     if (number >= 0) this.#dataBytes = number
-    else if (-number > this.#bytesInFlight) this.#socket.destroy()
-    else this.#acknowledged(-number)
+    else if (-number > this.#window.bytesInFlight) this.#socket.destroy()
+    else this.#window.acknowledged(-number)
   }
 
   #acknowledge(bytes: number): void {
     if (bytes > 0 && this.#socket.writable) this.#socket.write(header(-bytes))
   }
 
-  #acknowledged(bytes: number): void {
-    const nowMs = performance.now()
-    this.#baseDelayMs = Math.min(this.#baseDelayMs, nowMs - (this.#probeAtMs ?? -Infinity))
-    this.#probeAtMs = undefined
-
-    this.#recent = { bytes: this.#recentBytes() + bytes, atMs: nowMs }
-    this.#bytesInFlight -= bytes
-    if (this.#bytesInFlight === 0) this.#uplink.sending.delete(this)
-  }
-
-  #recentBytes(): number {
-    const { bytes, atMs } = this.#recent
-    return bytes * Math.exp((atMs - performance.now()) / (this.#baseDelayMs + TARGET_DELAY_MS))
-  }
-
   #pump(): void {
-    const { limit, minWindowBytes } = this.#uplink
+    const { limit } = this.#uplink
     const maxFrameBytes = limit?.turnBytes ?? Infinity
     while (this.#socket.writable && !this.#isWaitingForTokens) {
       const [chunk] = this.#queue
       if (chunk === undefined) {
-        if (this.#isClosing && this.#bytesInFlight === 0) this.#socket.end(() => this.#socket.destroy())
+        if (this.#isClosing && this.#window.bytesInFlight === 0) this.#socket.end(() => this.#socket.destroy())
         return
       }
 
-      const freeBytes = Math.min(MAX_WINDOW_BYTES, minWindowBytes + this.#recentBytes()) - this.#bytesInFlight
+      const freeBytes = this.#window.sizeBytes - this.#window.bytesInFlight
       if (freeBytes <= 0) return
 
-      const length = Math.min(chunk.bytes.length, maxFrameBytes, Math.max(MIN_FRAME_BYTES, Math.floor(freeBytes)))
+      const length = Math.min(chunk.bytes.length, maxFrameBytes, Math.max(MIN_WRITE_BYTES, freeBytes))
       if (limit === undefined) this.#write(chunk, length)
       else void this.#writeWithTokens(chunk, length, limit)
     }
@@ -179,9 +151,7 @@ export class Leg {
   }
 
   #write(chunk: Chunk, length: number): void {
-    if (this.#bytesInFlight === 0) this.#probeAtMs = performance.now()
-    this.#bytesInFlight += length
-    this.#uplink.sending.add(this)
+    this.#window.sent(length)
     this.#uplink.traffic.sent.add(length)
 
     const data = chunk.bytes.subarray(0, length)

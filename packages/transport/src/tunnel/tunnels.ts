@@ -25,7 +25,7 @@ import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from '../network/t
 import type { ProtocolContext } from '../protocol-context.ts'
 import { connectTo, connectToFirst, createSocketPair, endpointOf, nodeEndpoints } from './endpoints.ts'
 import { Tunnel, type TunnelEnds } from './tunnel.ts'
-import { Uplink } from './uplink.ts'
+import type { Uplink } from './uplink.ts'
 
 /** The IPFS node of this peer, at which tunnels end. */
 export interface TunnelExit {
@@ -89,7 +89,7 @@ export class Tunnels {
     this.#context = context
     this.#transport = transport
     this.#self = context.localPeer
-    this.#uplink = new Uplink(context.limits.upload, context.traffic.tunnel)
+    this.#uplink = { line: context.line, limit: context.limits.upload, traffic: context.traffic.tunnel }
 
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old connection may be dead without a sign, and then so are its tunnels.

@@ -29,7 +29,10 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
       const [a, b] = await lab.pair()
       const sink = accepting(b)
       const message = installSnapshot(a.id, b.id)
-      const result = await a.transport.sendSnapshot(message, () => chunksOf(40, 50_000))
+      const written: number[] = []
+      const onWritten = (bytes: number): void => void written.push(bytes)
+      const result = await a.transport.sendSnapshot(message, () => chunksOf(40, 50_000), { onWritten })
+      expect(written).toEqual(Array.from({ length: 40 }, () => 50_000))
       expect(result).toEqual({ kind: 'received' })
       expect(b.handler.snapshots).toEqual([message])
       expect(sink.ended).toBe(true)
@@ -214,7 +217,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
           yield chunk
         }
       })
-      await until('the window is full', () => given === 3)
+      await until('the window is full', () => given === 5)
       for (let round = 0; round < 20; round++) a.transport.send(heartbeat(a.id, b.id, round))
       await until('all heartbeats are there', () => b.handler.messages.length === 20)
       expect(sink.bytes).toBe(0)
