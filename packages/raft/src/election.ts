@@ -285,7 +285,7 @@ function becomeLeader(core: Core): void {
     reads: new ReadQueue(core.settings.maxPendingReads),
     transfer: null,
     heartbeatElapsedTicks: 0,
-    commitRound: { index: 0, tick: core.now },
+    commitRound: { index: 0, tick: core.now, bytes: 0 },
     uncommitted: [],
     uncommittedBytes: 0,
     dirty: true,

@@ -32,6 +32,10 @@ export const STALLED_AFTER = 10
 const RESUME_WITHIN = 60
 /** An election costs about three writes in a row. So a smaller difference between two disks is not worth one. */
 const MUCH_SLOWER = 4
+/** What a slow but usual uplink sends in an election timeout: about 1 Mbit/s at a timeout of a second. */
+const SLOW_LINE_BYTES = 100_000
+/** A commit that takes so many election timeouts is too slow, whatever its size. */
+const MAX_COMMIT_TIMEOUTS = 60
 
 /** Lets one tick pass for this node, and for the nodes that it leads. */
 export function tickHealth(core: Core): void {
@@ -41,7 +45,10 @@ export function tickHealth(core: Core): void {
   core.electionWait.tick(leaderOf(core) === null, stalledTicks(core))
   if (role.role !== 'leader') return
 
-  if (core.commitIndex >= role.commitRound.index) role.commitRound = { index: core.log.lastIndex, tick: core.now }
+  if (core.commitIndex >= role.commitRound.index) {
+    const bytes = role.uncommittedBytes * role.progress.size
+    role.commitRound = { index: core.log.lastIndex, tick: core.now, bytes }
+  }
 
   for (const progress of role.progress.values()) {
     // The transfer of a snapshot has its own time limits.
@@ -108,15 +115,16 @@ export function hasWorkingQuorum(core: Core, leader: LeaderState): boolean {
 
 /** Whether the other voters would be much faster without this leader, which waits for its own disk or state. */
 export function isHoldingUp(core: Core, leader: LeaderState): boolean {
-  const { ticks } = isStalled(core, core.applyWait) ? core.applyWait : core.writeWait
+  const wait = isStalled(core, core.applyWait) ? core.applyWait : core.writeWait
+  const { ticks } = wait
   if (ticks < core.settings.electionTicks) return false
 
   return hasQuorum(votersOf(core), (id) => {
     const progress = leader.progress.get(id)
     if (!isWorking(core, progress)) return false
 
-    // A leader whose state hangs cannot open a snapshot. So the voter that needs one is waiting for this leader too.
-    if (progress.flow.kind === 'snapshot') return isStalled(core, core.applyWait)
+    // A leader whose disk or state hangs cannot send a snapshot. So the voter that needs one waits for this leader too.
+    if (progress.flow.kind === 'snapshot') return isStalled(core, wait)
     if (progress.flow.kind === 'probe') return false
     return MUCH_SLOWER * Math.max(progress.wait.ticks, progress.wait.usualTicks) <= ticks
   })
@@ -124,10 +132,13 @@ export function isHoldingUp(core: Core, leader: LeaderState): boolean {
 
 /**
  * Whether a commit takes very long, although a majority without this leader keeps taking entries. Then the connections
- * of this leader may be too slow for the load, and only another leader can show that.
+ * of this leader may be too slow for the load, and only another leader can show that. A burst gets the time
+ * that its bytes need on a slow line, because the other voters may have such a line too.
  */
 export function hasSlowConnections(core: Core, leader: LeaderState): boolean {
-  if (core.now - leader.commitRound.tick < allowedTicks(core, STALLED_AFTER)) return false
+  const { tick, bytes } = leader.commitRound
+  const timeouts = Math.min(MAX_COMMIT_TIMEOUTS, STALLED_AFTER + bytes / SLOW_LINE_BYTES)
+  if (core.now - tick < allowedTicks(core, timeouts)) return false
 
   return hasQuorum(votersOf(core), (id) => {
     const progress = leader.progress.get(id)

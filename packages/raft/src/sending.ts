@@ -7,6 +7,8 @@ import { entryBytes, firstEntries, LOAD_MESSAGES } from './settings.ts'
 import type { Core, LeaderState } from './state.ts'
 import type { AppendEntries, Entry, Index } from './types.ts'
 
+const MAX_PROBE_BYTES = 1024
+
 /** Send to each node everything that it needs, within the limits. */
 export function replicate(core: Core, leader: LeaderState): void {
   leader.dirty = false
@@ -59,7 +61,7 @@ function replicateTo(core: Core, leader: LeaderState, progress: Progress, shared
 
     // The next index is only a guess, and all further messages would be rejected with it. So send only one.
     if (flow.kind === 'probe') {
-      core.outbox.send(nextAppend(core, leader, progress, entriesFor(core, progress, shared)))
+      core.outbox.send(nextAppend(core, leader, progress, entriesForProbe(core, progress, shared)))
       return
     }
 
@@ -89,6 +91,12 @@ function nextAppend(core: Core, leader: LeaderState, progress: Progress, entries
   for (const entry of entries) bytes += entryBytes(entry)
   progress.sent(entries.length, bytes, commitIndex)
   return { kind: 'appendEntries', from, to, term, prev, entries, commitIndex, readRound: leader.reads.round }
+}
+
+/** A probe is repeated after each heartbeat. With many entries, the repetitions would fill a slow line. */
+function entriesForProbe(core: Core, progress: Progress, shared: SharedSlices): readonly Entry[] {
+  const entries = entriesFor(core, progress, shared)
+  return entries.reduce((bytes, entry) => bytes + entryBytes(entry), 0) > MAX_PROBE_BYTES ? NO_ENTRIES : entries
 }
 
 /** The next entries for a node. If they are not in memory, there are none until the host has read them from disk. */

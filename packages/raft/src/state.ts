@@ -55,8 +55,8 @@ export interface LeaderState {
   readonly reads: ReadQueue
   transfer: Transfer | null
   heartbeatElapsedTicks: number
-  /** Measures the time of a commit: at `tick`, the log ended with `index`. */
-  commitRound: { readonly index: Index; readonly tick: number }
+  /** Measures the time of a commit: at `tick`, the log ended with `index`, and `bytes` had to go to all nodes. */
+  commitRound: { readonly index: Index; readonly tick: number; readonly bytes: number }
   /** Sizes of the leader's own uncommitted entries, oldest first. */
   readonly uncommitted: number[]
   uncommittedBytes: number

@@ -78,6 +78,20 @@ describe('a leader', () => {
     expect(cluster.leader().id).toBe('b')
   })
 
+  it('hands over when its disk hangs while the quorum needs a voter that waits for a snapshot', () => {
+    const cluster = led()
+    cluster.cut('c')
+    for (const value of 'xy') cluster.propose('a', value)
+    cluster.settle()
+    cluster.node('a').step({ kind: 'compact', index: 4, forcedIndex: 4 })
+
+    cluster.passes = ({ kind }) => kind !== 'installSnapshot'
+    hangDisk(cluster, 'a')
+    cluster.propose('a', 'z')
+    cluster.run(11 * ELECTION_TICKS)
+    expect(cluster.leader().id).toBe('b')
+  })
+
   it('does not swap places for ever with another voter whose state machine hangs', () => {
     const cluster = led([...ABC, 'd', 'e'])
     for (const id of ['a', 'b']) cluster.node(id).manualApply = true
@@ -98,6 +112,32 @@ describe('a leader', () => {
 
     cluster.settle()
     expect(cluster.leader().id).not.toBe('a')
+  })
+
+  it('stays while a burst takes as long as its bytes need on a slow line', () => {
+    const cluster = Cluster.of(ABC, { maxEntriesPerMessage: 1, maxInflightMessages: 1 })
+    const leader = cluster.elect('a')
+    for (let count = 0; count < 8 * ELECTION_TICKS; count += 1) cluster.propose('a', 'x'.repeat(10_000))
+    for (let tick = 0; tick < 20 * ELECTION_TICKS; tick += 1) {
+      for (const id of ABC) cluster.tick(id)
+      for (let left = cluster.messages.length; left > 0; left -= 1) cluster.deliver()
+    }
+
+    expect(leader.status).toMatchObject({ role: 'leader', term: 2, uncommittedBytes: 0 })
+  })
+
+  it('does not repeat large entries while it waits for the response to a probe', () => {
+    const cluster = led()
+    let sentEntries = 0
+    cluster.passes = (message) => {
+      if (message.to === 'c' && message.kind === 'appendEntries') sentEntries += message.entries.length
+      return message.from !== 'c' || message.kind === 'heartbeatResponse'
+    }
+    cluster.node('a').step({ kind: 'unreachable', node: 'c', cause: 'dropped' })
+    cluster.propose('a', 'x'.repeat(10_000))
+    cluster.run(ELECTION_TICKS)
+
+    expect(sentEntries).toBe(0)
   })
 
   it('stays as the sole voter, however long its disk hangs', () => {
