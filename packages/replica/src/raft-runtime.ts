@@ -38,6 +38,7 @@ import {
   STALLED_AFTER,
 } from '@pinset/raft'
 
+import { resolveLimits } from './call-limits.ts'
 import { EntryCodec } from './codec/entry-codec.ts'
 import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
 import { Applier } from './driver/applier.ts'
@@ -46,7 +47,7 @@ import { startTicking, turnScheduler } from './driver/ticker.ts'
 import { MemberProgress } from './membership/member-progress.ts'
 import { knownCluster, Peerset } from './membership/peerset.ts'
 import type { Clock, ReplicaStorage, ReplicaComponents } from './ports.ts'
-import { type ReplicaLimits, DEFAULT_LIMITS, type ReplicaInit, type Timing, timingOf } from './settings.ts'
+import { type ReplicaLimits, type ReplicaInit, type Timing, timingOf } from './settings.ts'
 import { SnapshotReception } from './snapshot/receive.ts'
 import { SnapshotSender } from './snapshot/send.ts'
 import type { StateMachine } from './state-machine.ts'
@@ -54,6 +55,12 @@ import type { Position } from './state/applied-state.ts'
 import { type AppliedEntry, checkMachine, checkStateVersion, StateMachineError } from './state/apply-entry.ts'
 import { clusterStatus, describeQuorum } from './status.ts'
 import { Conditions } from './waiting.ts'
+
+/**
+ * A member counts as stalled if it confirms no message in ten election timeouts. With this size, an uplink of 1 Mbit/s
+ * can serve ten members at once, and the 64 messages in flight still fill a long line.
+ */
+const MAX_MESSAGE_BYTES = 96 * 1024
 
 interface RuntimeHandler<Outcome> {
   ticked(): void
@@ -135,7 +142,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.logger = logger
     this.advise = init.advise
     this.random = random
-    this.limits = { ...DEFAULT_LIMITS, ...init.limits }
+    this.limits = resolveLimits(init)
     this.timing = timingOf(init)
     this.#dialer = components.dialer
     this.#handler = handler
@@ -156,6 +163,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
         random,
         decodeMembership: toRaftMembership,
         startFromSnapshot: true,
+        maxBytesPerMessage: MAX_MESSAGE_BYTES,
       },
       { ...boot, appliedIndex: storage.state.meta.appliedIndex },
     )
@@ -195,6 +203,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
       onStall: (isStalled) => this.progress.report('snapshot-failed', isStalled ? 'a write does not end' : undefined),
       stallMs: STALLED_AFTER * this.timing.electionTimeoutMs,
+      patienceMs: PATIENCE * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })
@@ -311,6 +320,11 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   status(): RaftStatus {
     return this.#core.status()
+  }
+
+  /** How much of a snapshot of this peer the member has stored. Undefined: there is no snapshot for it. */
+  snapshotBytesOf(member: PeerId): number | undefined {
+    return this.#sender.writtenBytesOf(member)
   }
 
   /** About `maxBytes` of the log, from an applied index on. Empty: the log begins after this index. */
@@ -433,7 +447,6 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       switching: () => this.applier.supersede(),
       restore: (snapshot) => this.applier.restore(snapshot),
       softStateChanged: (soft) => {
-        if (soft.role !== 'leader') this.#sender.releaseAll()
         const isLeaderOrTermNew = soft.leader !== this.#soft.leader || soft.term !== this.#soft.term
         this.#soft = soft
         this.conditions.check()

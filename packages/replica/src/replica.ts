@@ -25,6 +25,7 @@ import {
   type Written,
 } from '@pinset/interface'
 
+import { scaleCallLimits } from './call-limits.ts'
 import type { Newcomer } from './codec/membership-change.ts'
 import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec.ts'
 import type { ChangeMembershipRequest } from './codec/rpc-messages.ts'
@@ -101,7 +102,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   #endService: () => void = () => {}
   #nextCheckMs = 0
 
-  constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit) {
+  constructor(given: ReplicaComponents<Command, Outcome>, init: ReplicaInit) {
+    const components = { ...given, rpc: scaleCallLimits(given.rpc, init) }
     const { storage, rpc, logger, scheduler = turnScheduler } = components
     const self = (): Newcomer => describeSelf(components, init)
     this.#components = components

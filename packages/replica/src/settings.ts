@@ -71,9 +71,9 @@ export type ReplicaLimits = { readonly [Name in keyof typeof DEFAULT_LIMITS]: nu
 
 /** The limits that count where `ReplicaInit.limits` has none. */
 export const DEFAULT_LIMITS = Object.freeze({
-  /** How long a call looks for a leader and waits for its response. */
+  /** How long a call looks for a leader and waits for its response. The default is at least 15 election timeouts. */
   leaderWaitMs: 15_000,
-  /** How long a read waits for its revision. */
+  /** How long a read waits for its revision. The default is at least 30 election timeouts. */
   revisionWaitMs: 30_000,
   /** How long stop() waits until another peer leads. */
   handoverWaitMs: 2_000,

@@ -6,8 +6,8 @@
  * members, see `peers/progress-reports.ts`.
  */
 import type { Dialer, Logger, Obstacle, PeerId, Progress } from '@pinset/interface'
-import { nameOf, obstacleText } from '@pinset/model'
-import type { Health, RaftStatus } from '@pinset/raft'
+import { bytesText, nameOf, obstacleText } from '@pinset/model'
+import { type Health, PATIENCE, type RaftStatus } from '@pinset/raft'
 
 import type { Clock } from '../ports.ts'
 import type { Timing } from '../settings.ts'
@@ -32,6 +32,7 @@ interface Own {
   readonly peerset: Pick<Peerset, 'members'>
   readonly driver: { readonly haltCause: Error | null }
   status(): RaftStatus
+  snapshotBytesOf(member: PeerId): number | undefined
 }
 
 /** What this peer has collected about one member. */
@@ -40,7 +41,8 @@ interface Facts {
   laggedMs?: number
   report?: { readonly obstacles: ProgressReport; readonly expiresMs: number }
   response?: Pick<Progress, 'appliedIndex' | 'respondedAtMs'>
-  logged?: Obstacle['kind'] | undefined
+  /** The obstacle in the last log line. */
+  logged?: (Obstacle & { readonly atMs: number }) | undefined
 }
 
 /** A report counts for so many election timeouts. Its sender repeats it after each one. */
@@ -50,6 +52,8 @@ const REPORT_LIFETIME = 4
  * voter that hears nobody still asks for votes every one or two election timeouts.
  */
 const AWAY_AFTER = 3
+/** After so many election timeouts, the log says again how far a snapshot is. */
+const LOG_AGAIN_AFTER = 10
 
 const OBSTACLE_OF_HEALTH: Partial<Record<Health, Obstacle>> = {
   behind: { kind: 'behind' },
@@ -62,6 +66,8 @@ export class MemberProgress {
   readonly #dialer: Pick<Dialer, 'sinceHeardMs'>
   readonly #reported = new Map<ReportedKind, Obstacle>()
   #facts = new Map<PeerId, Facts>()
+  /** Since when this peer knows the leader of this term. */
+  #led = { term: 0, sinceMs: 0 }
 
   constructor(own: Own, dialer: Pick<Dialer, 'sinceHeardMs'>) {
     this.#own = own
@@ -173,9 +179,12 @@ export class MemberProgress {
 
   /** What the leader thinks of a member. */
   #askLeader(peerId: PeerId, raft: RaftStatus): Obstacle | undefined {
-    return raft.role === 'leader'
-      ? OBSTACLE_OF_HEALTH[findHealth(raft, peerId)]
-      : this.#toldBy(this.#own.leader, peerId)
+    if (raft.role !== 'leader') return this.#toldBy(this.#own.leader, peerId)
+
+    const health = findHealth(raft, peerId)
+    const bytes = health === 'behind' ? (this.#own.snapshotBytesOf(peerId) ?? 0) : 0
+    if (bytes > 0) return { kind: 'behind', detail: `it has received ${bytesText(bytes)} of a snapshot` }
+    return OBSTACLE_OF_HEALTH[health]
   }
 
   #toldBy(reporter: PeerId | null, about: PeerId): Obstacle | undefined {
@@ -196,17 +205,33 @@ export class MemberProgress {
   }
 
   #logChanges(raft: RaftStatus): void {
-    const { logger, peerset } = this.#own
+    const { clock, logger, peerset, timing } = this.#own
+    const nowMs = clock.nowMs()
+
+    // After an election, nobody knows at first who is behind. That is no recovery.
+    if (raft.leader === null || raft.term !== this.#led.term) this.#led = { term: raft.term, sinceMs: nowMs }
+    const hasLeaderJudged = nowMs - this.#led.sinceMs > (PATIENCE + 1) * timing.electionTimeoutMs
+
     for (const member of peerset.members) {
       const facts = this.#factsOf(member.peerId)
       const { reachable, obstacle } = this.of(member.peerId, raft)
-      if (!reachable || obstacle?.kind === facts.logged) continue
+      if (!reachable || !this.#isNews(obstacle, facts)) continue
+      if (obstacle === undefined && (!hasLeaderJudged || this.#askLeader(member.peerId, raft) !== undefined)) continue
 
-      facts.logged = obstacle?.kind
+      facts.logged = obstacle && { ...obstacle, atMs: nowMs }
       if (obstacle === undefined) logger.info(`${nameOf(member)} keeps up with the cluster again`)
       else if (obstacle.kind === 'behind') logger.info(obstacleText(member, obstacle))
       else logger.warn(`A member is stuck: ${obstacleText(member, obstacle)}`)
     }
+  }
+
+  #isNews(obstacle: Obstacle | undefined, { logged }: Facts): boolean {
+    if (obstacle?.kind !== 'behind' || logged?.kind !== 'behind') return obstacle?.kind !== logged?.kind
+
+    const { clock, timing } = this.#own
+    return (
+      obstacle.detail !== logged.detail && clock.nowMs() - logged.atMs >= LOG_AGAIN_AFTER * timing.electionTimeoutMs
+    )
   }
 
   #factsOf(peerId: PeerId): Facts {

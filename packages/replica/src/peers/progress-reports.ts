@@ -19,7 +19,9 @@ export class ProgressReports {
   check(nowMs: number, signal: AbortSignal): void {
     const { logger, peerId: self, peerset, progress, timing } = this.#runtime
     const report = progress.update()
-    const text = JSON.stringify(report)
+
+    // A new detail, such as the bytes of a snapshot, waits for the next repetition.
+    const text = JSON.stringify(report.map(({ peerId, obstacle }) => [peerId, obstacle.kind]))
     if (signal.aborted || (text === this.#sent && nowMs < this.#repeatAtMs)) return
 
     this.#sent = text

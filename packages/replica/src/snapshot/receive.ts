@@ -5,7 +5,7 @@
  * and on disk, and `snapshotReceiveFailed` when the stream has failed.
  */
 import { type Logger, type StateReceiver, StoppedError, toError } from '@pinset/interface'
-import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
+import type { Input, InstallSnapshot, NodeId, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 
 import type { Clock, ReplicaStorage } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
@@ -28,11 +28,14 @@ interface SnapshotReceptionComponents {
    */
   readonly onStall: (isStalled: boolean) => void
   readonly stallMs: number
+  /** While a transfer brings a chunk in this time, no other sender may replace it. */
+  readonly patienceMs: number
   /** How long a broken transfer can be resumed. */
   readonly holdMs: number
 }
 
 interface Reception {
+  readonly from: NodeId
   readonly snapshot: SnapshotMeta
   readonly receiver: StateReceiver
   readonly verifier: SnapshotVerifier
@@ -40,6 +43,8 @@ interface Reception {
   progress: 'receiving' | 'damaged' | 'complete'
   /** Identifies the current stream. Null while the transfer waits to be resumed. */
   stream: object | null
+  /** When the last chunk was stored. */
+  advancedMs: number
   /** The latest write. */
   writing: Promise<void>
   cancelExpiry: () => void
@@ -94,12 +99,15 @@ export class SnapshotReception {
   /** Never rejects. */
   async #respond(message: InstallSnapshot): Promise<SnapshotResponse> {
     if (this.#stopped) return { kind: 'refused', reason: 'this peer is stopping' }
+    if (this.#isServedByOther(message.from)) {
+      return { kind: 'refused', reason: 'this peer is still receiving the snapshot of an earlier leader' }
+    }
 
     const isAccepted = await new Promise<boolean>((resolve) => this.#components.offer(message, resolve))
     if (!isAccepted) return { kind: 'refused', reason: 'this peer needs no snapshot from this sender now' }
 
     try {
-      return await this.#accept(message.snapshot)
+      return await this.#accept(message)
     } catch (err) {
       this.#components.logger.warn('a snapshot could not be received', { from: message.from, err })
       this.#components.onFailure(toError(err))
@@ -108,8 +116,17 @@ export class SnapshotReception {
     }
   }
 
+  /** A new leader would begin at the first row. Its log usually continues the snapshot of its predecessor too. */
+  #isServedByOther(sender: NodeId): boolean {
+    const { clock, patienceMs } = this.#components
+    const reception = this.#reception
+    if (reception === null || reception.stream === null) return false
+
+    return reception.from !== sender && clock.nowMs() - reception.advancedMs < patienceMs
+  }
+
   /** Resumes the transfer of the same snapshot if possible. */
-  async #accept(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
+  async #accept({ from, snapshot }: InstallSnapshot): Promise<SnapshotResponse> {
     if (this.#reception !== null) await this.#endOlderStream(this.#reception, snapshot)
 
     const earlier = this.#reception
@@ -123,7 +140,7 @@ export class SnapshotReception {
       return { kind: 'refused', reason: 'this peer has the whole snapshot from an earlier stream' }
     }
 
-    return await this.#beginAnew(snapshot)
+    return await this.#beginAnew(from, snapshot)
   }
 
   /** Resolves when the older stream writes no more. Its reception stays only if it has the offered snapshot. */
@@ -138,7 +155,7 @@ export class SnapshotReception {
   }
 
   /** The storage deletes the rows of an earlier reception. */
-  async #beginAnew(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
+  async #beginAnew(from: NodeId, snapshot: SnapshotMeta): Promise<SnapshotResponse> {
     const receiver = await this.#reportStall(this.#components.storage.receiveState())
     if (this.#stopped) {
       await receiver.abort()
@@ -146,11 +163,13 @@ export class SnapshotReception {
     }
 
     const reception: Reception = {
+      from,
       snapshot,
       receiver,
       verifier: new SnapshotVerifier(snapshot),
       progress: 'receiving',
       stream: null,
+      advancedMs: -Infinity,
       writing: Promise.resolve(),
       cancelExpiry: () => {},
     }
@@ -201,9 +220,11 @@ export class SnapshotReception {
     }
   }
 
-  async #write({ receiver, verifier }: Reception, chunk: Uint8Array): Promise<void> {
+  async #write(reception: Reception, chunk: Uint8Array): Promise<void> {
+    const { receiver, verifier } = reception
     const rows = verifier.accept(chunk)
     if (rows.length > 0) await receiver.write(rows, listIndexKeys(this.#components.machine, rows))
+    reception.advancedMs = this.#components.clock.nowMs()
   }
 
   /** The snapshot counts as received even if its stream has broken off meanwhile. */

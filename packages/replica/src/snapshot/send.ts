@@ -8,6 +8,8 @@
  * 3. The sender streams the chunks, and reports the end with `snapshotSent`.
  *
  * The core waits for each response. So a failure in any step ends in `snapshotSent` with `received: false`.
+ *
+ * A transfer goes on when this peer stops leading. This is safe, because a snapshot has only committed entries.
  */
 import type { Logger, StateMeta, StateSnapshot } from '@pinset/interface'
 import type { Input, InstallSnapshot, NodeId, RaftTransport, SnapshotMeta } from '@pinset/raft'
@@ -38,6 +40,8 @@ interface OpenSnapshot {
   offered: boolean
   /** The highest number of a chunk that any transfer has sent. -1 before the first chunk. */
   highestSent: number
+  /** How much the follower has stored. */
+  writtenBytes: number
   cancelExpiry: () => void
 }
 
@@ -56,10 +60,9 @@ export class SnapshotSender {
   /** The core needs a snapshot for this follower. */
   needed(to: NodeId): void {
     const open = this.#open.get(to)
-    const isSending = open !== undefined && open.sending !== null
-    if (this.#stopped || this.#opening.has(to) || isSending) return
+    if (this.#stopped || this.#opening.has(to)) return
 
-    // A transfer has broken off. With the same snapshot, the follower can keep the rows that it has.
+    // A transfer has broken off, or began in an earlier term. With the same snapshot, the follower keeps its rows.
     if (open !== undefined && !open.offered) {
       open.offered = true
       this.#components.input({ kind: 'snapshotOpened', to, snapshot: open.meta })
@@ -75,18 +78,23 @@ export class SnapshotSender {
   /** The core sends the snapshot that it was offered. */
   send(message: InstallSnapshot): void {
     const open = this.#open.get(message.to)
-    const isReady = open?.meta.id === message.snapshot.id && open.sending === null
-    if (this.#stopped || !isReady) {
+    if (this.#stopped || open?.meta.id !== message.snapshot.id) {
       this.#components.input({ kind: 'snapshotSent', to: message.to, received: false })
       return
     }
 
     open.offered = false
+    if (open.sending !== null) return
+
     open.sending = new AbortController()
     this.#run(this.#transfer(message, open, open.sending.signal))
   }
 
-  /** This peer is not the leader any more, or its state was replaced. */
+  writtenBytesOf(to: NodeId): number | undefined {
+    return this.#open.get(to)?.writtenBytes
+  }
+
+  /** The state of this peer was replaced, or must not be sent any more. */
   releaseAll(): void {
     this.#opening = new Set()
     for (const to of Array.from(this.#open.keys())) this.#release(to)
@@ -128,7 +136,15 @@ export class SnapshotSender {
     const nonce = Math.floor(random() * 2 ** 48).toString(36)
     const meta = toSnapshotMeta(snapshot.meta, `${id}-${appliedTerm}-${appliedIndex}-${nonce}`)
 
-    const open: OpenSnapshot = { snapshot, meta, sending: null, offered: true, highestSent: -1, cancelExpiry: () => {} }
+    const open: OpenSnapshot = {
+      snapshot,
+      meta,
+      sending: null,
+      offered: true,
+      highestSent: -1,
+      writtenBytes: 0,
+      cancelExpiry: () => {},
+    }
     this.#open.set(to, open)
     this.#closeLater(to, open)
     return open
@@ -141,7 +157,10 @@ export class SnapshotSender {
 
     try {
       const chunks = (resumeAfter: Uint8Array): AsyncGenerator<Uint8Array> => this.#chunks(to, open, resumeAfter)
-      const result = await raftTransport.sendSnapshot(message, chunks, { signal })
+      const onWritten = (bytes: number): void => {
+        open.writtenBytes += bytes
+      }
+      const result = await raftTransport.sendSnapshot(message, chunks, { signal, onWritten })
       open.sending = null
 
       if (result.kind === 'received') {
@@ -161,6 +180,8 @@ export class SnapshotSender {
 
   async *#chunks(to: NodeId, open: OpenSnapshot, resumeAfter: Uint8Array): AsyncGenerator<Uint8Array> {
     let sequence = sequenceAfter(resumeAfter)
+    if (sequence === 0) open.writtenBytes = 0
+
     for await (const chunk of encodeSnapshot(open.snapshot, open.meta.id, resumeAfter)) {
       // A repeated chunk is no progress. Otherwise, a follower that always fails would keep the snapshot open for ever.
       if (sequence > open.highestSent) {

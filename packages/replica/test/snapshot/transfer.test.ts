@@ -66,6 +66,7 @@ function setUpReceiver() {
     onFailure: () => {},
     onStall: (isStalled) => stalls.push(isStalled),
     stallMs: 10_000,
+    patienceMs: 3_000,
     offer: (_, response) => response(core.accepts),
     holdMs: 1_000,
   })
@@ -88,6 +89,22 @@ describe('SnapshotReception', () => {
     expect((await reception.offer(offer(toSnapshotMeta(bench.store.meta, 'x')))).kind).toBe('refused')
     expect(receivers).toEqual([])
     expect(reports()).toEqual([])
+  })
+
+  it('lets a new leader replace a transfer only when it no longer advances', async () => {
+    const { accepted, clock, reception } = setUpReceiver()
+    const snapshot = await filledBench().store.snapshot()
+    const ofNewLeader = { ...offer(toSnapshotMeta(snapshot.meta, 'y')), from: 'c', term: 2 }
+    const { sink, resumeAfter } = await accepted(offer(toSnapshotMeta(snapshot.meta, 'x')))
+
+    for await (const chunk of encodeSnapshot(snapshot, 'x', resumeAfter)) {
+      await sink.write(chunk)
+      clock.advance(2_000)
+      expect((await reception.offer(ofNewLeader)).kind).toBe('refused')
+    }
+
+    clock.advance(1_000)
+    expect((await reception.offer(ofNewLeader)).kind).toBe('accepted')
   })
 
   it('reports a write that hangs, and its end', async () => {
@@ -337,6 +354,20 @@ describe('SnapshotSender', () => {
     await microtasks()
     expect(sent()).toEqual([false, true])
     expect(handles).toEqual({ opened: 1, closed: 1 })
+  })
+
+  it('a running transfer serves the next term too', async () => {
+    const { sender, transfers, opened, sent } = setUpSender()
+    for (const term of [1, 2]) {
+      sender.needed('b')
+      await microtasks()
+      sender.send({ ...offer(must(opened()[term - 1])), term })
+    }
+    expect(transfers).toHaveLength(1)
+
+    must(transfers[0]).settle('received')
+    await microtasks()
+    expect(sent()).toEqual([true])
   })
 
   it('attempts that send no chunk do not keep the snapshot any longer', async () => {
