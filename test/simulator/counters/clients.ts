@@ -46,6 +46,8 @@ export class Clients {
       canApplySlowly: true,
       write: (peer) =>
         this.#write(peer, { id: this.#world.newNumber(), names: namesAt(peer), kind: 'add', amount: 1 }, null),
+      writeLarge: (peer) =>
+        this.#write(peer, { id: this.#world.newNumber(), names: [], kind: 'store', text: 'x'.repeat(30_000) }, null),
       read: (peer) => this.#read(peer, namesAt(peer), 'linearizable'),
     }
   }

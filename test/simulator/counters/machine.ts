@@ -10,6 +10,8 @@ export type Command = { readonly id: number; readonly names: readonly string[] }
     | { readonly kind: 'add'; readonly amount: number; readonly seen?: number }
     /** Changes each counter that has the value `from`. */
     | { readonly kind: 'swap'; readonly from: number; readonly to: number }
+    /** Stores a large row. It names no counter. */
+    | { readonly kind: 'store'; readonly text: string }
   )
 
 /** The values of the counters after the command. */
@@ -27,23 +29,31 @@ export const COUNTERS: Table<number> = { name: 'counter', ...createJsonCodec<num
 /** For each counter, the id of the last command that has named it. */
 export const WRITERS: Table<number> = { name: 'writer', inMemory: true, ...createJsonCodec<number>() }
 
+const TEXTS: Table<string> = { name: 'text', ...createJsonCodec<string>() }
+
 export const counterMachine: StateMachine<Command, Outcome> = {
-  tables: [COUNTERS, WRITERS],
+  tables: [COUNTERS, WRITERS, TEXTS],
   ...createJsonCodec<Command>(),
   keys: ({ names }) => names.map((name) => [COUNTERS, name]),
   prepare: (command, context) => {
-    if (command.kind === 'swap') return command
+    if (command.kind !== 'add') return command
     return context.get(WRITERS, command.names.slice(0, 1)).then(([seen = 0]) => {
       if (command.amount < 0) throw new Error('the amount is negative')
       return { ...command, seen }
     })
   },
-  apply: (command, { rows }) =>
-    command.names.map((name) => {
+  apply: (command, { rows }) => {
+    if (command.kind === 'store') {
+      rows.set(TEXTS, `${command.id}`, command.text)
+      return []
+    }
+
+    return command.names.map((name) => {
       const before = rows.get(COUNTERS, name) ?? 0
       const after = command.kind === 'add' ? before + command.amount : before === command.from ? command.to : before
       rows.set(COUNTERS, name, after === 0 ? undefined : after)
       rows.set(WRITERS, name, command.id)
       return after
-    }),
+    })
+  },
 }

@@ -106,7 +106,7 @@ export class CounterWorld extends World {
         let { value } = before
         if (before.at === index) throw new Violation('counters', `two commands of entry ${index} name ${name}`)
         if (command.kind === 'add') value += command.amount
-        else if (value === command.from) value = command.to
+        else if (command.kind === 'swap' && value === command.from) value = command.to
         this.#versions.get(name)?.push({ at: index, value, writer: id })
       }
       this.effects.set(id, { command, revision: index, outcome: this.valuesAt(names, index) })

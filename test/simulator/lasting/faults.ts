@@ -4,6 +4,7 @@ import type { DiskEvent } from '@pinset/storage/testing'
 import type { ConnectionShape } from '../network.ts'
 import type { SimulatedPeer } from '../peers/peer.ts'
 import { second } from '../peers/swarm.ts'
+import { Uplink } from '../peers/uplink.ts'
 import type { World } from '../peers/world.ts'
 import type { Random } from '../random.ts'
 import type { Lifetime } from './lifetime.ts'
@@ -88,6 +89,12 @@ export function slowDownConnections(target: Target, timeouts: number, bytesPerTi
   const { timeout } = target
   const shape = { latency: Math.ceil(timeouts * timeout), bytesPerSecond: (bytesPerTimeout * second) / timeout }
   shapeConnections(target, () => ({ incoming: shape, outgoing: shape }))
+}
+
+/** All connections of the peer together send so many bytes in an election timeout. */
+export function slowDownUplink({ world, peer, lifetime, timeout }: Target, bytesPerTimeout: number): void {
+  world.uplinks.set(peer.id, new Uplink(world, (bytesPerTimeout * second) / timeout))
+  lifetime.onEnd(() => world.uplinks.delete(peer.id))
 }
 
 function keepDown(target: Target): void {

@@ -12,6 +12,8 @@ export interface Service {
   readonly canApplySlowly: boolean
   /** All writes through one peer have the same key, so each needs its own entry. */
   readonly write: (peer: SimulatedPeer) => Promise<Reply<unknown>>
+  /** Adds a new row of 15 to 30 kB. */
+  readonly writeLarge: (peer: SimulatedPeer) => Promise<Reply<unknown>>
   /** A linearizable read. */
   readonly read: (peer: SimulatedPeer) => Promise<Reply<unknown>>
 }
@@ -45,6 +47,13 @@ export class Load {
 
   burst(peer: SimulatedPeer, writes: number): void {
     for (let left = writes; left > 0; left--) this.#calls.watch(`burst at ${peer.name}`, this.#service.write(peer))
+  }
+
+  /** Makes large writes, all at once. Returns a function that tells whether they have ended. */
+  fill(peer: SimulatedPeer, writes: number): () => boolean {
+    const what = `fill at ${peer.name}`
+    for (let left = writes; left > 0; left--) this.#calls.watch(what, this.#service.writeLarge(peer))
+    return () => !this.#calls.open.includes(what)
   }
 
   /** Null if the peer has served a write and a read that began at this time or later. */

@@ -18,6 +18,7 @@ import {
   slowDownApply,
   slowDownConnections,
   slowDownSyncs,
+  slowDownUplink,
   type Target,
 } from './faults.ts'
 import { missingVote, obligedPeers, wrongTolerance } from './goals.ts'
@@ -29,13 +30,17 @@ import { Stability } from './stability.ts'
 
 /** The time limit of each step, in election timeouts. */
 const stepTimeouts = 30
-/** With slow disks on all peers, a step may take so many times longer. */
-const slowDisksFactor = 4
+/** With slow disks or uplinks on all peers, a step may take so many times longer. */
+const slownessFactor = 4
 /** The first round has more time, because stalls, late messages and calls of the first phase must end. */
 const aftermath = 30 * second
 const steadyTimeouts = 2
 const looksPerTimeout = 4
 const burstWrites = 70
+/** They make a snapshot of four to seven chunks. */
+const largeWrites = 24
+/** Bytes in an election timeout: 1 and 2 Mbit/s at the default timeout. */
+const uplinkRates = [125_000, 250_000]
 
 /** @throws {Violation} if a step takes too long, or the cluster is not stable. */
 export async function runLastingFaults(world: World, calls: Calls, service: Service): Promise<void> {
@@ -85,6 +90,7 @@ class Round {
 
     await this.#serve()
     this.#stability.establishLeader()
+    if (burden === 'slow-uplinks' && this.#number === 1) await this.#fill()
     await this.#awaitTrueStatus()
 
     const bursts = this.#beginBursts()
@@ -114,6 +120,7 @@ class Round {
     for (const peer of world.peers) {
       if (burden === 'slow-disks' && peer !== quick) slowDownSyncs(this.#target(peer), 1.5)
       if (burden === 'slow-apply') slowDownApply(this.#target(peer), 3 / burstWrites)
+      if (burden === 'slow-uplinks') slowDownUplink(this.#target(peer), random.pick(uplinkRates))
     }
     if (hasDistantPeer(burden)) {
       const distant = this.#target(newcomer ?? random.pick(world.peers))
@@ -124,10 +131,13 @@ class Round {
 
   /** The leader often comes first, because its faults are the most interesting. */
   #beginFaults(newcomer: SimulatedPeer | undefined): void {
-    const { fault, random } = this.#plan
+    const { burden, fault, random } = this.#plan
     const { leader, members } = this.#majority
     const possible = this.#service.canApplySlowly ? [...commonFaults, slowApply] : commonFaults
-    const faults = possible.filter(({ name }) => fault === undefined || name === fault)
+    const faults = possible
+      .filter(({ name }) => fault === undefined || name === fault)
+      // Such connections have no window, and would need up to a hundred election timeouts for the large state.
+      .filter(({ name }) => burden !== 'slow-uplinks' || !name.endsWith('slow-connections'))
     const first = leader !== undefined && random.chance(0.6) ? [leader] : []
 
     // If a voter has missed new members, the voters that could tell it about them go down.
@@ -163,6 +173,16 @@ class Round {
     if (this.#plan.burden === 'bursts') lifetime.repeat(() => 1.5 * this.#timeout, burst)
     if (this.#plan.burden === 'slow-apply') burst()
     return lifetime
+  }
+
+  /** Through a follower, the large writes fill its uplink too. */
+  async #fill(): Promise<void> {
+    const peers = this.#obliged()
+    if (peers.length === 0) return
+
+    const hasEnded = this.#load.fill(this.#plan.random.pick(peers), largeWrites)
+    await this.#until('large writes', () => (hasEnded() ? null : 'the large writes have not ended'))
+    await this.#serve()
   }
 
   /** A member responds to a linearizable read only after it has caught up. */
@@ -271,7 +291,7 @@ class Round {
   }
 
   get #limit(): number {
-    const factor = this.#plan.burden === 'slow-disks' ? slowDisksFactor : 1
+    const factor = ['slow-disks', 'slow-uplinks'].includes(this.#plan.burden) ? slownessFactor : 1
     return factor * stepTimeouts * this.#timeout + (this.#number === 1 ? aftermath : 0)
   }
 

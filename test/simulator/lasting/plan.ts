@@ -14,6 +14,8 @@ export type Burden =
   | 'bursts'
   /** Each peer needs three election timeouts to apply a burst. */
   | 'slow-apply'
+  /** All connections of each peer share a slow uplink. Large writes make a state of many chunks, and the log is short. */
+  | 'slow-uplinks'
 
 export interface RoundPlan {
   readonly burden: Burden
@@ -38,7 +40,10 @@ export function planRounds(seed: number): readonly RoundPlan[] {
     const adds = hasDistantPeer(burden) || random.chance(changeChance)
     return { burden, adds, removes: random.chance(changeChance), random: random.fork() }
   }
-  return [planRound(0.1, 0.6), planRound(0.35, 0.1)]
+  const rounds = [planRound(0.1, 0.6), planRound(0.35, 0.1)]
+
+  // Both rounds have this burden. So the quorum of the second one may need a voter that has missed the large writes.
+  return random.chance(0.2) ? rounds.map((round) => ({ ...round, burden: 'slow-uplinks' })) : rounds
 }
 
 export function hasDistantPeer(burden: Burden): boolean {
@@ -52,8 +57,7 @@ export function hasDistantPeer(burden: Burden): boolean {
 export function withRoomFor(rounds: readonly RoundPlan[], swarm: Swarm): Swarm {
   if (rounds.length === 0) return swarm
 
-  // Calls between peers have fixed time limits, which are made for an election timeout of up to a second.
-  const electionTimeoutMs = Math.min(swarm.electionTimeoutMs, 1000)
+  const { electionTimeoutMs } = swarm
   const spares = Math.max(swarm.spares, rounds.filter(({ adds }) => adds).length)
   const limits = {
     ...swarm.limits,
@@ -67,13 +71,14 @@ export function withRoomFor(rounds: readonly RoundPlan[], swarm: Swarm): Swarm {
     maxInflightMessages: Math.max(8, maxInflightMessages),
     maxInflightBytes: Math.max(20_000, maxInflightBytes),
   }
-  const patient = withMembers({ ...swarm, electionTimeoutMs, spares, limits, raft }, swarm.voters)
+  const patient = withMembers({ ...swarm, spares, limits, raft }, swarm.voters)
   if (rounds.every(({ burden }) => burden === 'none')) return patient
 
   const shortLog = rounds.some(({ burden }) => burden === 'distant-peer') && { compactAfterEntries: 3 }
+  const noLog = rounds.some(({ burden }) => burden === 'slow-uplinks') && { compactAfterEntries: 3, trailingEntries: 1 }
   return {
     ...patient,
     raft: {},
-    limits: { ...limits, ...shortLog, maxPendingCalls: 4096, maxQueuedOperations: 32_768 },
+    limits: { ...limits, ...shortLog, ...noLog, maxPendingCalls: 4096, maxQueuedOperations: 32_768 },
   }
 }

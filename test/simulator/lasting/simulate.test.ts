@@ -18,24 +18,57 @@ const cases: readonly (readonly [what: string, members: number, round: Partial<R
   ['the disk of the sole voter is slow', 1, { burden: 'slow-disks' }],
 ]
 
+function calmWith(members: number): (swarm: Swarm) => Swarm {
+  return (swarm) => ({
+    ...calm(withMembers({ ...swarm, spares: 1 }, members)),
+    isWhole: true,
+    limits: { ...swarm.limits, moveVoteAfterMs: 5 * swarm.electionTimeoutMs },
+  })
+}
+
+function planRound(seed: number, round: Partial<RoundPlan>): RoundPlan {
+  return { burden: 'none', fault: 'down', adds: false, removes: false, random: new Random(seed), ...round }
+}
+
 describe('lasting faults @long', () => {
   it.each(cases)('a healthy majority makes progress while %s', async (_, members, round) => {
+    for (const seed of [1, 2]) {
+      const rounds = [planRound(seed, round)]
+      const { violation } = await simulateCounters(seed, { events: 100, adjust: calmWith(members), rounds })
+      expect(violation, `seed ${seed}`).toBeNull()
+    }
+  })
+
+  it.each([3, 5])(
+    'large writes and snapshots on slow uplinks do not depose the leader of %i voters',
+    async (members) => {
+      for (const seed of [1, 2, 3]) {
+        const rounds = [seed, seed + 100].map((each) => planRound(each, { burden: 'slow-uplinks', adds: each > 100 }))
+        const { violation, coverage } = await simulateCounters(seed, { events: 100, adjust: calmWith(members), rounds })
+
+        expect(violation, `seed ${seed}`).toBeNull()
+        expect(coverage.get('fill: answered')).toBeGreaterThan(0)
+        expect(coverage.get('snapshot sent')).toBeGreaterThan(0)
+      }
+    },
+  )
+
+  it('calls wait for a distant leader if the election timeout is long', async () => {
     const adjust = (swarm: Swarm): Swarm => ({
-      ...calm(withMembers({ ...swarm, spares: 1 }, members)),
-      isWhole: true,
-      limits: { ...swarm.limits, moveVoteAfterMs: 5 * swarm.electionTimeoutMs },
+      ...calmWith(3)(swarm),
+      electionTimeoutMs: 10_000,
+      heartbeatMs: 1000,
+      raft: {},
+      limits: {},
     })
 
     for (const seed of [1, 2]) {
-      const plan: RoundPlan = {
-        burden: 'none',
-        fault: 'down',
-        adds: false,
-        removes: false,
-        random: new Random(seed),
-        ...round,
-      }
-      const { violation } = await simulateCounters(seed, { events: 100, adjust, rounds: [plan] })
+      // The first round elects a leader, which the second round makes distant.
+      const rounds = [
+        planRound(seed, { fault: 'slow-connections' }),
+        planRound(seed + 100, { fault: 'slow-connections' }),
+      ]
+      const { violation } = await simulateCounters(seed, { events: 100, adjust, rounds })
       expect(violation, `seed ${seed}`).toBeNull()
     }
   })

@@ -141,7 +141,8 @@ export class Calls implements Rpc {
         end()
         reject(err)
         const cancelled = `${peer.id} ${process.run} ${id}`
-        world.network.send({ from: peer.id, to, arrive: () => world.transportOf(to)?.calls.cancel(cancelled) })
+        const arrive = (): void => world.transportOf(to)?.calls.cancel(cancelled)
+        this.#transport.transmit('request', { from: peer.id, to, arrive })
       }
       this.#calls.set(id, {
         to,
@@ -170,7 +171,7 @@ export class Calls implements Rpc {
     const askedAtStep = this.#processes.ask()
     let responding: ProcessIdentity | null = null
     let hasArrived = false
-    world.network.send({
+    this.#transport.transmit('request', {
       from: peer.id,
       to,
       bytes: body.length,
@@ -186,13 +187,15 @@ export class Calls implements Rpc {
         }
         responding = { storageId: other.identity.storageId, processId: `${other.process.run}` }
         const serve = (): void =>
-          other.calls.#serve(`${peer.id} ${process.run} ${id}`, peer.id, identity, method, body, responded)
+          other.calls.#serve(`${peer.id} ${process.run} ${id}`, peer.id, identity, method, body, (settle) =>
+            responded(other, settle),
+          )
         other.process.when(serve, peer.id, lost)
       },
       lost: () => world.schedule(world.network.delay(), lost),
     })
-    const responded = (settle: (call: Call) => void): void => {
-      world.network.send({
+    const responded = (other: SimulatedTransport, settle: (call: Call) => void): void => {
+      other.transmit('response', {
         from: to,
         to: peer.id,
         arrive: () =>

@@ -12,7 +12,7 @@ import { misplacedVote } from '../invariants/automatic-voters.ts'
 import { Violation } from '../invariants/violation.ts'
 import { isMember as isIn, membershipOf, membersOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { millisecond, second } from './swarm.ts'
+import { callLimitFactor, millisecond, second } from './swarm.ts'
 import type { Calls } from './workload.ts'
 import type { World } from './world.ts'
 
@@ -21,7 +21,7 @@ const rule = 'liveness'
  * Long enough for calls with the longest time-out of a method, for admission and removal to be asked for again, and for
  * snapshots.
  */
-const bound = 120 * second
+const usualBound = 120 * second
 const looksEvery = 16
 /**
  * Peers ask each other for the time every ten election timeouts. The first time takes twice as long, if the clock of
@@ -71,6 +71,7 @@ export function healPeer(world: World, peer: SimulatedPeer): void {
 
 /** Let things happen until nothing is missing; what is missing at the bound is the violation. */
 export async function until(world: World, missing: () => string | null): Promise<void> {
+  const bound = usualBound * callLimitFactor(world.swarm)
   const deadline = world.now + bound
   const found: { missing: string | null } = { missing: 'nothing was looked at' }
   let turns = 0

@@ -12,6 +12,7 @@ import { anyPeer, type Calls } from './workload.ts'
 
 /** Only the load under lasting faults pins these. */
 const firstLastingCid = 4_000_000
+const firstLargeCid = 5_000_000
 
 export function startPinClients(world: PinsetWorld, calls: Calls): void {
   world.rhythms.repeat('operation', 'client', world.swarm.workload.operation, (random) => operate(world, calls, random))
@@ -23,6 +24,11 @@ export function pinService(world: PinsetWorld): Service {
     canApplySlowly: false,
     write: (peer) => {
       const request = { ...requestOf(cidAt(peer), 'load'), metadata: { number: `${world.newNumber()}` } }
+      return peer.ask((consensus) => consensus.logPin(request))
+    },
+    writeLarge: (peer) => {
+      const metadata = { a: 'x'.repeat(7500), b: 'x'.repeat(7500) }
+      const request = { ...requestOf(cidOf(firstLargeCid + world.newNumber()), 'large'), metadata }
       return peer.ask((consensus) => consensus.logPin(request))
     },
     read: (peer) => read(peer, cidAt(peer), 'linearizable'),

@@ -117,7 +117,7 @@ export class SnapshotStreams {
       const back = (settle: () => void): void =>
         world.network.send({ from: to, to: peer.id, arrive: () => process.when(settle, to), lost })
       let hasArrived = false
-      world.network.send({
+      this.#transport.transmit('snapshot', {
         from: peer.id,
         to,
         bytes,

@@ -216,6 +216,11 @@ export function swarmFrom(random: Random, ofReads: Random, ofNonMembers: Random,
   }
 }
 
+/** Above an election timeout of a second, the time limits of calls grow by this factor. */
+export function callLimitFactor({ electionTimeoutMs }: Swarm): number {
+  return Math.max(1, electionTimeoutMs / 1000)
+}
+
 /** The same cluster without faults and without requests. */
 export function calm(swarm: Swarm): Swarm {
   const { faults, workload } = swarm

@@ -22,7 +22,8 @@ import type { SimulatedPeer } from './peer.ts'
 import type { Process } from './process.ts'
 import { SnapshotStreams } from './snapshot-streams.ts'
 import { millisecond } from './swarm.ts'
-import type { World } from './world.ts'
+import type { Content } from './uplink.ts'
+import type { Parcel, World } from './world.ts'
 
 /** A Raft message on its way. */
 interface Sent {
@@ -90,12 +91,19 @@ export class SimulatedTransport implements RaftTransport, Dialer {
     const from = this.peer.id
     const { to } = message
     const reached = this.#reached.get(to as PeerId) ?? null
-    world.network.send({
+    this.transmit(message, {
       from,
       to,
       bytes: message.kind === 'appendEntries' ? message.entries.reduce((sum, { data }) => sum + data.length, 0) : 0,
       arrive: () => world.transportOf(to)?.arrived(this, { from, theirs: identity, reached, message: sent }),
     })
+  }
+
+  /** Gives a parcel to the network, after it has passed the uplink of this peer. */
+  transmit(content: Content, parcel: Parcel): void {
+    const uplink = this.world.uplinks.get(this.peer.id)
+    if (uplink === undefined) this.world.network.send(parcel)
+    else uplink.send(this.process, content, parcel)
   }
 
   sendSnapshot(

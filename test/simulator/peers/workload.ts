@@ -10,7 +10,7 @@ import { isMember, membershipOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
 import type { Reply } from './responses.ts'
 import type { AnyReplica } from './stack.ts'
-import { second } from './swarm.ts'
+import { callLimitFactor, second } from './swarm.ts'
 import type { World } from './world.ts'
 
 /** A leader may hold a membership change for this time before it proposes the change. */
@@ -52,7 +52,7 @@ export class Calls {
       this.#open.delete(number)
       const end = response.kind === 'failed' ? response.error.name : response.kind
       if (removal.test(what) && end !== 'answered' && end !== 'down' && !harmless.has(end)) {
-        this.#removalUntil = this.#world.now + heldLongest
+        this.#removalUntil = this.#world.now + heldLongest * callLimitFactor(this.#world.swarm)
       }
       this.#world.count(`${what.slice(0, what.indexOf(' '))}: ${end}`)
     } catch (err) {

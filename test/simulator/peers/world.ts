@@ -41,6 +41,7 @@ import {
   type Swarm,
 } from './swarm.ts'
 import type { SimulatedTransport } from './transport.ts'
+import type { Uplink } from './uplink.ts'
 
 /** What travels: something to do at the other end, and something to do when it does not come there. */
 export interface Parcel extends Cargo {
@@ -82,6 +83,8 @@ export abstract class World extends Timeline implements NetworkHost<Parcel>, Pro
   readonly rounds: readonly RoundPlan[]
   /** The peers whose disks, clocks and processes have no noise any more. */
   readonly calmPeers = new Set<NodeId>()
+  /** The peers with a slow uplink. */
+  readonly uplinks = new Map<NodeId, Uplink>()
   /** The mean time until somebody restarts a peer that has failed. */
   restartMean: number
   healed = false
