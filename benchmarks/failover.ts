@@ -10,7 +10,7 @@
  * A crash is SIGKILL for the peer and its node: the system closes the connections of the leader. A hang is SIGSTOP: the
  * leader is silent, as after a power cut. With a hanging disk, the leader runs, but strace holds its syncs back. A
  * client sends a new write to a follower every 50 ms, until one is acknowledged. `--quick` does one run. Needs Linux,
- * root, strace and etcd.
+ * root, strace, ip, tc, nft and etcd. `support/slow-return.ts` describes the row with slow uplinks.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -19,6 +19,7 @@ import { inlineCidOf, ipfsNodeOf, TestCluster } from '../test/end-to-end/harness
 import { delaySyncs, HANGING_MS } from '../test/end-to-end/slow-syncs.ts'
 import { alternate, count, record } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
+import { measureEtcdReturn, measurePinsetReturn } from './support/slow-return.ts'
 
 const WRITE_PAUSE_MS = 50
 const MAX_OUTAGE_MS = 60_000
@@ -36,6 +37,15 @@ interface System {
   write(key: string, signal: AbortSignal): Promise<unknown>
   restartLeader(): Promise<void>
 }
+
+record({
+  title: 'Outage until a voter has a snapshot',
+  other: 'etcd',
+  unit: 'ms',
+  better: 'lower',
+  conditions: '2.3 MB of values; uplinks of 1 Mbit/s',
+  ...(await alternate(runs, (side) => (side === 'ours' ? measurePinsetReturn() : measureEtcdReturn()))),
+})
 
 await using pinset = await TestCluster.of(3)
 await using etcd = await EtcdCluster.start()

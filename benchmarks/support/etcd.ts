@@ -5,7 +5,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { until } from '../../test/end-to-end/harness.ts'
+import { type Host, until } from '../../test/end-to-end/harness.ts'
+import type { MachineCluster } from '../../test/machines/machines.ts'
 import { freePorts } from './free-ports.ts'
 
 const MEMBERS = 3
@@ -17,6 +18,14 @@ interface Status {
   readonly header: { readonly member_id: string }
 }
 
+/** Where a member runs. */
+interface Place {
+  readonly host: Pick<Host, 'spawn' | 'fetch'>
+  readonly directory: string
+  readonly clientPort: number
+  readonly peerUrl: string
+}
+
 export function etcdVersion(): string | null {
   return /etcd Version: (\S+)/u.exec(spawnSync('etcd', ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1] ?? null
 }
@@ -24,9 +33,11 @@ export function etcdVersion(): string | null {
 export class EtcdMember {
   readonly port: number
   readonly #args: readonly string[]
+  readonly #host: Place['host']
   #process: ChildProcess | undefined
 
-  constructor(port: number, args: readonly string[]) {
+  constructor(port: number, args: readonly string[], host: Place['host']) {
+    this.#host = host
     this.port = port
     this.#args = args
   }
@@ -36,7 +47,7 @@ export class EtcdMember {
   }
 
   start(): void {
-    this.#process = spawn('etcd', this.#args, { stdio: 'ignore' })
+    this.#process = this.#host.spawn('etcd', this.#args, { stdio: 'ignore' })
   }
 
   async kill(): Promise<void> {
@@ -50,7 +61,7 @@ export class EtcdMember {
    */
   async call(path: string, body: object, signal = AbortSignal.timeout(CALL_TIMEOUT_MS)): Promise<unknown> {
     const url = `http://127.0.0.1:${this.port}/v3/${path}`
-    const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal })
+    const response = await this.#host.fetch(url, { method: 'POST', body: JSON.stringify(body), signal })
     if (!response.ok) throw new Error(`etcd: ${await response.text()}`)
     return await response.json()
   }
@@ -62,27 +73,49 @@ export class EtcdCluster implements AsyncDisposable {
   readonly #directory = mkdtempSync(join(tmpdir(), 'pinset-etcd-'))
 
   static async start(): Promise<EtcdCluster> {
-    if (etcdVersion() === null) throw new Error('etcd is missing; on Debian, run `apt install etcd-server`')
     const cluster = new EtcdCluster()
     const ports = await freePorts(MEMBERS * 2)
-    const url = (place: number): string => `http://127.0.0.1:${ports[place]}`
-    const names = Array.from({ length: MEMBERS }, (_, n) => `member-${n}`)
-    for (const [n, name] of names.entries()) {
+    const places = ports.slice(0, MEMBERS).map((clientPort, n) => ({
+      host: { spawn, fetch },
+      directory: join(cluster.#directory, `member-${n}`),
+      clientPort,
+      peerUrl: `http://127.0.0.1:${ports[MEMBERS + n]}`,
+    }))
+    cluster.#startMembers(places, {})
+    return cluster
+  }
+
+  /** Gives each member a new machine. */
+  static startOn(machines: MachineCluster, flags: Readonly<Record<string, string>>): EtcdCluster {
+    const cluster = new EtcdCluster()
+    const places = Array.from({ length: MEMBERS }, (_, n) => {
+      const machine = machines.addMachine(`member-${n}`)
+      const { host, directory } = machine
+      return { host, directory, clientPort: 2379, peerUrl: `http://${machines.addressOf(machine)}:2380` }
+    })
+    cluster.#startMembers(places, flags)
+    return cluster
+  }
+
+  #startMembers(places: readonly Place[], flags: Readonly<Record<string, string>>): void {
+    if (etcdVersion() === null) throw new Error('etcd is missing; on Debian, run `apt install etcd-server`')
+
+    for (const [n, { host, directory, clientPort, peerUrl }] of places.entries()) {
       const args = Object.entries({
-        name,
-        'data-dir': join(cluster.#directory, name),
-        'initial-cluster': names.map((each, place) => `${each}=${url(MEMBERS + place)}`).join(','),
-        'listen-client-urls': url(n),
-        'advertise-client-urls': url(n),
-        'listen-peer-urls': url(MEMBERS + n),
-        'initial-advertise-peer-urls': url(MEMBERS + n),
+        name: `member-${n}`,
+        'data-dir': directory,
+        'initial-cluster': places.map((each, at) => `member-${at}=${each.peerUrl}`).join(','),
+        'listen-client-urls': `http://127.0.0.1:${clientPort}`,
+        'advertise-client-urls': `http://127.0.0.1:${clientPort}`,
+        'listen-peer-urls': peerUrl,
+        'initial-advertise-peer-urls': peerUrl,
         logger: 'zap',
         'log-level': 'error',
+        ...flags,
       }).map(([flag, value]) => `--${flag}=${value}`)
-      cluster.members.push(new EtcdMember(ports[n] ?? 0, args))
+      this.members.push(new EtcdMember(clientPort, args, host))
     }
-    for (const member of cluster.members) member.start()
-    return cluster
+    for (const member of this.members) member.start()
   }
 
   /** Waits until all members agree on a leader and have the same log. */

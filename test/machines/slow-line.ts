@@ -12,8 +12,11 @@ const QUIET_MS = 500
 /** Heartbeats and pings need less than this. */
 const QUIET_BYTES_PER_SECOND = 20_000
 
-/** Limits what the router sends to the outside. Packets wait in its queue for up to `queueMs`. */
-export function limitUplink(router: Router, line: { readonly megabits: number; readonly queueMs: number }): void {
+/** Limits what a router or a machine sends to the outside. Packets wait in its queue for up to `queueMs`. */
+export function limitUplink(
+  router: Pick<Router, 'namespace'>,
+  line: { readonly megabits: number; readonly queueMs: number },
+): void {
   const tbf = ['tbf', 'rate', `${line.megabits}mbit`, 'burst', '16kb', 'latency', `${line.queueMs}ms`]
   tc(router, 'qdisc', 'replace', 'dev', 'eth0', 'root', ...tbf)
 }
@@ -64,6 +67,6 @@ export async function delayLine(router: Router, { roundTripMs }: { readonly roun
   router.setAddress(router.address)
 }
 
-function tc({ namespace }: Router, ...args: readonly string[]): string {
+function tc({ namespace }: Pick<Router, 'namespace'>, ...args: readonly string[]): string {
   return execFileSync('tc', ['-n', namespace, ...args], { encoding: 'utf8' })
 }
