@@ -52,16 +52,26 @@ export function strongest({ requests, peers, bytes }: Wanted): Pin | null {
 }
 
 /** Counts the requests of an owner, and each of their CIDs once. */
-export function recount(all: Iterable<Wanted>, owner: string): Pick<OwnerUsage, 'pins' | 'bytes' | 'unknownSizes'> {
+export function recount(
+  all: Iterable<Wanted>,
+  owner: string,
+): Pick<OwnerUsage, 'pins' | 'bytes' | 'unknownSizes' | 'metadataBytes'> {
   const usage = { pins: 0, bytes: 0, unknownSizes: 0 }
+  let metadataBytes = 0
   for (const { requests, bytes } of all) {
     const own = requests.filter((request) => request.owner === owner)
     usage.pins += own.length
+    for (const request of own) metadataBytes += countChargedBytes(request)
     // The size of all blocks is not that of a direct request.
     if (own.length > 0 && bytes !== undefined && isRecursive(own) === isRecursive(requests)) usage.bytes += bytes
     else if (own.length > 0) usage.unknownSizes += 1
   }
-  return usage
+  return metadataBytes === 0 ? usage : { ...usage, bytes: usage.bytes + metadataBytes, metadataBytes }
+}
+
+/** The first 500 bytes of metadata and origins are free. */
+function countChargedBytes({ metadata, origins }: StoredRequest): number {
+  return Math.max(0, Buffer.byteLength([...Object.entries(metadata).flat(), ...origins].join('')) - 500)
 }
 
 /**

@@ -14,7 +14,7 @@ export type Burden =
   | 'bursts'
   /** Each peer needs three election timeouts to apply a burst. */
   | 'slow-apply'
-  /** All connections of each peer share a slow uplink. Large writes make a state of many chunks, and the log is short. */
+  /** All connections of each peer share a slow uplink. Large writes make a state of several chunks. */
   | 'slow-uplinks'
 
 export interface RoundPlan {

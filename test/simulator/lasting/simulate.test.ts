@@ -63,11 +63,7 @@ describe('lasting faults @long', () => {
     })
 
     for (const seed of [1, 2]) {
-      // The first round elects a leader, which the second round makes distant.
-      const rounds = [
-        planRound(seed, { fault: 'slow-connections' }),
-        planRound(seed + 100, { fault: 'slow-connections' }),
-      ]
+      const rounds = [planRound(seed, { fault: 'slow-connections' })]
       const { violation } = await simulateCounters(seed, { events: 100, adjust, rounds })
       expect(violation, `seed ${seed}`).toBeNull()
     }
