@@ -38,10 +38,10 @@ import {
   STALLED_AFTER,
 } from '@pinset/raft'
 
-import { resolveLimits } from './call-limits.ts'
 import { EntryCodec } from './codec/entry-codec.ts'
 import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
 import { Applier } from './driver/applier.ts'
+import { resolveLimits } from './driver/call-limits.ts'
 import { Driver, type DriverHandler } from './driver/driver.ts'
 import { startTicking, turnScheduler } from './driver/ticker.ts'
 import { MemberProgress } from './membership/member-progress.ts'

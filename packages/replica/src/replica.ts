@@ -25,10 +25,10 @@ import {
   type Written,
 } from '@pinset/interface'
 
-import { scaleCallLimits } from './call-limits.ts'
 import type { Newcomer } from './codec/membership-change.ts'
 import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec.ts'
 import type { ChangeMembershipRequest } from './codec/rpc-messages.ts'
+import { scaleCallLimits } from './driver/call-limits.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
 import { LeaderTasks } from './leader-tasks.ts'

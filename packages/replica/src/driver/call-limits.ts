@@ -4,7 +4,7 @@
  */
 import type { Rpc, RpcMethod } from '@pinset/interface'
 
-import { DEFAULT_LIMITS, type ReplicaInit, type ReplicaLimits, timingOf } from './settings.ts'
+import { DEFAULT_LIMITS, type ReplicaInit, type ReplicaLimits, timingOf } from '../settings.ts'
 
 /** Adds the defaults to the limits of `init`. */
 export function resolveLimits(init: ReplicaInit): ReplicaLimits {
