@@ -58,12 +58,14 @@ describe('watchSiblings', () => {
     onRouteChange = (peer) => listeners.route.forEach((listener) => listener(peer))
     onTunnelClose = (peer) => listeners.tunnel.forEach((listener) => listener(peer))
     const store = { instance: '' } as { instance: string } & NonNullable<IpfsWatch['store']>
+    const checkListeners = new Set<() => void>()
     const onCheck = (listener: () => void): (() => void) => {
-      restartNode = () => {
-        store.instance += '+'
-        listener()
-      }
-      return () => {}
+      checkListeners.add(listener)
+      return () => checkListeners.delete(listener)
+    }
+    restartNode = () => {
+      store.instance += '+'
+      for (const listener of checkListeners) listener()
     }
     const components = withReports({
       consensus,

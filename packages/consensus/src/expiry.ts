@@ -15,6 +15,7 @@ export function expiry(
   clocks: { agreedMs(): number; passedMs(): number },
   { clock, logger }: Pick<ReplicaComponents, 'clock' | 'logger'>,
 ): LeaderTask {
+  const { events } = consensus
   const duePins = async (beforeMs: number, limit: number, signal: AbortSignal): Promise<readonly PinRecord[]> => {
     const due: PinRecord[] = []
     await using view = await consensus.state({ signal })
@@ -26,8 +27,8 @@ export function expiry(
     let wasWaiting = false
     let removed = 0
     const subscribe = (): (() => void)[] => [
-      consensus.events.on('pin:apply', () => worker.wake()),
-      consensus.events.on('snapshot:install', () => worker.wake()),
+      events.on('pin:apply', () => worker.wake()),
+      events.on('snapshot:install', () => worker.wake()),
     ]
     const minRestMs = (): number => (removed === 0 ? INTERVAL_MS : 0)
 

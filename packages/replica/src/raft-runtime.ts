@@ -41,13 +41,14 @@ import {
 import { EntryCodec } from './codec/entry-codec.ts'
 import { membershipOf, toRaftMembership } from './codec/membership-codec.ts'
 import { Applier } from './driver/applier.ts'
+import { resolveLimits } from './driver/call-limits.ts'
 import { Driver, type DriverHandler } from './driver/driver.ts'
 import { startTicking, turnScheduler } from './driver/ticker.ts'
 import { createVersionedLog } from './driver/versioned-log.ts'
 import { MemberProgress } from './membership/member-progress.ts'
 import { knownCluster, Peerset } from './membership/peerset.ts'
 import type { Clock, ReplicaStorage, ReplicaComponents } from './ports.ts'
-import { type ReplicaLimits, DEFAULT_LIMITS, type ReplicaInit, type Timing, timingOf } from './settings.ts'
+import { type ReplicaLimits, type ReplicaInit, type Timing, timingOf } from './settings.ts'
 import { SnapshotReception } from './snapshot/receive.ts'
 import { SnapshotSender } from './snapshot/send.ts'
 import type { StateMachine } from './state-machine.ts'
@@ -55,6 +56,12 @@ import type { Position } from './state/applied-state.ts'
 import { type AppliedEntry, checkMachine, checkStateVersion, StateMachineError } from './state/apply-entry.ts'
 import { clusterStatus, describeQuorum } from './status.ts'
 import { Conditions } from './waiting.ts'
+
+/**
+ * A member counts as stalled if it confirms no message in ten election timeouts. With this size, an uplink of 1 Mbit/s
+ * can serve ten members at once, and the 64 messages in flight still fill a long line.
+ */
+const MAX_MESSAGE_BYTES = 96 * 1024
 
 interface RuntimeHandler<Outcome> {
   ticked(): void
@@ -141,7 +148,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
     this.logger = logger
     this.advise = init.advise
     this.random = random
-    this.limits = { ...DEFAULT_LIMITS, ...init.limits }
+    this.limits = resolveLimits(init)
     this.timing = timingOf(init)
     this.#dialer = components.dialer
     this.#handler = handler
@@ -162,6 +169,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
         random,
         decodeMembership: toRaftMembership,
         startFromSnapshot: true,
+        maxBytesPerMessage: MAX_MESSAGE_BYTES,
       },
       { ...boot, appliedIndex: storage.state.meta.appliedIndex },
     )
@@ -202,6 +210,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
       onStall: (isStalled) => this.progress.report('snapshot-failed', isStalled ? 'a write does not end' : undefined),
       stallMs: STALLED_AFTER * this.timing.electionTimeoutMs,
+      patienceMs: PATIENCE * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })
@@ -284,7 +293,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   /** Pause before a call to another peer is repeated, in milliseconds. */
   get retryDelayMs(): number {
-    return this.timing.heartbeatMs
+    return Math.min(2 * this.timing.heartbeatMs, this.timing.electionTimeoutMs / 5)
   }
 
   /** How the state differs from that of other voters, and what to do. Undefined: no difference is known. */
@@ -320,6 +329,11 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
   status(): RaftStatus {
     return this.#core.status()
+  }
+
+  /** How much of a snapshot of this peer the member has stored. Undefined: there is no snapshot for it. */
+  snapshotBytesOf(member: PeerId): number | undefined {
+    return this.#sender.writtenBytesOf(member)
   }
 
   /** About `maxBytes` of the log, from an applied index on. Empty: the log begins after this index. */
@@ -447,7 +461,6 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       switching: () => this.applier.supersede(),
       restore: (snapshot) => this.applier.restore(snapshot),
       softStateChanged: (soft) => {
-        if (soft.role !== 'leader') this.#sender.releaseAll()
         const isLeaderOrTermNew = soft.leader !== this.#soft.leader || soft.term !== this.#soft.term
         this.#soft = soft
         this.conditions.check()

@@ -32,6 +32,7 @@ import { parseIdempotencyKey } from './codec/idempotency-key.ts'
 import type { Newcomer } from './codec/membership-change.ts'
 import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec.ts'
 import { type ChangeMembershipRequest, errorToResponse } from './codec/rpc-messages.ts'
+import { scaleCallLimits } from './driver/call-limits.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
 import { LeaderTasks } from './leader-tasks.ts'
@@ -116,7 +117,8 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   #endService: () => void = () => {}
   #nextCheckMs = 0
 
-  constructor(components: ReplicaComponents<Command, Outcome>, init: ReplicaInit) {
+  constructor(given: ReplicaComponents<Command, Outcome>, init: ReplicaInit) {
+    const components = { ...given, rpc: scaleCallLimits(given.rpc, init) }
     const { storage, rpc, logger, scheduler = turnScheduler } = components
     const self = (): Newcomer => describeSelf(components, init)
     this.#components = components

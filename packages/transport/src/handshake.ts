@@ -20,7 +20,7 @@ export function ownSide({ localPeer, admission, release, processId }: ProtocolCo
   const { clusterId, epoch, storageId } = admission.identity()
   return {
     peer: localPeer,
-    hello: { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, storageId, release, processId },
+    hello: { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, storageId, release, processId, pacesFrames: true },
   }
 }
 
@@ -88,6 +88,8 @@ export async function greet(
     const reason =
       versionMismatch(own, other) ?? (protocol === 'rpc' ? null : clusterMismatch(own, other, context.advise))
     if (reason !== null) throw new NotAdmittedError(reason)
+
+    if (other.hello.pacesFrames === true) frames.pace(context.line)
     return { own, other }
   } catch (err) {
     frames.abort(err as Error)
@@ -136,6 +138,7 @@ export async function admit(
   )
 
   if (refusal === null) {
+    if (other.hello.pacesFrames === true) frames.pace(context.line)
     if (protocol === 'raft') processes.activated(peer, other.hello)
     if (protocol === 'rpc') await processes.accepted(connection)
     return other

@@ -140,7 +140,8 @@ export class Calls implements Rpc {
         end()
         reject(err)
         const cancelled = `${peer.id} ${process.run} ${id}`
-        world.network.send({ from: peer.id, to, arrive: () => world.transportOf(to)?.calls.cancel(cancelled) })
+        const arrive = (): void => world.transportOf(to)?.calls.cancel(cancelled)
+        this.#transport.transmit('request', { from: peer.id, to, arrive })
       }
       this.#calls.set(id, {
         to,
@@ -167,7 +168,7 @@ export class Calls implements Rpc {
         this.#calls.get(id)?.reject(new PeerUnreachableError(`${to} could not be called`))
       }, to)
     let hasArrived = false
-    world.network.send({
+    this.#transport.transmit('request', {
       from: peer.id,
       to,
       bytes: body.length,
@@ -182,13 +183,15 @@ export class Calls implements Rpc {
           return
         }
         const serve = (): void =>
-          other.calls.#serve(`${peer.id} ${process.run} ${id}`, peer.id, identity, method, body, responded)
+          other.calls.#serve(`${peer.id} ${process.run} ${id}`, peer.id, identity, method, body, (settle) =>
+            responded(other, settle),
+          )
         other.process.when(serve, peer.id, lost)
       },
       lost: () => world.schedule(world.network.delay(), lost),
     })
-    const responded = (settle: (call: Call) => void): void => {
-      world.network.send({
+    const responded = (other: SimulatedTransport, settle: (call: Call) => void): void => {
+      other.transmit('response', {
         from: to,
         to: peer.id,
         arrive: () =>

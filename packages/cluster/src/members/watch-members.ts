@@ -74,17 +74,19 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
 
   const worker = new Worker({ task: 'ask the members for their reports', logger, subscribe }, async (signal) => {
     const node = (await watch.health()).identity?.id
-    let isSettled = true
+    let pauseMs = MAX_AGE_MS.settled
     for (const member of consensus.peers().membership.members) {
       const askBack = member.peerId !== self && node !== undefined && told.get(member.peerId) !== node
       const ageMs = maxAgeMs(member, askBack)
-      isSettled &&= ageMs === MAX_AGE_MS.settled && !member.mayBeAway
+      const dueInMs = reports.get(member.peerId).respondedMs + ageMs - performance.now()
+      // The report of a member that may be away gets outdated by each new pin.
+      pauseMs = Math.min(pauseMs, member.mayBeAway ? 0 : dueInMs)
       if (reports.refresh(member, ageMs, { askBack, signal }) === null) continue
 
       outdated.delete(member.peerId)
       told.set(member.peerId, node)
     }
-    return isSettled ? MAX_AGE_MS.settled : ROUND_MS
+    return Math.max(ROUND_MS, pauseMs)
   })
 
   return {

@@ -14,6 +14,7 @@ const LIMIT = z.union([z.number().min(0), z.literal(Infinity)], 'expected a numb
 
 const MODE = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.enum(['found', 'wait']) }),
+  z.strictObject({ kind: z.literal('list'), addresses: ADDRESSES }),
   z.strictObject({ kind: z.literal('join'), addresses: ADDRESSES, vote: VOTE }),
 ])
 

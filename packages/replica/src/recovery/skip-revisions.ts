@@ -7,7 +7,7 @@ import { DamagedStateError, DataLossError } from '@pinset/interface'
 import { decodeMembershipEntry } from '../codec/membership-codec.ts'
 import type { ReplicaStorage } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
-import { listIndexKeys } from '../state/index-entries.ts'
+import { listKeysForNewState } from '../state/index-marker.ts'
 import { applyStoredLog } from './stored-log.ts'
 
 const MIN_SKIPPED = 1_000_000_000
@@ -50,7 +50,7 @@ async function moveState(
 ): Promise<void> {
   await using state = await storage.state.snapshot()
   const copy = await storage.receiveState()
-  for await (const rows of state.rows()) await copy.write(rows, listIndexKeys(machine, rows))
+  for await (const rows of state.rows()) await copy.write(rows, listKeysForNewState(machine, rows))
   await copy.finish({ ...state.meta, appliedIndex: index, membershipIndex: index })
 
   const { appliedTerm: term, membership } = state.meta
