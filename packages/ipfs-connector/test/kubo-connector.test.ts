@@ -370,7 +370,7 @@ describe('SilenceLimit', () => {
 /** An upload first looks for stored blocks. This node has none. */
 function withoutBlocks(respond: RequestListener): RequestListener {
   return (request, response) => {
-    if (request.url?.includes('/block/get') !== true) return respond(request, response)
+    if (!/\/(?:block\/get|refs)\?/u.test(request.url ?? '')) return respond(request, response)
     response.writeHead(500).end('{"Message":"block was not found locally (offline): ipld: could not find node"}')
   }
 }

@@ -186,6 +186,7 @@ export class ScenarioPeer implements Owner {
         name: peerId,
         addresses: [this.address],
         advise,
+        heartbeatMs: 100,
         random: () => this.#random(),
         join:
           options.join === undefined || options.join === null

@@ -136,8 +136,9 @@ export class RaftSender {
       if (connection.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= keepAliveMs) this.#sendReport(frames)
 
       const pauseMs = this.#isResting ? keepAliveMs : FIRST_KEEP_ALIVE * electionTimeoutMs
-      if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0)
+      if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0) {
         this.#isResting = frames.send(KEEP_ALIVE_FRAME)
+      }
     } else if (nowMs - this.#lastMessageMs > IDLE_ELECTION_TIMEOUTS * electionTimeoutMs) {
       this.#state = { kind: 'idle' }
       frames.finish()
