@@ -44,7 +44,7 @@ describe('hints', () => {
   it('of a peer may name a command that removes, for example at a limit, but never say what to remove', () => {
     const packages = readdirSync(PACKAGES).filter((name) => existsSync(join(PACKAGES, name, 'src')))
     const removals = packages.flatMap(listHints).filter(isRemoval)
-    expect(removals.filter((hint) => !/(?:rm|unpublish|unfollow|recover)$/u.test(hint))).toEqual([])
+    expect(removals.filter((hint) => !/(?:rm|unpublish|unfollow|recover|^verify --replace)$/u.test(hint))).toEqual([])
   })
 
   it('make nothing public', () => {

@@ -158,6 +158,18 @@ describe('PinTracker: hand-over', () => {
     expect([...ipfs.pinned.keys()]).toEqual([pinOf('back').cid.toString()])
   })
 
+  it('unpins nothing while the state of this peer differs', async () => {
+    await consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    consensus.isDiverged = () => true
+    await consensus.logUnpin(pinOf('a').cid)
+    await becomes(pinOf('a'), 'unpin_error')
+    expect(ipfs.pinned.size).toBe(1)
+
+    consensus.isDiverged = () => false
+    await eventually(() => expect(ipfs.pinned.size).toBe(0))
+  })
+
   it('keeps its copy if the pin comes back while the allocated peers verify theirs', async () => {
     await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')

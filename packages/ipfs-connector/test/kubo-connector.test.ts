@@ -371,6 +371,8 @@ describe('SilenceLimit', () => {
 function withoutBlocks(respond: RequestListener): RequestListener {
   return (request, response) => {
     if (!/\/(?:block\/get|refs)\?/u.test(request.url ?? '')) return respond(request, response)
-    response.writeHead(500).end('{"Message":"block was not found locally (offline): ipld: could not find node"}')
+    response
+      .writeHead(500, { 'content-type': 'application/json' })
+      .end('{"Message":"block was not found locally (offline): ipld: could not find node"}')
   }
 }

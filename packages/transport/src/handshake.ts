@@ -7,6 +7,7 @@ import { type Advise, explain, NotAdmittedError, type PeerId } from '@pinset/int
 import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 import type { FrameStream } from './network/frame-stream.ts'
 import type { Connection, Protocol } from './network/network.ts'
+import { createLine } from './network/send-window.ts'
 import { createFrameStream, type ProtocolContext } from './protocol-context.ts'
 
 const PROTOCOL_VERSION = 1
@@ -138,7 +139,9 @@ export async function admit(
   )
 
   if (refusal === null) {
-    if (other.hello.pacesFrames === true) frames.pace(context.line)
+    // A stranger that acknowledges nothing must not shrink the windows of the members.
+    const line = context.admission.isMember(peer) ? context.line : createLine(context.electionTimeoutMs)
+    if (other.hello.pacesFrames === true) frames.pace(line)
     if (protocol === 'raft') processes.activated(peer, other.hello)
     if (protocol === 'rpc') await processes.accepted(connection)
     return other

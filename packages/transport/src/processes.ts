@@ -24,6 +24,8 @@ const MAX_OUTDATED = 16
 const MAX_WAITING = 16
 /** A process counts as dead after so many checks. They are counted, not timed, because this process may stall too. */
 const SILENT_CHECKS = 3
+/** The process must also be silent for longer than the pause between two keep-alives. */
+const SILENT_ELECTION_TIMEOUTS = 5
 const MIN_CHECK_PAUSE_MS = 1_000
 /** A refused process has this long to learn the reason. */
 const REFUSED_CONNECTION_MS = 3_000
@@ -122,7 +124,7 @@ export class Processes {
       throw new Error('too many connections wait')
     }
 
-    const limitMs = limits.handshakeMs + SILENT_CHECKS * this.#checkPauseMs
+    const limitMs = limits.handshakeMs + SILENT_ELECTION_TIMEOUTS * this.#checkPauseMs
     const signal = AbortSignal.any([stopping, AbortSignal.timeout(limitMs)])
     const newcomer = await identify(connection, signal)
     this.#processIds.set(connection, newcomer.processId)
@@ -156,9 +158,16 @@ export class Processes {
    */
   async #probe(connection: Connection, signal: AbortSignal): Promise<ProcessIdentity | undefined> {
     const { connections, identify } = this.#init
-    const asking = identify(connection, signal).catch(() => undefined)
+    const peer = connection.remotePeer
+    const isOpen = (): boolean => connections.all(peer).includes(connection)
+    const silentMs = (): number => connections.sinceHeardMs(peer) ?? Infinity
+    // A failed question on an open connection proves no death, so it counts as silence.
+    const asking = identify(connection, signal).catch(() => (isOpen() ? new Promise<never>(() => {}) : undefined))
 
-    for (let silentChecks = 0; silentChecks < SILENT_CHECKS;) {
+    let silentChecks = 0
+    const mayLive = (): boolean =>
+      silentChecks < SILENT_CHECKS || silentMs() < SILENT_ELECTION_TIMEOUTS * this.#context.electionTimeoutMs
+    while (isOpen() && mayLive()) {
       const response = await Promise.race([asking, sleep(this.#checkPauseMs, 'late' as const, { ref: false })])
       signal.throwIfAborted()
       if (response !== 'late') {
@@ -167,8 +176,7 @@ export class Processes {
       }
 
       // On a slow line, the response may wait behind other data.
-      const isHeard = (connections.sinceHeardMs(connection.remotePeer) ?? Infinity) < this.#checkPauseMs
-      silentChecks = isHeard ? 0 : silentChecks + 1
+      silentChecks = silentMs() < this.#checkPauseMs ? 0 : silentChecks + 1
     }
     return undefined
   }

@@ -236,7 +236,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
     if (hasChanged) this.#connections.closeNonMembers()
   }
 
-  /** For how long the peer has been silent. The longer pauses of a relayed connection do not count. */
+  /** For how long the peer has been silent. The pause between its keep-alives does not count. */
   sinceHeardMs(peer: PeerId): number | null {
     const sinceMs = peer === this.peerId ? 0 : this.#connections.sinceHeardMs(peer)
     return sinceMs === null ? null : Math.max(0, sinceMs - (this.#raft?.graceMs(peer) ?? 0))

@@ -35,6 +35,18 @@ describe('dialing', () => {
     for (const { id } of peers) expect(await peers[0]?.transport.call(id, ping, null)).toBe(id)
   })
 
+  it('connects two of them directly, also if the third has reached both first', async () => {
+    const [a, b, c] = [await startPeer(), await startPeer(), await startPeer()]
+    for (const peer of [a, b]) await c.transport.callAddress(addressOf(peer), ping, null)
+
+    const recordOf = ({ id }: LabPeer, former: LabPeer) => ({ peerId: id, addresses: [placeOf(former)] })
+    a.transport.setPeers([recordOf(b, a), recordOf(c, b)], [placeOf(c)])
+    b.transport.setPeers([recordOf(a, c), recordOf(c, b)], [placeOf(a)])
+
+    await until('the connection is direct', () => a.transport.route(b.id)?.kind === 'direct')
+    expect(await a.transport.call(b.id, ping, null)).toBe(b.id)
+  })
+
   it('lets a new peer find members that have swapped their addresses since the invitation', async () => {
     const [joiner, a, b] = [await startPeer(), await startPeer(), await startPeer()]
 

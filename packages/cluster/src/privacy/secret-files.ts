@@ -100,7 +100,7 @@ export class SecretFiles {
       }
 
       const steps = listSteps(next.step, next.block)
-      // A search that is cut off has kept its progress.
+      // Remember the files now, so that a repeated search skips them.
       if (steps.length === 0) this.#harmless.set(dagKey(next.step.cid), true)
 
       for (const { path, isSecret } of steps) {

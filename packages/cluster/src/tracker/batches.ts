@@ -1,5 +1,5 @@
 /** The steps that pin, fetch and unpin many CIDs with one call to the IPFS node. */
-import type { CompleteCopy, PinProgress } from '@pinset/interface'
+import { type CompleteCopy, DivergedError, type PinProgress } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setImmediate } from 'node:timers/promises'
 
@@ -249,10 +249,17 @@ function sumBytes(batch: readonly Job[]): number {
  * @returns the change for each row.
  */
 export async function unpin(
-  { ipfs, jobs, logger }: JobContext,
+  { consensus, ipfs, jobs, logger }: JobContext,
   rows: readonly Row[],
   signal: AbortSignal,
 ): Promise<readonly RowChange[]> {
+  if (consensus.isDiverged()) {
+    const error = new DivergedError(
+      'this peer has a different state, so it unpins nothing; see `pinset cluster status`',
+    )
+    return rows.map((row) => jobs.fail(row, error))
+  }
+
   const cids = rows.map(({ cid }) => cid)
   try {
     const results = await ipfs.unpin(cids, { signal })

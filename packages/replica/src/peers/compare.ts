@@ -201,6 +201,8 @@ export class StateComparison {
             runtime.advise,
           ),
         )
+        // This peer may have forgotten in a restart that it is outvoted. Another voter may still know it.
+        if (runtime.isLeader) this.#handOver(voters)
         return
       case 'outvoted':
         runtime.setDifference(
@@ -218,9 +220,9 @@ export class StateComparison {
   }
 
   /** If this fails, the next comparison tries again. */
-  #handOver(majority: readonly PeerId[]): void {
+  #handOver(voters: readonly PeerId[]): void {
     const { driver, progress } = this.#runtime
-    const successor = majority.find((peer) => isWorking(progress.of(peer)))
+    const successor = voters.find((peer) => isWorking(progress.of(peer)))
     if (successor !== undefined) driver.transfer(successor, { done: () => {}, dropped: () => {} })
   }
 

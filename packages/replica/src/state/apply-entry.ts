@@ -75,7 +75,7 @@ export function checkMachine(machine: StateMachine<unknown, unknown>): void {
   if (types.isAsyncFunction(machine.apply)) throw new TypeError(NOT_ASYNC)
   if ((machine.version ?? 1) > 1 && machine.versionOf === undefined) {
     throw new TypeError(
-      'from version 2 on, a machine needs `versionOf`, so that writes go on during an upgrade; let it return the oldest version that can apply a command, such as `versionOf: () => 1`',
+      'from version 2 on, a machine needs `versionOf`, so that writes go on during an upgrade; let it return the oldest version that can apply a command, such as `versionOf: () => 1`. `context.version` rises with the first command that needs a newer version',
     )
   }
   checkTableNames(machine.tables)

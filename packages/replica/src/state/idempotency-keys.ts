@@ -80,7 +80,7 @@ export class IdempotencyKeys<Outcome> {
     const count = queue.tail - queue.head
     if (count < IDEMPOTENCY_LIMITS.maxKeys || queue.headDueMs <= agingMs(queue)) return
     if (Math.abs(context.timeMs - queue.timeMs) >= CLOCK_STEP_MS) return
-    throw new OverloadedError(`${count} idempotency keys are kept and no more fit; repeat later, or without a key`)
+    throw new OverloadedError(`${count} idempotency keys are kept and no more fit; repeat later`)
   }
 
   /** Moves committed time to the time of an entry, and deletes some expired keys. */

@@ -52,7 +52,7 @@ interface Target {
   addresses: readonly MultiaddrText[]
   /** Is dialled first, even if the peer does not list it. */
   lastGood: MultiaddrText | null
-  /** The peer has responded at one of these addresses, when another peer was dialled. */
+  /** Further addresses to try, after a dial has reached an unexpected peer. */
   foundAt: readonly MultiaddrText[]
   /** The peer is a member, so it is dialled until it has a direct connection. */
   wanted: boolean
@@ -300,7 +300,10 @@ export class DirectDialer {
       await this.#context.accepted(connection)
       return connection
     } catch (err) {
-      for (const other of findOtherPeers(err)) this.#found(other, addresses)
+      for (const other of findOtherPeers(err)) {
+        this.#found(other, addresses)
+        this.#displaced(peer, other)
+      }
       throw new PeerUnreachableError(`${peer} cannot be reached: ${messageOf(err)}`, { cause: err })
     }
   }
@@ -313,6 +316,14 @@ export class DirectDialer {
     target.foundAt = [...new Set(addresses)].slice(0, MAX_FOUND_ADDRESSES)
     this.tryHint(peer, target.foundAt)
     this.#forgetOld()
+  }
+
+  /** `by` has responded at an address of `peer`. So `peer` may have a former address of `by`. */
+  #displaced(peer: PeerId, by: PeerId): void {
+    const target = this.#targets.get(peer)
+    const former = this.#targets.get(by)?.addresses ?? []
+    if (target !== undefined)
+      target.foundAt = [...new Set([...former, ...target.foundAt])].slice(0, MAX_FOUND_ADDRESSES)
   }
 
   /** If this peer has got an address of the target, the target may have got a former address of this peer. */
