@@ -161,8 +161,10 @@ describe('PinTracker: hand-over', () => {
   it('unpins nothing while the state of this peer differs', async () => {
     await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
-    consensus.isDiverged = () => true
-    await consensus.logUnpin(pinOf('a').cid)
+    await consensus.asSnapshot(async () => {
+      await consensus.logUnpin(pinOf('a').cid)
+      consensus.isDiverged = () => true
+    })
     await becomes(pinOf('a'), 'unpin_error')
     expect(ipfs.pinned.size).toBe(1)
 

@@ -58,13 +58,14 @@ export async function waitForStop(directory: string, { signal }: { readonly sign
   const accept = (): void => void rm(request).then(stopping.resolve, () => {}) // There may be no request.
 
   // Some file systems report no changes, and the system may have no watches left.
-  using _timer = setInterval(accept, PEER_POLL_MS).unref()
-  using _abort = addAbortListener(signal, () => stopping.resolve())
+  const timer = setInterval(accept, PEER_POLL_MS).unref()
+  using _ = addAbortListener(signal, () => stopping.resolve())
   const watcher = attempt(() =>
     watch(realpathSync.native(directory), { persistent: false }, accept).on('error', () => {}),
   )
 
   accept()
   await stopping.promise
+  clearInterval(timer)
   watcher?.close()
 }

@@ -201,22 +201,23 @@ export class StateComparison {
             runtime.advise,
           ),
         )
-        // This peer may have forgotten in a restart that it is outvoted. Another voter may still know it.
-        if (runtime.isLeader) this.#handOver(voters)
-        return
+        break
       case 'outvoted':
         runtime.setDifference(
           explain(`${fact}. Run the same release on all peers`, { code: 'state-outvoted' }, runtime.advise),
         )
-        if (runtime.isLeader) this.#handOver(voters)
-        return
+        break
       case 'other-log':
         runtime.driver.halt(
           new DataLossError(
             `the log of this peer up to index ${index} differs from the log of a majority of the voters`,
           ),
         )
+        return
     }
+
+    // Also in a dispute: this peer may have forgotten in a restart that it is outvoted, while the others still know.
+    if (runtime.isLeader) this.#handOver(voters)
   }
 
   /** If this fails, the next comparison tries again. */

@@ -16,7 +16,7 @@ import type { StateMachine } from '../state-machine.ts'
 export type AnyMachine = StateMachine<unknown, unknown>
 
 const SECRET = parsePreparedSecret('0'.repeat(64))
-/** No election timeout ends during a test. So a slow computer causes no election, and a different state stays readable. */
+/** No election timeout ends in a test. So a slow computer causes no election, and a different state stays readable. */
 const TIMING = { electionTimeoutMs: 3_600_000, heartbeatMs: 10 }
 
 export class MemoryNode {

@@ -322,8 +322,9 @@ export class DirectDialer {
   #displaced(peer: PeerId, by: PeerId): void {
     const target = this.#targets.get(peer)
     const former = this.#targets.get(by)?.addresses ?? []
-    if (target !== undefined)
-      target.foundAt = [...new Set([...former, ...target.foundAt])].slice(0, MAX_FOUND_ADDRESSES)
+    if (target === undefined) return
+
+    target.foundAt = [...new Set([...former, ...target.foundAt])].slice(0, MAX_FOUND_ADDRESSES)
   }
 
   /** If this peer has got an address of the target, the target may have got a former address of this peer. */
