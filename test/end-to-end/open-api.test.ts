@@ -70,6 +70,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('undelete', `${(JSON.parse(removed) as { id: string }).id}?name=back`)
   await ask('unpin', cidOf('b'))
   await ask('pin', `${cid}?origins=${other.runFile.addresses[0]}&user-allocations=${peer.runFile.peerId}`)
+  await ask('repair')
   await ask('transferLeadership')
   await ask('rmPeer', `${other.runFile.peerId}?progress=true`)
 
