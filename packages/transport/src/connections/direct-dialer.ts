@@ -132,7 +132,7 @@ export class DirectDialer {
     return await this.#dial(target)
   }
 
-  /** Dials the peer at these addresses, and remembers the one that works. */
+  /** Dials the peer at these addresses, and remembers the working address. */
   async dialAt(peer: PeerId, given: readonly MultiaddrText[]): Promise<Connection> {
     const addresses = given.map(withoutPeerId)
     const known = this.#connection(peer) === null ? this.#targets.get(peer) : undefined
