@@ -56,7 +56,7 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
     await page.getByLabel('Name of the new pin').fill('outside')
     await page.getByRole('button', { name: 'Pin it' }).click()
 
-    const notice = await page.getByText('no machine has it yet').first().textContent()
+    const notice = await page.getByText('outside is pinned, but no machine has it yet').textContent()
     expect(notice).toMatch(/Routing is off.*pinset config ipfs.routing default/u)
     await peer.client('alice').unpin(cid)
   })

@@ -148,10 +148,12 @@ describe('two voters that differ @long', { timeout: 60_000 }, () => {
     await a.replica.propose({ key: 'x', value: 'right' })
     await expect.poll(() => Promise.all([a, b].map(read)), POLL).toEqual(['ERR_DIVERGED', 'ERR_DIVERGED'])
     expect((await a.replica.get(NOTES, ['x'])).values).toEqual(['wrong'])
-    await expect(a.replica.repair()).rejects.toThrow('no majority')
+    await expect(a.replica.repair({ signal: AbortSignal.timeout(20_000) })).rejects.toThrow('no majority')
 
     const joining = a.invite('c')
-    const waiting = () => a.replica.status().members.find(({ suffrage }) => suffrage === 'learner')
+    // The leader hands over if it is the first to notice the difference.
+    const leader = () => [a, b].map(({ replica }) => replica.status()).find(({ role }) => role === 'leader')
+    const waiting = () => leader()?.members.find(({ suffrage }) => suffrage === 'learner')
     await expect.poll(waiting, POLL).toMatchObject({ matchIndex: 0, obstacle: {} })
 
     await b.replica.changeMember(a.peerId, { vote: 'off' })

@@ -32,7 +32,7 @@ function newestMembershipData({ log }: Pick<ReplicaStorage, 'log'>): Uint8Array 
 /**
  * Applies the log to the stored state, as each start does.
  *
- * @param lastIndex - go beyond the commit index only in a copy of the database.
+ * @param lastIndex - go beyond the commit index only after a recovery, or in a copy of the database.
  * @throws {UpgradeRequiredError} when a newer version has written the log.
  * @throws {StateMachineError} when an entry cannot be applied. The stored state is then that of an earlier entry.
  */

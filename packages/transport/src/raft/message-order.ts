@@ -9,6 +9,6 @@ export function orderOf({ kind, term }: StreamedMessage): FrameOrder {
   // A pre-vote has a term that may never begin.
   if (kind === 'preVote' || kind === 'preVoteResponse') return { isUrgent: true }
 
-  // A successor takes over only if it has the entries before the request.
+  // `timeoutNow` must not overtake the entries, because the successor needs them to win its election.
   return { isUrgent: kind !== 'appendEntries' && kind !== 'timeoutNow', generation: term }
 }
