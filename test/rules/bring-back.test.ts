@@ -3,7 +3,7 @@ import { spaceOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
 import { type TestPeer, until } from '../peers/index.ts'
 import { filesOnDisk, findShards, randomFiles, startPool } from '../peers/pool.ts'
@@ -63,6 +63,12 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
       undelete: ({ name }) => peer.must(['undelete', name]),
       'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, ...flags]),
       add: ({ name, folder }) => pool.add(name, folder),
+      // The leader refuses this for some seconds, until it has new reports of the space.
+      'POST /add': ({ name, files }) =>
+        vi.waitFor(() => peer.add('root', `name=${name}&replication=${layout.copies}`, files), {
+          timeout: 60_000,
+          interval: 1000,
+        }),
     }
 
     for (const [way, bringBack] of Object.entries(ways)) {

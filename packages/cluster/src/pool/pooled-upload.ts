@@ -4,7 +4,7 @@
  * A small upload stays on this peer and asks no other member. So does an upload that all peers will keep.
  * An upload with named peers goes only to one of them, or stays on this peer.
  */
-import { cidOf } from '@pinset/dag'
+import { type Block, cidOf } from '@pinset/dag'
 import {
   type AbortOptions,
   type BlockImport,
@@ -39,8 +39,9 @@ import {
 import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
 import type { UploadOptions } from './pool-members.ts'
 import { SectionReader } from './section-reader.ts'
+import { skipStored } from './skip-stored.ts'
 
-/** An upload up to this share of the last known free space skips `refreshStorage`. */
+/** An upload up to this share of the last known free space skips the checks of the space. */
 const CHECKED_SHARE = 0.001
 
 export class PooledUpload implements UploadRoute {
@@ -104,11 +105,17 @@ export class PooledUpload implements UploadRoute {
   async #send(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
     const { members } = this.#context
     const { expectedBytes = 0, signal } = upload
-    using reader = new SectionReader(upload.sections)
+    const total = { blocks: 0, blockBytes: 0 }
+    const onSkipped = ({ bytes }: Block): void => {
+      this.isSpread = true
+      total.blocks += 1
+      total.blockBytes += bytes.length
+    }
+
+    using reader = new SectionReader(this.#selectSections(upload, onSkipped))
     const runs = this.#listRuns(expectedBytes)
     let run = (await runs.next()).value
     let endBytes = run.maxBytes
-    const total = { blocks: 0, blockBytes: 0 }
 
     for (;;) {
       const { peerId } = run
@@ -140,6 +147,35 @@ export class PooledUpload implements UploadRoute {
       total.blockBytes += imported.blockBytes
       if (reader.hasEnded) return { ...imported, ...total }
     }
+  }
+
+  #selectSections(upload: BlockImport, onSkipped: (block: Block) => void): AsyncIterable<Uint8Array> {
+    const { content, watch } = this.#context
+    const { sections, expectedBytes = 0, signal } = upload
+
+    const tinyBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE)
+    let unusedBytes: number | undefined
+    const fitsUnusedSpace = async (readBytes: number): Promise<boolean> => {
+      const bytes = Math.max(readBytes, expectedBytes)
+      if (bytes <= tinyBytes) return true
+
+      unusedBytes ??= await this.#findUnusedBytes()
+      return bytes <= unusedBytes
+    }
+
+    const areStored = (cids: readonly CID[]): Promise<readonly boolean[]> =>
+      content.has(cids, { members: true, checkedWithinMs: 0, signal })
+    return skipStored(sections, { fitsUnusedSpace, areStored, onSkipped })
+  }
+
+  /** What any member can take without deleting removed content. Infinity if the user has chosen the holders. */
+  async #findUnusedBytes(): Promise<number> {
+    const wish = await this.#findWish()
+    if (wish === undefined || wish.userAllocations.length > 0) return Infinity
+
+    const request = { cid: this.#standInCid, bytes: 0, copies: wish.copies, userAllocations: [], related: [] }
+    const { rooms } = await this.#context.members.plan(request, { signal: this.#options.signal })
+    return Math.min(...rooms.map(({ capacityBytes, usedBytes }) => capacityBytes - usedBytes))
   }
 
   async #storeHere(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
@@ -209,7 +245,7 @@ export class PooledUpload implements UploadRoute {
     }
 
     const runs = wish === undefined ? undefined : await this.#planRuns(wish, expectedBytes)
-    this.isSpread = runs !== undefined || (wish !== undefined && wantsShards(wish))
+    this.isSpread ||= runs !== undefined || (wish !== undefined && wantsShards(wish))
 
     let sentBytes = 0
     for (const run of runs ?? [{ peerId: self, maxBytes: Infinity }]) {

@@ -1,0 +1,56 @@
+/**
+ * An HTTP client may send the files of a removed pin again. Their root is known only at the end, so they would go to
+ * any member, and take the space of other removed pins there.
+ */
+import { type Block, carHeader, carSection, readCar } from '@pinset/dag'
+import { MAX_CIDS_ASKED } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { SectionReader } from './section-reader.ts'
+
+export interface SkipOptions {
+  /** Whether an upload of this size needs no space of removed content. Up to this size, all blocks pass. */
+  readonly fitsUnusedSpace: (bytes: number) => Promise<boolean>
+  readonly areStored: (cids: readonly CID[]) => Promise<readonly boolean[]>
+  readonly onSkipped: (block: Block) => void
+}
+
+const BATCH_BYTES = 8 << 20
+
+/** Yields the CAR sections, without those of stored blocks. */
+export async function* skipStored(
+  sections: AsyncIterable<Uint8Array>,
+  { fitsUnusedSpace, areStored, onSkipped }: SkipOptions,
+): AsyncGenerator<Uint8Array> {
+  using reader = new SectionReader(sections)
+  yield* reader.run(fitsUnusedSpace)
+  if (reader.hasEnded) return
+
+  for await (const batch of readBatches(reader.run(() => true))) {
+    const stored = await areStored(batch.map(({ cid }) => cid))
+    for (const [at, block] of batch.entries()) {
+      if (stored[at] === true) onSkipped(block)
+      else yield Buffer.concat(carSection(block))
+    }
+  }
+}
+
+async function* readBatches(sections: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Block[]> {
+  async function* car(): AsyncGenerator<Uint8Array> {
+    yield carHeader([])
+    yield* sections
+  }
+
+  const batch: Block[] = []
+  let bytes = 0
+  for await (const block of (await readCar(car())).blocks) {
+    batch.push(block)
+    bytes += block.bytes.length
+    if (batch.length === MAX_CIDS_ASKED || bytes >= BATCH_BYTES) {
+      yield batch.splice(0)
+      bytes = 0
+    }
+  }
+
+  if (batch.length > 0) yield batch
+}
