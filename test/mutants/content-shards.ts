@@ -62,4 +62,20 @@ export const shardMutants: readonly Mutant[] = [
     harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
     test: { file: 'test/rules/named-peers.test.ts' },
   },
+  {
+    id: 'content-upload-repeats-stored-blocks',
+    file: `${pool}/skip-stored.ts`,
+    find: 'stored[at] === true',
+    replace: 'stored[at] === undefined',
+    harm: 'The files of a removed pin are sent again, and take the space of another removed pin.',
+    test: { file: 'test/rules/bring-back.test.ts', name: 'in each way' },
+  },
+  {
+    id: 'content-privacy-kubo-replaces-named-peer',
+    file: 'packages/cluster/src/allocator/allocate.ts',
+    find: '? [] : kubos',
+    replace: '? [] : []',
+    harm: 'A private pin for a named peer moves to a Kubo, which gives it to everybody.',
+    test: { file: 'test/rules/named-peers.test.ts', name: 'no further copy' },
+  },
 ]

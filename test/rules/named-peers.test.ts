@@ -90,4 +90,20 @@ describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
     expect(filesOnDisk(named, files)).toHaveLength(3)
     expect(refused.stderr).toContain('Start p1')
   })
+
+  it.skipIf(!hasKubo)('gets no further copy on a Kubo, and does not move to it, until it is public', async () => {
+    await using kubo = await TestKubo.start()
+    await using pool = await startCluster([{ 'ipfs.api': await kubo.url() }, {}])
+    const [asked] = pool.peers
+    const flags = ['--private', '--replication', '1', '--allocations', 'p1', '--name', 'drafts']
+    const before = await kubo.run('refs', 'local')
+    await asked.must(['add', ...flags, await asked.writeFiles(randomFiles(3, 1000))])
+
+    await expect(asked.must(['pin', 'set', 'drafts', '--replication', '2'])).rejects.toThrow('its Kubo would')
+    await expect(asked.must(['peers', 'rm', 'p1'])).rejects.toThrow('its Kubo would')
+    expect(await kubo.run('refs', 'local')).toHaveLength(before.length)
+
+    await asked.must(['pin', 'set', 'drafts', '--public', '--replication', '2'])
+    await until(async () => (await kubo.run('refs', 'local')).length > before.length)
+  })
 })

@@ -60,14 +60,20 @@ function fitPeers(candidates: readonly Candidate[]): readonly PeerId[] {
 }
 
 describe('allocate()', () => {
-  it('replaces a named peer with a Kubo only if no other peer can take the pin', () => {
+  it('replaces a named peer with a Kubo only if the pin is public, or is on a Kubo already', () => {
     const lost = candidate('lost', { problem: 'no response' })
     const kubo = candidate('kubo', { servesEverybody: true })
     const small = candidate('small', { freeBytes: 1000 })
-    const request = requestOf('drafts', { userAllocations: [lost.peerId], present: [lost.peerId] })
+    const request = requestOf('drafts', {
+      userAllocations: [lost.peerId],
+      present: [lost.peerId],
+      visibility: 'private',
+    })
 
     expect(allocate(request, [lost, kubo, small])).toEqual([small.peerId])
-    expect(allocate(request, [lost, kubo])).toEqual([kubo.peerId])
+    expect(() => allocate(request, [lost, kubo])).toThrow('name it in --allocations')
+    expect(allocate({ ...request, visibility: 'public' }, [lost, kubo])).toEqual([kubo.peerId])
+    expect(allocate(request, [{ ...lost, servesEverybody: true }, kubo])).toEqual([kubo.peerId])
   })
 
   it('returns min to max peers without a problem', () => {

@@ -5,7 +5,7 @@
 import type { AllocationRequest } from '@pinset/consensus'
 import { hashToFraction } from '@pinset/dag'
 import { type PeerId, RefusedError } from '@pinset/interface'
-import { bytesText, countNodes, countText, nameOf } from '@pinset/model'
+import { bytesText, countNodes, countText, nameOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** A member of the cluster. */
@@ -43,6 +43,7 @@ export interface Candidate {
 const LARGE_SHARE = 0.01
 /** A disk that is fuller by this share of its capacity has e times less chance to get a small pin. */
 const SHARE_STEP = 0.005
+const WOULD_PUBLISH = 'its Kubo would give this private pin to everybody; to allow this, name it in --allocations'
 
 /**
  * Returns `min` to `max` peers, sorted by peer id. 1 ≤ `min` ≤ `max`.
@@ -55,8 +56,12 @@ const SHARE_STEP = 0.005
  *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
  */
-export function allocate(request: AllocationRequest, candidates: readonly Candidate[]): readonly PeerId[] {
+export function allocate(request: AllocationRequest, members: readonly Candidate[]): readonly PeerId[] {
   const { min, max, userAllocations, present } = request
+  const excluded = findExcludedPeers(request, present, members)
+  const candidates = members.map((each) =>
+    excluded.includes(each.peerId) ? { ...each, problem: WOULD_PUBLISH } : each,
+  )
   if (request.needsNamedPeers === true && present.length === 0) checkNamedPeers(request, candidates)
 
   const isNamed = ({ peerId }: Candidate): boolean => present.includes(peerId) || userAllocations.includes(peerId)
@@ -70,6 +75,21 @@ export function allocate(request: AllocationRequest, candidates: readonly Candid
   const count = Math.max(min, Math.min(suitable.length, max))
   const chosen = count === suitable.length ? suitable : choose(request, count < suitable.length ? suitable : fit, count)
   return chosen.map(({ peerId }) => peerId).sort()
+}
+
+/**
+ * A user may have named peers to keep private content away from a Kubo. So such a pin gets no copy on a Kubo, unless a
+ * Kubo is named, or has the pin already.
+ */
+export function findExcludedPeers(
+  pin: Pick<AllocationRequest, 'userAllocations' | 'visibility'>,
+  present: readonly PeerId[],
+  candidates: readonly Candidate[],
+): readonly PeerId[] {
+  if (pin.userAllocations.length === 0 || visibilityOf(pin) === 'public') return []
+
+  const kubos = candidates.flatMap(({ peerId, servesEverybody }) => (servesEverybody === true ? peerId : []))
+  return kubos.some((peerId) => pin.userAllocations.includes(peerId) || present.includes(peerId)) ? [] : kubos
 }
 
 /** Whether the pin fits into the free space. True if either size is unknown. */
@@ -158,8 +178,6 @@ function preferences(candidate: Candidate, chosen: readonly Candidate[], request
     Number(ipfsPeerId !== undefined && chosen.some((other) => other.ipfsPeerId === ipfsPeerId)),
     isIn(request.present),
     Number(!request.present.includes(peerId) && !mayFit(candidate, request)),
-    // A user may have named peers to keep the content away from a Kubo.
-    Number(request.userAllocations.length > 0 && candidate.servesEverybody === true),
     countSame('site'),
     isIn(request.related),
     Number(deletesWithoutNeed(candidate, request)),

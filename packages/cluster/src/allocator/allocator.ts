@@ -27,7 +27,7 @@ import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
 import type { PinsLeft } from '../rpc/methods.ts'
-import { type Candidate, hasRoom } from './allocate.ts'
+import { type Candidate, findExcludedPeers, hasRoom } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
 import { type AllocationPlan, type Move, Placer } from './placer.ts'
 import { Rebalancer } from './rebalance.ts'
@@ -226,7 +226,8 @@ export class Allocator {
     signal: AbortSignal,
   ): Promise<{ rebalancer: Rebalancer; revision: number }> {
     const stuck = await this.#survey(signal)
-    const rebalancer = new Rebalancer(this.#candidates())
+    const candidates = this.#candidates()
+    const rebalancer = new Rebalancer(candidates)
 
     await using view = await this.#components.consensus.state({ signal })
     for await (const records of view.pages({ signal })) {
@@ -234,7 +235,8 @@ export class Allocator {
         const { pin } = record
         const avoided = this.#avoided(pin, stuck.size === 0 ? [] : stuck.get(cidKey(pin.cid)))
         const userAllocations = this.#placer.withSuccessors(pin.userAllocations)
-        rebalancer.add({ ...pin, userAllocations }, groupOf(record), avoided)
+        const excluded = findExcludedPeers(pin, pin.allocations, candidates)
+        rebalancer.add({ ...pin, userAllocations }, groupOf(record), [...avoided, ...excluded])
       }
     }
     return { rebalancer, revision: view.revision }
@@ -382,7 +384,8 @@ export class Allocator {
   /** A shard needs room. Any other pin may fit without it, because it may share its blocks with stored pins. */
   #hasReplacement(stuck: StuckPin): boolean {
     const { record, holders } = stuck
-    const excluded = new Set([...record.pin.allocations, ...this.#avoided(record.pin, [stuck])])
+    const kubos = findExcludedPeers(record.pin, record.pin.allocations, this.#placer.recentCandidates())
+    const excluded = new Set([...record.pin.allocations, ...kubos, ...this.#avoided(record.pin, [stuck])])
     const isShard = rootsOfShard(record).length > 0
     return this.#placer
       .recentCandidates()

@@ -3,7 +3,7 @@ import type { AllocationRequest } from '@pinset/consensus'
 import { type Consensus, OverloadedError, type PeerId, type Pin, RefusedError } from '@pinset/interface'
 import type { Clock } from '@pinset/replica/internal'
 
-import { addLoad, allocate, type Candidate, hasRoom } from './allocate.ts'
+import { addLoad, allocate, type Candidate, findExcludedPeers, hasRoom } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
@@ -111,7 +111,8 @@ export class Placer {
       if (!(error instanceof RefusedError)) throw error
 
       const members = this.recentCandidates()
-      const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !present.includes(each.peerId))
+      const unfit = [...present, ...findExcludedPeers(pin, present, members)]
+      const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !unfit.includes(each.peerId))
       const stays = (peer: PeerId): boolean => members.some(({ peerId }) => peerId === peer)
       const allocations = present.map((peer) => (stays(peer) ? peer : (spare.pop()?.peerId ?? peer)))
       return { allocations, problem: error.message }
@@ -159,7 +160,16 @@ export class Placer {
     const fitting = spare.flatMap((each) => (group !== undefined && fitsGroup(each, group) ? each.peerId : []))
     const { bytes } = group !== undefined && kept.length + fitting.length >= min ? group : pin
     const related = [...holders, ...fitting.filter((peerId) => group?.lacking.has(peerId))]
-    const request = this.#requestOf({ cid, min, max, userAllocations, present, related, bytes })
+    const request = this.#requestOf({
+      cid,
+      min,
+      max,
+      userAllocations,
+      present,
+      related,
+      bytes,
+      visibility: pin.visibility,
+    })
     const peers = planned ?? allocate(request, candidates)
 
     for (const peerId of peers.filter((peer) => !present.includes(peer))) {

@@ -127,9 +127,11 @@ function chooseTargets({ pin, related }: Move, candidates: readonly Candidate[])
     replicationFactorMin: min,
     replicationFactorMax: max,
     userAllocations,
+    visibility,
     allocations: present,
   } = pin
-  const peers = max === -1 ? [] : allocate({ cid, min, max, userAllocations, present, related, bytes }, candidates)
+  const request = { cid, min, max, userAllocations, visibility, present, related, bytes }
+  const peers = max === -1 ? [] : allocate(request, candidates)
   return candidates.filter(
     ({ peerId }) => peers.includes(peerId) && !present.includes(peerId) && !related.includes(peerId),
   )

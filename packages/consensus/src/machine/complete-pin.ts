@@ -22,6 +22,8 @@ import { PINS } from './pin-table.ts'
 export interface AllocationRequest extends ReplicationFactors {
   readonly cid: CID
   readonly userAllocations: readonly PeerId[]
+  /** Missing: public. */
+  readonly visibility?: PinRecord['pin']['visibility']
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
   /** Peers that probably have most of the blocks, such as those of the previous version. */
@@ -139,6 +141,7 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
       ...factors,
       cid,
       userAllocations,
+      visibility: request.visibility ?? find(cid)?.pin.visibility,
       bytes,
       related,
       needsRoom,
