@@ -35,7 +35,7 @@ import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from 
 import { generateSecret, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { copyFile, mkdir, readdir, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
 
@@ -283,8 +283,21 @@ async function moveOldFiles(
   for (const name of there.toSorted((a, b) => Number(b === 'config.json') - Number(a === 'config.json'))) {
     if (name !== 'ipfs' || !keepsContent) await moveAside(join(directory.path, name), aside)
   }
+  if (keepsContent) await moveNodeKey(directory, aside)
+
   await syncDirectory(directory.path)
   return aside
+}
+
+/** The directory may be a copy. Two IPFS nodes with the same key would count as one. */
+async function moveNodeKey(directory: DataDirectory, aside: string): Promise<void> {
+  const key = join(directory.ipfs, 'key')
+  if (!existsSync(key)) return
+
+  // The node may be on another disk, where a rename fails.
+  await copyFile(key, join(aside, 'ipfs-key'))
+  await rm(key)
+  await syncDirectory(directory.ipfs)
 }
 
 /** The entries of a directory, without those of the file system and of an earlier `force`. */
