@@ -10,7 +10,8 @@ import type { Input, InstallSnapshot, NodeId, SnapshotResponse, SnapshotMeta, Sn
 import type { Clock, ReplicaStorage, ReplicaComponents } from '../ports.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { checkStateVersion } from '../state/apply-entry.ts'
-import { listKeysForNewState } from '../state/index-marker.ts'
+import { listIndexKeys } from '../state/index-entries.ts'
+import { indexMarkerOf } from '../state/index-marker.ts'
 import { SnapshotVerifier } from './verifier.ts'
 
 interface SnapshotReceptionComponents {
@@ -224,7 +225,7 @@ export class SnapshotReception {
   async #write(reception: Reception, chunk: Uint8Array): Promise<void> {
     const { receiver, verifier } = reception
     const rows = verifier.accept(chunk)
-    if (rows.length > 0) await receiver.write(rows, listKeysForNewState(this.#components.machine, rows))
+    if (rows.length > 0) await receiver.write(rows, listIndexKeys(this.#components.machine, rows))
     reception.advancedMs = this.#components.clock.nowMs()
   }
 
@@ -234,6 +235,7 @@ export class SnapshotReception {
     const meta = verifier.finish()
     checkStateVersion(meta, this.#components.machine)
     await this.#components.requireVersion?.(meta.operationVersion)
+    await receiver.write([], [indexMarkerOf(this.#components.machine)])
 
     // The log may switch to this state as soon as the core knows of it. So the sync comes first.
     await receiver.finish(meta)

@@ -35,6 +35,7 @@ interface Components {
 
 /** Interval between log messages that say why the peer waits. */
 const REMINDER_MS = 60_000
+const FIRST_REMINDER_MS = 10_000
 
 /** Multiaddrs, sorted. */
 const list = field.list(field.text({ min: 1, max: 1024 }), MAX_LISTED_PEERS)
@@ -64,7 +65,7 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onMayCr
   })
 
   let before: readonly Finding[] = []
-  let logged = { text: '', atMs: 0 }
+  let logged = { text: '', remindAtMs: 0 }
   const discover = async (signal: AbortSignal): Promise<readonly MultiaddrText[]> => {
     const round = await Promise.all(bootstrap.peers.map((address) => ask(address, components, bootstrap, signal)))
     signal.throwIfAborted()
@@ -79,10 +80,10 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onMayCr
 
     const text = JSON.stringify(step)
     const isReminder = text === logged.text
-    if (!isReminder || performance.now() - logged.atMs >= REMINDER_MS) {
+    if (!isReminder || performance.now() >= logged.remindAtMs) {
       // Peers that start together always wait for a moment.
       logger[isReminder ? 'warn' : 'info'](step.message, { waitsFor: step.waitsFor })
-      logged = { text, atMs: performance.now() }
+      logged = { text, remindAtMs: performance.now() + (isReminder ? REMINDER_MS : FIRST_REMINDER_MS) }
     }
     return []
   }

@@ -86,6 +86,19 @@ describe('startReplica()', () => {
     expect(await keysWith(sums)).toEqual([])
   })
 
+  it('builds no index after it has joined an empty cluster', async () => {
+    const [directory, first] = await Promise.all([newDirectory(), newDirectory().then(start)])
+    const messages: string[] = []
+    const logger = { ...silentLogger, info: (message: string) => void messages.push(message), child: () => logger }
+    const second = await start(directory, { mode: { kind: 'wait' } })
+    await first.addPeer(second.addresses[0] ?? '')
+    await second.ready()
+    await second.stop()
+
+    await start(directory, { mode: { kind: 'wait' }, logger })
+    expect(messages.join()).not.toContain('builds the indexes')
+  })
+
   it('computes the state again if building a new index finds damage', async () => {
     const directory = await newDirectory()
     const first = await start(directory)
