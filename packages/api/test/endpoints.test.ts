@@ -78,6 +78,7 @@ describe('endpoints/peers.ts', () => {
     ['an empty object', '{}', /give the multiaddr of the new peer/],
     ['what is no JSON', '{', /not JSON/],
     ['a number', '{"address": 1}', /address: must be a text$/],
+    ['a host and a port', '{"address": "192.0.2.7:9096"}', /give the multiaddr of the new peer/],
     ['a word', '{"peer_id": "bob"}', /not a peer id/],
   ])('POST /peers refuses %s', async (_what, body, message) => {
     const calls = recordAllCalls(cluster)

@@ -28,7 +28,7 @@ export const PEER_HANDLERS: Handlers<typeof PEERS> = {
   async addPeer({ cluster, body, signal }) {
     const address = body.address || body.peer_id
     if (!address.startsWith('/')) {
-      if (address !== '') peerIdFromText(address)
+      if (/^\w+$/u.test(address)) peerIdFromText(address)
       throw new InvalidRequestError(
         'give the multiaddr of the new peer: {"address": "/ip4/…/tcp/9096/p2p/12D3…"}; `pinset id` prints it on that peer',
       )

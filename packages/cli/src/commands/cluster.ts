@@ -156,7 +156,8 @@ function sentencesOf(status: ClusterStatus): string[] {
   const hasConnectionDown = status.connections?.some(({ state }) => state === 'down') === true
   return [
     absence,
-    quorumText(status),
+    // A halted peer may hear nobody, while the others go on.
+    (hasQuorum || status.haltedReason === null) && quorumText(status),
     ...obstacleTexts(status.members),
     ...connectionSentences(status),
     !hasQuorum &&

@@ -13,7 +13,8 @@ const ADVICE: { readonly [Code in DiagnosisCode]: (facts: Diagnosis<Code>) => st
   'private-address': ({ port }) =>
     `From another network, forward TCP port ${port} on the router there, ` +
     'and put the address of that router into `cluster.announce` of that peer',
-  'other-secret': () => 'Then you need a new invitation. With --peers, give all machines the same secret',
+  'other-secret': () =>
+    'Then you need a new invitation. With --peers or --secret, give all machines the same secret. Also check that this is not the port of an IPFS node',
   'split-cluster': () =>
     'Keep one of them: run `pinset invite` there, and then `pinset up --force INVITATION` on the peers of the other one',
   'copied-directory': () => 'To make a copied machine a further member, run "pinset up --force INVITATION" there',

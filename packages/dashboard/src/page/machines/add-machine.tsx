@@ -8,8 +8,9 @@ export function AddMachine(): JSX.Element {
   return (
     <Form title="Add a machine by its address" action="Add the machine" run={add}>
       <p>
-        The new peer must be running, with the secret of this cluster: <code>pinset init --secret cluster.key</code>.
-        Then <code>pinset id</code> shows its address.
+        Copy <code>cluster.key</code> from the data directory of a member to the new machine. There, run{' '}
+        <code>pinset init --secret cluster.key</code> and <code>pinset start</code>. Then <code>pinset id</code> shows
+        the address of the peer, usually with port 9096.
       </p>
       <label>
         Multiaddr of the new peer

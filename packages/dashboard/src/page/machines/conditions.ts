@@ -6,7 +6,7 @@ import type { Mark } from '../copies.ts'
 import { isAlmostFull, type Known } from '../summary.ts'
 import { byName, sentence, timeText } from '../text.ts'
 
-/** The most urgent first. `away`: the machine is off, and the cluster does not rely on it. */
+/** The most urgent first. `away`: the machine is off, and the cluster does not rely on it; or this peer cannot know. */
 const LEVELS = ['failed', 'warning', 'running', 'away'] as const
 
 export interface Condition {
@@ -35,7 +35,11 @@ export function needsAttention({ level }: Condition): boolean {
   return level === 'failed' || level === 'warning'
 }
 
-function describeSilent(member: MemberStatus, { status: { quorum } }: Machines): State {
+function describeSilent(member: MemberStatus, { status }: Machines): State {
+  const { quorum, relation, haltedReason, peerId } = status
+  if (haltedReason !== null && member.peerId === peerId) return failed('Halted', sentence(haltedReason))
+  if (haltedReason !== null || relation === 'removed') return { level: 'away', mark: 'unknown', text: 'Not known here' }
+
   const since = member.respondedAtMs === null ? '' : ` since ${timeText(member.respondedAtMs)}`
   if (isSpare(member)) return { level: 'away', mark: 'off', text: `Away${since}` }
 
