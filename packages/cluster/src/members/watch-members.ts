@@ -11,6 +11,8 @@ import type { MemberReports } from './member-reports.ts'
 
 /** How old a report may get: while nothing changes, and while this peer waits for a change. */
 const MAX_AGE_MS = { settled: 10_000, searching: 500 }
+/** The number of pairs grows with the square of the members. So a larger cluster lets settled reports get older. */
+const LARGE_CLUSTER = { members: 8, settledMs: 30_000 }
 const ROUND_MS = 1_000
 /** A peer that stops waits this long for each member. */
 const LAST_REPORT_MS = 1_000
@@ -39,17 +41,20 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
   /** The id of this peer's IPFS node that each member has got, or is getting. */
   const told = new Map<PeerId, string | undefined>()
 
+  const settledMs = (): number =>
+    consensus.peers().membership.members.length >= LARGE_CLUSTER.members ? LARGE_CLUSTER.settledMs : MAX_AGE_MS.settled
+
   const maxAgeMs = ({ peerId, mayBeAway }: Member, hasNews: boolean): number => {
     const { response, failures } = reports.get(peerId)
     if (outdated.has(peerId) || (hasNews && failures === 0)) return 0
     // A new connection makes the report of an absent member outdated.
-    if (peerId !== self && connections.route(peerId) === null) return MAX_AGE_MS.settled
+    if (peerId !== self && connections.route(peerId) === null) return settledMs()
     if (failures > 0 || !response?.ipfs) return MAX_AGE_MS.searching
 
     // Such a member may go at any time, and its last report tells which copies it has.
     const gainsCopies = (): boolean =>
       response.revision < consensus.status().appliedIndex || countStatuses(response.pins, ['pin_queued', 'pinning']) > 0
-    return mayBeAway && gainsCopies() ? MAX_AGE_MS.searching : MAX_AGE_MS.settled
+    return mayBeAway && gainsCopies() ? MAX_AGE_MS.searching : settledMs()
   }
 
   const outdate = (peerId: PeerId): void => {
@@ -74,7 +79,7 @@ export function watchMembers(components: WatchMembersComponents, self: PeerId): 
 
   const worker = new Worker({ task: 'ask the members for their reports', logger, subscribe }, async (signal) => {
     const node = (await watch.health()).identity?.id
-    let pauseMs = MAX_AGE_MS.settled
+    let pauseMs = settledMs()
     for (const member of consensus.peers().membership.members) {
       const askBack = member.peerId !== self && node !== undefined && told.get(member.peerId) !== node
       const ageMs = maxAgeMs(member, askBack)
