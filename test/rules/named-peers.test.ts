@@ -97,8 +97,11 @@ describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
     const [asked] = pool.peers
     const flags = ['--private', '--replication', '1', '--allocations', 'p1', '--name', 'drafts']
     const before = await kubo.run('refs', 'local')
-    await asked.must(['add', ...flags, await asked.writeFiles(randomFiles(3, 1000))])
+    const root = (await asked.must(['add', '-Q', ...flags, await asked.writeFiles(randomFiles(3, 1000))])).trim()
 
+    await expect(asked.must(['pin', 'add', root, '--name', 'other', '--replication', '2'])).rejects.toThrow(
+      'its Kubo would',
+    )
     await expect(asked.must(['pin', 'set', 'drafts', '--replication', '2'])).rejects.toThrow('its Kubo would')
     await expect(asked.must(['peers', 'rm', 'p1'])).rejects.toThrow('its Kubo would')
     expect(await kubo.run('refs', 'local')).toHaveLength(before.length)

@@ -60,20 +60,21 @@ function fitPeers(candidates: readonly Candidate[]): readonly PeerId[] {
 }
 
 describe('allocate()', () => {
-  it('replaces a named peer with a Kubo only if the pin is public, or is on a Kubo already', () => {
+  it('keeps a private pin with named peers away from a Kubo', () => {
     const lost = candidate('lost', { problem: 'no response' })
     const kubo = candidate('kubo', { servesEverybody: true })
     const small = candidate('small', { freeBytes: 1000 })
-    const request = requestOf('drafts', {
-      userAllocations: [lost.peerId],
-      present: [lost.peerId],
-      visibility: 'private',
-    })
+    const privacy = { userAllocations: [lost.peerId], allocations: [lost.peerId], visibility: 'private' } as const
+    const request = requestOf('drafts', { userAllocations: [lost.peerId], present: [lost.peerId], privacy })
+    const published = { ...request, privacy: { ...privacy, visibility: 'public' } } as const
 
     expect(allocate(request, [lost, kubo, small])).toEqual([small.peerId])
+    expect(allocate({ ...request, present: [kubo.peerId] }, [lost, kubo, small]), 'an update').toEqual([small.peerId])
     expect(() => allocate(request, [lost, kubo])).toThrow('name it in --allocations')
-    expect(allocate({ ...request, visibility: 'public' }, [lost, kubo])).toEqual([kubo.peerId])
-    expect(allocate(request, [{ ...lost, servesEverybody: true }, kubo])).toEqual([kubo.peerId])
+
+    expect(allocate(published, [lost, kubo])).toEqual([kubo.peerId])
+    expect(allocate(request, [{ ...lost, servesEverybody: true }, kubo, small]), 'a named Kubo').toEqual([kubo.peerId])
+    expect(allocate(request, [kubo]), 'only Kubos').toEqual([kubo.peerId])
   })
 
   it('returns min to max peers without a problem', () => {

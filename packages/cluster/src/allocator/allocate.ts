@@ -58,9 +58,9 @@ const WOULD_PUBLISH = 'its Kubo would give this private pin to everybody; to all
  */
 export function allocate(request: AllocationRequest, members: readonly Candidate[]): readonly PeerId[] {
   const { min, max, userAllocations, present } = request
-  const excluded = findExcludedPeers(request, present, members)
+  const excluded = findExcludedPeers(request.privacy, members)
   const candidates = members.map((each) =>
-    excluded.includes(each.peerId) ? { ...each, problem: WOULD_PUBLISH } : each,
+    excluded.includes(each.peerId) ? { ...each, problem: WOULD_PUBLISH, isLost: true } : each,
   )
   if (request.needsNamedPeers === true && present.length === 0) checkNamedPeers(request, candidates)
 
@@ -79,17 +79,14 @@ export function allocate(request: AllocationRequest, members: readonly Candidate
 
 /**
  * A user may have named peers to keep private content away from a Kubo. So such a pin gets no copy on a Kubo, unless a
- * Kubo is named, or has the pin already.
+ * Kubo is named, a Kubo has the pin already, or all members use one.
  */
-export function findExcludedPeers(
-  pin: Pick<AllocationRequest, 'userAllocations' | 'visibility'>,
-  present: readonly PeerId[],
-  candidates: readonly Candidate[],
-): readonly PeerId[] {
-  if (pin.userAllocations.length === 0 || visibilityOf(pin) === 'public') return []
+export function findExcludedPeers(pin: AllocationRequest['privacy'], members: readonly Candidate[]): readonly PeerId[] {
+  if (pin === undefined || pin.userAllocations.length === 0 || visibilityOf(pin) === 'public') return []
 
-  const kubos = candidates.flatMap(({ peerId, servesEverybody }) => (servesEverybody === true ? peerId : []))
-  return kubos.some((peerId) => pin.userAllocations.includes(peerId) || present.includes(peerId)) ? [] : kubos
+  const kubos = members.flatMap(({ peerId, servesEverybody }) => (servesEverybody === true ? peerId : []))
+  const hasKubo = kubos.some((peerId) => pin.userAllocations.includes(peerId) || pin.allocations.includes(peerId))
+  return hasKubo || kubos.length === members.length ? [] : kubos
 }
 
 /** Whether the pin fits into the free space. True if either size is unknown. */

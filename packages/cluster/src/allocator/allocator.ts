@@ -235,7 +235,7 @@ export class Allocator {
         const { pin } = record
         const avoided = this.#avoided(pin, stuck.size === 0 ? [] : stuck.get(cidKey(pin.cid)))
         const userAllocations = this.#placer.withSuccessors(pin.userAllocations)
-        const excluded = findExcludedPeers(pin, pin.allocations, candidates)
+        const excluded = findExcludedPeers({ ...pin, userAllocations }, candidates)
         rebalancer.add({ ...pin, userAllocations }, groupOf(record), [...avoided, ...excluded])
       }
     }
@@ -384,7 +384,7 @@ export class Allocator {
   /** A shard needs room. Any other pin may fit without it, because it may share its blocks with stored pins. */
   #hasReplacement(stuck: StuckPin): boolean {
     const { record, holders } = stuck
-    const kubos = findExcludedPeers(record.pin, record.pin.allocations, this.#placer.recentCandidates())
+    const kubos = findExcludedPeers(record.pin, this.#placer.recentCandidates())
     const excluded = new Set([...record.pin.allocations, ...kubos, ...this.#avoided(record.pin, [stuck])])
     const isShard = rootsOfShard(record).length > 0
     return this.#placer

@@ -111,8 +111,8 @@ export class Placer {
       if (!(error instanceof RefusedError)) throw error
 
       const members = this.recentCandidates()
-      const unfit = [...present, ...findExcludedPeers(pin, present, members)]
-      const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !unfit.includes(each.peerId))
+      const unfit = new Set([...present, ...findExcludedPeers(pin, members)])
+      const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !unfit.has(each.peerId))
       const stays = (peer: PeerId): boolean => members.some(({ peerId }) => peerId === peer)
       const allocations = present.map((peer) => (stays(peer) ? peer : (spare.pop()?.peerId ?? peer)))
       return { allocations, problem: error.message }
@@ -149,7 +149,9 @@ export class Placer {
   /** The first version that moves finds and reserves the room for its group. The other versions follow it. */
   #reallocate(pin: Pin, { group, avoided = [], holders = [], planned }: Move): readonly PeerId[] {
     const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
-    const candidates = this.recentCandidates().filter(({ peerId }) => !avoided.includes(peerId))
+    const candidates = this.recentCandidates().map((each) =>
+      avoided.includes(each.peerId) ? { ...each, problem: 'it has failed on this pin', isLost: true } : each,
+    )
     const spare = candidates.filter(({ peerId, problem }) => problem === null && !present.includes(peerId))
     if (planned?.some((peer) => !present.includes(peer) && !spare.some(({ peerId }) => peerId === peer)) === true) {
       throw new RefusedError('a peer has failed or become full during the rebalance; run it again')
@@ -168,7 +170,7 @@ export class Placer {
       present,
       related,
       bytes,
-      visibility: pin.visibility,
+      privacy: pin,
     })
     const peers = planned ?? allocate(request, candidates)
 
@@ -190,8 +192,13 @@ export class Placer {
   }
 
   #requestOf(asked: AllocationRequest): AllocationRequest {
-    const { present, userAllocations } = asked
-    return { ...asked, present: this.withSuccessors(present), userAllocations: this.withSuccessors(userAllocations) }
+    const { present, userAllocations, privacy } = asked
+    return {
+      ...asked,
+      present: this.withSuccessors(present),
+      userAllocations: this.withSuccessors(userAllocations),
+      privacy: privacy && { ...privacy, userAllocations: this.withSuccessors(privacy.userAllocations) },
+    }
   }
 }
 

@@ -127,10 +127,9 @@ function chooseTargets({ pin, related }: Move, candidates: readonly Candidate[])
     replicationFactorMin: min,
     replicationFactorMax: max,
     userAllocations,
-    visibility,
     allocations: present,
   } = pin
-  const request = { cid, min, max, userAllocations, visibility, present, related, bytes }
+  const request = { cid, min, max, userAllocations, privacy: pin, present, related, bytes }
   const peers = max === -1 ? [] : allocate(request, candidates)
   return candidates.filter(
     ({ peerId }) => peers.includes(peerId) && !present.includes(peerId) && !related.includes(peerId),

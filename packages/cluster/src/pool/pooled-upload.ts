@@ -1,7 +1,7 @@
 /**
  * Sends the blocks of one request to the members that have room for them.
  *
- * A small upload stays on this peer and asks no other member. So does an upload that all peers will keep.
+ * A small upload stays on this peer. So does an upload that all peers will keep.
  * An upload with named peers goes only to one of them, or stays on this peer.
  */
 import { type Block, cidOf } from '@pinset/dag'

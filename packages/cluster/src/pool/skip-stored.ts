@@ -2,7 +2,7 @@
  * An HTTP client may send the files of a removed pin again. Their root is known only at the end, so they would go to
  * any member, and take the space of other removed pins there.
  */
-import { type Block, carHeader, carSection, readCar } from '@pinset/dag'
+import { type Block, carHeader, carSection, isBlockOf, readCar } from '@pinset/dag'
 import { MAX_CIDS_ASKED } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -29,7 +29,8 @@ export async function* skipStored(
   for await (const batch of readBatches(reader.run(() => true))) {
     const stored = await areStored(batch.map(({ cid }) => cid))
     for (const [at, block] of batch.entries()) {
-      if (stored[at] === true) onSkipped(block)
+      // A block with a wrong hash goes on, so that the node refuses the upload.
+      if (stored[at] === true && isBlockOf(block.cid, block.bytes)) onSkipped(block)
       else yield Buffer.concat(carSection(block))
     }
   }

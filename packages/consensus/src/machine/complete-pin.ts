@@ -6,6 +6,7 @@ import {
   InvalidRequestError,
   NotFoundError,
   type PeerId,
+  type Pin,
   type PinRecord,
   type ReplicationFactors,
 } from '@pinset/interface'
@@ -22,8 +23,8 @@ import { PINS } from './pin-table.ts'
 export interface AllocationRequest extends ReplicationFactors {
   readonly cid: CID
   readonly userAllocations: readonly PeerId[]
-  /** Missing: public. */
-  readonly visibility?: PinRecord['pin']['visibility']
+  /** What decides whether a Kubo may get a copy. Unlike `present`, its allocations are only those of this CID. */
+  readonly privacy?: Pick<Pin, 'allocations' | 'userAllocations' | 'visibility'> | undefined
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
   /** Peers that probably have most of the blocks, such as those of the previous version. */
@@ -141,12 +142,21 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
       ...factors,
       cid,
       userAllocations,
-      visibility: request.visibility ?? find(cid)?.pin.visibility,
+      privacy: privacyOf(request, find(cid)?.pin),
       bytes,
       related,
       needsRoom,
       present: [...new Set(present)],
     }),
+  }
+}
+
+/** The named peers of other requests count too, because all requests share the copies. */
+function privacyOf(request: LoggedRequest, present: Pin | undefined): AllocationRequest['privacy'] {
+  return {
+    allocations: present?.allocations ?? [],
+    userAllocations: [...request.userAllocations, ...(present?.userAllocations ?? [])],
+    visibility: request.visibility ?? present?.visibility,
   }
 }
 
