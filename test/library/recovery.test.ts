@@ -35,6 +35,16 @@ describe('recoverReplica @long', { timeout: 90_000 }, () => {
     expect(await balanceOn(await survivor.start(machine))).toBe(50)
   })
 
+  it('refuses a copy of a node that still runs', async () => {
+    const [[host], copy] = [await startVoters(machine, machine, machine), await Host.create()]
+    await host.stop()
+    cpSync(host.directory, copy.directory, { recursive: true })
+    await (await host.start(machine)).ready()
+    await host.node.propose(ONE)
+
+    await expect(recoverReplica({ directory: copy.directory, machine })).rejects.toThrow('may be a copy')
+  })
+
   async function haltOthers([sound, ...others]: readonly [Host, ...Host[]]): Promise<string> {
     await sound.node.propose(ONE)
     for (const { node } of others) await expect.poll(() => node.status().role, POLL).toBe('halted')

@@ -17,6 +17,8 @@ type NetworkInit = Parameters<typeof createTransport>[1]
 
 /** Why a recovery would leave two clusters. */
 export type RecoveryObstacle =
+  /** This member runs, but gives no reply. For example, it refuses this peer as the copy of a running one. */
+  | { readonly kind: 'refused'; readonly member: Member }
   /** This member has gone on alone already. */
   | { readonly kind: 'recovered-elsewhere'; readonly member: Member }
   /** These other voters work, and are enough for a quorum. There are none if this peer is the only voter. */
@@ -45,6 +47,13 @@ interface Reply extends LogStatus {
   readonly member: Member
 }
 
+interface Inquiry {
+  /** From the members of this cluster that have replied in time. */
+  readonly replies: readonly Reply[]
+  /** A member that has accepted a connection, but has not replied. */
+  readonly refusing: Member | undefined
+}
+
 /**
  * Asks the other members, in case they are not lost. Changes nothing.
  *
@@ -55,7 +64,7 @@ export async function assessLoss(storage: Storage, peerId: PeerId, network: Netw
   if (storage.identity.clusterId === null || members.length === 0) return undefined
 
   const lost = members.filter((member) => member.peerId !== peerId)
-  const replies = await askMembers(lost, storage, network)
+  const { replies, refusing } = await askMembers(lost, storage, network)
   const responding = replies.map(({ member }) => member)
 
   const { termRuns, base, lastIndex } = storage.log.boot
@@ -68,7 +77,10 @@ export async function assessLoss(storage: Storage, peerId: PeerId, network: Netw
 
   // A peer with a damaged log never votes again, so it does not count for the old quorum.
   const isDamaged = hasFailed(storage)
-  const obstacle = findLaterEpoch(replies, storage) ?? findQuorum(members, inEpoch, isDamaged ? undefined : peerId)
+  const obstacle =
+    findLaterEpoch(replies, storage) ??
+    findQuorum(members, inEpoch, isDamaged ? undefined : peerId) ??
+    (refusing && { kind: 'refused' as const, member: refusing })
   const isRebuilt = storage.stateDamage !== undefined
   return { lost, responding, newer, isDamaged, isRebuilt, isDiverged: storage.wasDiverged, obstacle }
 }
@@ -129,9 +141,10 @@ export function hasFailed(storage: Storage): boolean {
   return failures.length > 0
 }
 
-/** The replies of those members that respond in time. */
-async function askMembers(members: readonly Member[], { identity }: Storage, network: NetworkInit): Promise<Reply[]> {
+async function askMembers(members: readonly Member[], { identity }: Storage, network: NetworkInit): Promise<Inquiry> {
   const transport = await createTransport({ logger: silentLogger }, network)
+  const connected = new Set<PeerId>()
+  transport.onRouteChange((peerId) => connected.add(peerId))
 
   const ask = async (member: Member): Promise<Reply> => {
     const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
@@ -139,15 +152,18 @@ async function askMembers(members: readonly Member[], { identity }: Storage, net
       transport.callAddress(address, CONSENSUS_METHODS.logStatus, null, { signal }),
     )
 
-    const status = await Promise.any(calls)
-    if (status.clusterId !== identity.clusterId) throw new Error('a peer of another cluster has this address now')
-    return { ...status, member }
+    return { ...(await Promise.any(calls)), member }
   }
 
   try {
     await transport.start({ ...NOBODY, identity: () => identity, refusal: () => 'this peer does not run' })
     const results = await Promise.allSettled(members.map(ask))
-    return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+    const replies = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+    return {
+      // A peer of another cluster may have the address now.
+      replies: replies.filter(({ clusterId }) => clusterId === identity.clusterId),
+      refusing: members.find(({ peerId }, at) => connected.has(peerId) && results[at]?.status === 'rejected'),
+    }
   } finally {
     await transport.stop()
   }
