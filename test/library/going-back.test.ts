@@ -38,6 +38,14 @@ describe('the older release', { timeout: 90_000 }, () => {
     await expect(upgraded.propose(NEW_COMMAND)).rejects.toThrow('needs a newer release')
   })
 
+  it('starts on a node that has joined with the newer release @long', async () => {
+    const [[first], late] = [await startVoters(bank), await Host.create()]
+    await first.node.propose(ONE)
+    await (await late.start(second, { mode: { kind: 'join', addresses: [first.address] } })).ready()
+
+    expect(await balanceOn(await late.start(bank))).toBe(1)
+  })
+
   it('is refused once a new command has come, with the log or with a snapshot @long', async () => {
     const [a, b] = await startVoters(bank, bank)
     for (const host of [a, b]) await (await host.start(second)).ready()

@@ -334,7 +334,7 @@ async function build(
   mode: InitMode,
 ): Promise<PeerId> {
   await mkdir(building.path, { mode: 0o700 })
-  await initDirectoryVersion(building.path, OPERATION_VERSION)
+  await initDirectoryVersion(building.path, mode.kind === 'found' ? OPERATION_VERSION : 1)
   await writeClusterKey(building, secret)
   if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
   const { peerId } = await createIdentity(building)

@@ -40,7 +40,11 @@ export async function lockForVersion(
   }
 }
 
-/** Gives a directory the versions of this release, before the caller creates a database there. */
+/**
+ * Call this before a database is created in the directory.
+ *
+ * @param version - of the state machine that writes the first entry. 1 for an empty database.
+ */
 export async function initDirectoryVersion(directory: string, version: number): Promise<void> {
   await writeVersions(directory, { formats: FORMAT_VERSION, machine: version })
 }

@@ -158,7 +158,7 @@ async function startParts<Node extends AnyReplica>(
     const environment = options.storage?.(directory) ?? new LevelEnvironment(directory, { logger })
     const { peerId, ...network } = await openIdentity(environment, options)
     if (!(await hasStorage(environment))) {
-      await initDirectoryVersion(directory, version)
+      await initDirectoryVersion(directory, mode.kind === 'found' ? version : 1)
       await createStorage(environment, { storageId: randomUUID(), cluster: null })
     }
     // A node that knows its cluster need not open its database twice.
