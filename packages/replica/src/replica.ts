@@ -205,6 +205,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
       runtime,
       self: () => describeSelf(this.#components, this.#init),
       change: (change, signal) => this.#change(change, signal),
+      comparison: this.#comparison,
       reader: this.#reader,
       proposer: this.#proposer,
       changes: this.#changes,

@@ -34,6 +34,7 @@ interface Served {
   readonly change: (change: ChangeMembershipRequest['change'], signal: AbortSignal) => Promise<unknown>
   readonly reader: Pick<Reader, 'reach'>
   readonly proposer: Pick<Proposer<unknown>, 'submit'>
+  readonly comparison: { readonly isOutvoted: boolean }
   readonly changes: MembershipChanges
   readonly members: Pick<ClusterMembers, 'needsIntroduction' | 'introduced'>
 }
@@ -76,6 +77,7 @@ export function serve(rpc: Rpc, served: Served): () => void {
     rpc.handle(CONSENSUS_METHODS.checkpoints, async () => ({
       checkpoints: runtime.applier.checkpoints(),
       timeMs: runtime.clock.wallMs(),
+      isOutvoted: served.comparison.isOutvoted || undefined,
     })),
     rpc.handle(CONSENSUS_METHODS.changeMembership, (request, context) =>
       changeMembership(served.changes, request, context),

@@ -112,6 +112,23 @@ describe('a voter that differs from the majority @long', { timeout: 60_000 }, ()
     await expect.poll(() => b.replica.status().quorum.tolerates, POLL).toBe(1)
   })
 
+  it('begins no dispute with a restarted voter, while the third voter is off', async () => {
+    const a = await TestReplica.found()
+    const b = await addVoter(a, 'b')
+    const c = await addVoter(a, 'c', faulty)
+    await a.replica.propose({ key: 'x', value: 'right' })
+    await expect.poll(() => recordOf(c)?.obstacle?.detail, POLL).toContain('state-outvoted')
+
+    await Promise.all([a.stop(), b.stop()])
+    await b.start()
+    await expect.poll(() => b.replica.status().role, POLL).toBe('leader')
+    await expect.poll(() => recordOf(c, b)?.appliedIndex, POLL).toBeGreaterThan(0)
+    expect(await read(b)).toBe('right')
+
+    await repair(c)
+    expect(await read(c)).toBe('right')
+  })
+
   it('keeps its state until somebody repairs it, and does not lead meanwhile', async () => {
     const a = await TestReplica.found()
     await addVoter(a, 'b')

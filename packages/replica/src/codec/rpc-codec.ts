@@ -60,7 +60,12 @@ const introduction = z.object({ member: memberRecord, voucher })
 export type Introduction = ValueOf<typeof introduction>
 
 /** The hashes of the state at some indexes, in ascending order, and the clock of the responding peer. */
-const checkpoints = z.object({ checkpoints: field.list(z.object({ index, head: hash, digest: hash }), 64), timeMs })
+const checkpoints = z.object({
+  checkpoints: field.list(z.object({ index, head: hash, digest: hash }), 64),
+  timeMs,
+  /** The responding peer knows that a majority contradicts it. */
+  isOutvoted: z.literal(true).optional(),
+})
 
 /** A later release may report further kinds. Each of them means that the member does not advance. */
 const obstacleKind = field.mapped(field.text({ max: 64 }), {

@@ -40,6 +40,11 @@ export class StateVerdict {
     return this.#verdict?.kind === 'outvoted'
   }
 
+  /** This voter says that it is outvoted. This peer may have forgotten that in a restart. */
+  addOutvoted(peer: PeerId): void {
+    this.#outvoted.add(peer)
+  }
+
   /**
    * @param own - in ascending order.
    * @returns undefined until enough voters have had an index in common with this peer.

@@ -16,7 +16,7 @@ import { delay, repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
 /**
- * All members are asked after so many election timeouts. Until the first verdict, and during a difference, the voters
+ * The members are asked after so many election timeouts. Until the first verdict, and during a difference, the voters
  * are asked after each one.
  */
 const PAUSE = 10
@@ -44,6 +44,10 @@ export class StateComparison {
     this.#saveOutvoted = saveOutvoted
   }
 
+  get isOutvoted(): boolean {
+    return this.#verdict.isOutvoted
+  }
+
   /**
    * Compares regularly.
    *
@@ -58,7 +62,7 @@ export class StateComparison {
       if (peerset.relation !== 'member') return
 
       if (clock.nowMs() >= askAllAtMs) {
-        await this.#compare(peerset.members, signal)
+        await this.#compare(this.#listPartners(), signal)
         askAllAtMs = clock.nowMs() + pauseMs
       } else if (this.#verdict.index === 0 || this.#hasOpenDifference()) {
         await this.#compare(this.#reachableVoters(), signal)
@@ -138,6 +142,13 @@ export class StateComparison {
     return votersOf(peerset.members).some(({ peerId }) => progress.of(peerId).obstacle?.kind === 'diverged')
   }
 
+  /** Two learners have nothing to decide together. */
+  #listPartners(): readonly Member[] {
+    const { peerId, peerset } = this.#runtime
+    const voters = votersOf(peerset.members)
+    return voters.some((voter) => voter.peerId === peerId) ? peerset.members : voters
+  }
+
   #reachableVoters(): readonly Member[] {
     const { peerset, progress } = this.#runtime
     return votersOf(peerset.members).filter(({ peerId }) => progress.of(peerId).reachable)
@@ -170,7 +181,10 @@ export class StateComparison {
     if (peer === peerId) return applier.checkpoints()
 
     try {
-      const { checkpoints, timeMs } = await this.#rpc.call(peer, CONSENSUS_METHODS.checkpoints, null, { signal })
+      const { checkpoints, timeMs, isOutvoted } = await this.#rpc.call(peer, CONSENSUS_METHODS.checkpoints, null, {
+        signal,
+      })
+      if (isOutvoted) this.#verdict.addOutvoted(peer)
       this.#clocks.heard(peer, timeMs)
       progress.responded(peer, checkpoints.at(-1)?.index ?? null)
       return checkpoints
