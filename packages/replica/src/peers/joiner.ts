@@ -37,6 +37,8 @@ interface Contact {
 }
 
 const MAX_PAUSE_MS = 30_000
+/** The peer that has made contact may be the only one to ask, so its line may be slow. */
+const PATIENT_MEMBERSHIP = { ...CONSENSUS_METHODS.membership, timeoutMs: 5_000 }
 const NO_TICKET = new Uint8Array(0)
 
 export class Joiner {
@@ -98,9 +100,7 @@ export class Joiner {
     const { logger } = this.#runtime
     try {
       const { signal } = this.#stopping
-      const { clusterId, epoch, index, members } = await this.#rpc.call(by, CONSENSUS_METHODS.membership, null, {
-        signal,
-      })
+      const { clusterId, epoch, index, members } = await this.#rpc.call(by, PATIENT_MEMBERSHIP, null, { signal })
       if (index > 0) await this.#admitted({ clusterId, epoch, index, members })
     } catch (err) {
       logger.debug('A peer of a cluster has contacted this one, which is no member there yet', { peer: by, err })
