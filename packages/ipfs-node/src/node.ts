@@ -56,7 +56,7 @@ const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', 
 }
 const MAX_CONNECTIONS = 1000
 /** More than two pauses between pings. */
-const IDLE_TIMEOUT_MS = 75_000
+const IDLE_TIMEOUT_MS = 100_000
 /** libp2p asks every node that connects to identify itself. Kubo responds with at most two messages of 8 KiB. */
 const MAX_STREAM_BYTES = new Map([['/ipfs/id/1.0.0', 17 << 10]])
 

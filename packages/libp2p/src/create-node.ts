@@ -32,7 +32,7 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
    */
   readonly maxPendingConnections?: number
   /**
-   * A connection is aborted after this time without data from the other node. Yamux pings every 30 s.
+   * A connection is aborted after this time without data from the other node. Yamux pings every 45 s.
    *
    * @default no limit
    */

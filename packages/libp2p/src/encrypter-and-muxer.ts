@@ -59,13 +59,16 @@ export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncryp
   return encrypter
 }
 
+/** Two pings fit into the two minutes after which TCP connections and tunnels close without traffic. */
+const PING_PAUSE_MS = 45_000
+
 /** Yamux, with a read limit for the negotiation of each stream, whichever side opens it. */
 export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {}): StreamMuxerFactory {
-  const factory = yamux(
-    streamWindowBytes === undefined
-      ? {}
-      : { streamOptions: { initialStreamWindowSize: streamWindowBytes, maxStreamWindowSize: streamWindowBytes } },
-  )()
+  const window = streamWindowBytes !== undefined && {
+    initialStreamWindowSize: streamWindowBytes,
+    maxStreamWindowSize: streamWindowBytes,
+  }
+  const factory = yamux({ keepAliveInterval: PING_PAUSE_MS, ...(window && { streamOptions: window }) })()
 
   const createStreamMuxer = factory.createStreamMuxer.bind(factory)
   factory.createStreamMuxer = (connection) => {

@@ -16,10 +16,12 @@ import { delay, repeat } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
 
 /**
- * The members are asked after so many election timeouts. Until the first verdict, and during a difference, the voters
+ * All members are asked after so many election timeouts. Until the first verdict, and during a difference, the voters
  * are asked after each one.
  */
 const PAUSE = 10
+/** An idle follower waits for so many election timeouts instead. */
+const IDLE_PAUSE = 60
 /** A learner has so many election timeouts to apply the log up to the next checkpoint. */
 const LEARNER_PATIENCE = 10
 /** The other voters may need a moment to reach the index of the leader. */
@@ -55,15 +57,17 @@ export class StateComparison {
    */
   watch(): () => Promise<void> {
     const { clock, peerset, timing } = this.#runtime
-    const pauseMs = PAUSE * timing.electionTimeoutMs
-    let askAllAtMs = clock.nowMs() + pauseMs
+    let askedAllAtMs = clock.nowMs()
 
     return repeat(clock, timing.electionTimeoutMs, async (signal) => {
       if (peerset.relation !== 'member') return
 
-      if (clock.nowMs() >= askAllAtMs) {
-        await this.#compare(this.#listPartners(), signal)
-        askAllAtMs = clock.nowMs() + pauseMs
+      this.#clocks.check()
+
+      const pause = this.#isIdle() ? IDLE_PAUSE : PAUSE
+      if (clock.nowMs() >= askedAllAtMs + pause * timing.electionTimeoutMs) {
+        await this.#compare(peerset.members, signal)
+        askedAllAtMs = clock.nowMs()
       } else if (this.#verdict.index === 0 || this.#hasOpenDifference()) {
         await this.#compare(this.#reachableVoters(), signal)
       }
@@ -142,11 +146,11 @@ export class StateComparison {
     return votersOf(peerset.members).some(({ peerId }) => progress.of(peerId).obstacle?.kind === 'diverged')
   }
 
-  /** Two learners have nothing to decide together. */
-  #listPartners(): readonly Member[] {
-    const { peerId, peerset } = this.#runtime
-    const voters = votersOf(peerset.members)
-    return voters.some((voter) => voter.peerId === peerId) ? peerset.members : voters
+  /** Whether all members still are where the last comparison has found them. The leader also needs their clocks. */
+  #isIdle(): boolean {
+    const { appliedIndex, isLeader, peerset, progress } = this.#runtime
+    if (isLeader || this.#verdict.index < appliedIndex) return false
+    return peerset.members.every(({ peerId }) => progress.of(peerId).appliedIndex === appliedIndex)
   }
 
   #reachableVoters(): readonly Member[] {
@@ -160,7 +164,6 @@ export class StateComparison {
     const own = applier.checkpoints()
     const told = await this.#collect(members, signal)
     if (signal.aborted) return
-    this.#clocks.check()
 
     const isStateReplaced = this.#verdict !== before
     if (isStateReplaced || driver.haltCause !== null) return
