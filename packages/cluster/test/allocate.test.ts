@@ -74,7 +74,7 @@ describe('allocate()', () => {
 
     expect(allocate(published, [lost, kubo])).toEqual([kubo.peerId])
     expect(allocate(request, [{ ...lost, servesEverybody: true }, kubo, small]), 'a named Kubo').toEqual([kubo.peerId])
-    expect(allocate(request, [kubo]), 'only Kubos').toEqual([kubo.peerId])
+    expect(() => allocate(request, [kubo]), 'the named peer was removed').toThrow('name it in --allocations')
   })
 
   it('returns min to max peers without a problem', () => {

@@ -79,14 +79,14 @@ export function allocate(request: AllocationRequest, members: readonly Candidate
 
 /**
  * A user may have named peers to keep private content away from a Kubo. So such a pin gets no copy on a Kubo, unless a
- * Kubo is named, a Kubo has the pin already, or all members use one.
+ * Kubo is named, or has the pin already.
  */
 export function findExcludedPeers(pin: AllocationRequest['privacy'], members: readonly Candidate[]): readonly PeerId[] {
   if (pin === undefined || pin.userAllocations.length === 0 || visibilityOf(pin) === 'public') return []
 
   const kubos = members.flatMap(({ peerId, servesEverybody }) => (servesEverybody === true ? peerId : []))
   const hasKubo = kubos.some((peerId) => pin.userAllocations.includes(peerId) || pin.allocations.includes(peerId))
-  return hasKubo || kubos.length === members.length ? [] : kubos
+  return hasKubo ? [] : kubos
 }
 
 /** Whether the pin fits into the free space. True if either size is unknown. */

@@ -23,7 +23,7 @@ import { PINS } from './pin-table.ts'
 export interface AllocationRequest extends ReplicationFactors {
   readonly cid: CID
   readonly userAllocations: readonly PeerId[]
-  /** What decides whether a Kubo may get a copy. Unlike `present`, its allocations are only those of this CID. */
+  /** Decides whether a Kubo may get a copy. Its `allocations` lack the peers of the updated pin. */
   readonly privacy?: Pick<Pin, 'allocations' | 'userAllocations' | 'visibility'> | undefined
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]

@@ -63,7 +63,15 @@ describe('completePin', () => {
     const request = await requestOf('x', { replicationFactorMin: 1, replicationFactorMax: 2, userAllocations: [carol] })
     const present = { ...request, allocations: [alice, bob], createdMs: 1 }
     const { pin, asked } = complete(request, [present])
-    expect(asked).toEqual({ cid: request.cid, min: 1, max: 2, userAllocations: [carol], present: [alice, bob] })
+    const privacy = { allocations: [alice, bob], userAllocations: [carol, carol] }
+    expect(asked).toEqual({
+      cid: request.cid,
+      min: 1,
+      max: 2,
+      userAllocations: [carol],
+      present: [alice, bob],
+      privacy,
+    })
     expect(pin.allocations).toEqual([bob])
   })
 

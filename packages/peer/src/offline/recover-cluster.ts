@@ -108,7 +108,7 @@ function emptyPeer(consensus: string): NotFoundError {
 function explainObstacle(obstacle: RecoveryObstacle): string {
   if (obstacle.kind === 'refused') {
     return (
-      `nothing has changed, because ${nameOf(obstacle.member)} still runs, and refuses this peer. This directory may be a copy of a running peer. ` +
+      `nothing has changed, because ${nameOf(obstacle.member)} still runs, but gives this peer no response. This directory may be a copy of a running peer. ` +
       'Run `pinset cluster status` there. If the cluster is really lost, stop its peers, and try again'
     )
   }

@@ -200,7 +200,7 @@ function* listDoubts({ isDiverged, isDamaged, isRebuilt, newer }: Loss): Generat
 
 function explainObstacle(obstacle: RecoveryObstacle): string {
   if (obstacle.kind === 'refused') {
-    return `${nameOf(obstacle.member)} still runs, and refuses this node. This directory may be a copy of a running node. If the cluster is really lost, stop its nodes, and try again`
+    return `${nameOf(obstacle.member)} still runs, but gives this node no response. This directory may be a copy of a running node. If the cluster is really lost, stop its nodes, and try again`
   }
   if (obstacle.kind === 'recovered-elsewhere') {
     return `the cluster was recovered on ${nameOf(obstacle.member)} already; join it with an empty directory`
