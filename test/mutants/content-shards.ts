@@ -57,8 +57,8 @@ export const shardMutants: readonly Mutant[] = [
   {
     id: 'content-upload-ignores-named-peers',
     file: `${pool}/pooled-upload.ts`,
-    find: 'wish.userAllocations.length > 0',
-    replace: 'wish.userAllocations.length < 0',
+    find: '&& wish.userAllocations.length > 0',
+    replace: '&& wish.userAllocations.length < 0',
     harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
     test: { file: 'test/rules/named-peers.test.ts' },
   },
