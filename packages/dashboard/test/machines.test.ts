@@ -24,7 +24,13 @@ function statusOf(
       state: states[`${one.name} ${other.name}`] ?? (one.reachable && other.reachable ? 'direct' : 'down'),
     })),
   )
-  return { members, connections, commitIndex: 0, quorum: { size: 2, reachable: 2 } } as unknown as ClusterStatus
+  return {
+    members,
+    connections,
+    commitIndex: 0,
+    haltedReason: null,
+    quorum: { size: 2, reachable: 2 },
+  } as unknown as ClusterStatus
 }
 
 function problemEdges(status: ClusterStatus): string[] {
@@ -51,6 +57,15 @@ describe('conditionsOf', () => {
       ['b10', 'running', 'Running'],
       ['a', 'away', 'Away'],
     ])
+  })
+
+  it('blames no other machine on a peer that has halted or was removed', () => {
+    const status = { ...statusOf({ a: OFF, b: OFF }), peerId: 'a' as PeerId }
+    const listTexts = (own: Partial<ClusterStatus>): string[] =>
+      conditionsOf({ status: { ...status, ...own }, peers: new Map() }).map(({ text }) => text)
+
+    expect(listTexts({ haltedReason: 'it is a copy' })).toEqual(['Halted', 'Not known here'])
+    expect(listTexts({ relation: 'removed' })).toEqual(['Not known here', 'Not known here'])
   })
 
   it('suggests to remove a machine only while the cluster can do that', () => {
