@@ -44,13 +44,19 @@ async function* readBatches(sections: AsyncIterable<Uint8Array>): AsyncGenerator
 
   const batch: Block[] = []
   let bytes = 0
-  for await (const block of (await readCar(car())).blocks) {
-    batch.push(block)
-    bytes += block.bytes.length
-    if (batch.length === MAX_CIDS_ASKED || bytes >= BATCH_BYTES) {
-      yield batch.splice(0)
-      bytes = 0
+  try {
+    for await (const block of (await readCar(car())).blocks) {
+      batch.push(block)
+      bytes += block.bytes.length
+      if (batch.length === MAX_CIDS_ASKED || bytes >= BATCH_BYTES) {
+        yield batch.splice(0)
+        bytes = 0
+      }
     }
+  } catch (error) {
+    // An interrupted upload keeps its blocks, so that it can continue.
+    yield batch
+    throw error
   }
 
   if (batch.length > 0) yield batch
