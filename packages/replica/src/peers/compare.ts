@@ -104,11 +104,12 @@ export class StateComparison {
    */
   async compareNow(receiver: PeerId, signal: AbortSignal): Promise<void> {
     const { appliedIndex, clock, retryDelayMs } = this.#runtime
-    const voters = this.#reachableVoters().filter(({ peerId }) => peerId !== receiver)
-    if (voters.length < 2) return
-
     for (let attempt = 0; attempt < ATTEMPTS_BEFORE_SNAPSHOT && this.#verdict.index < appliedIndex; attempt += 1) {
       if (attempt > 0) await delay(clock, retryDelayMs, signal)
+
+      // A voter may have fallen silent during the last attempt.
+      const voters = this.#reachableVoters().filter(({ peerId }) => peerId !== receiver)
+      if (voters.length < 2) return
       await this.#compare(voters, signal)
     }
   }
