@@ -142,9 +142,11 @@ function crash({ world, peer, random }: Target): void {
   if (random.chance(0.5)) world.network.closeAll(peer.id)
 }
 
+/** A slow disk stays slow for the other events. */
 function hang({ peer, lifetime }: Target, hangs: (event: DiskEvent) => boolean): void {
+  const { holdUp } = peer.control
   lifetime.set(peer.control, 'holdUp', (event, process) =>
-    hangs(event) ? new Promise((resolve) => lifetime.onEnd(() => process.later(1, resolve))) : undefined,
+    hangs(event) ? new Promise((resolve) => lifetime.onEnd(() => process.later(1, resolve))) : holdUp?.(event, process),
   )
 }
 

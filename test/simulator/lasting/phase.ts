@@ -260,7 +260,7 @@ class Round {
   /** Lets things happen until nothing is missing. */
   async #until(step: string, missing: () => string | null): Promise<void> {
     const world = this.#world
-    let began = world.now
+    let began = world.now + (step === 'catching up' ? this.#backlogTime() : 0)
     let lookAt = world.now
     world.trace.line(world.now, 'lasting', `waits for ${step}`)
 
@@ -284,6 +284,14 @@ class Round {
       }
       return what === null
     })
+  }
+
+  /** How long the slow state machines need at least for the entries that they have missed, in µs. */
+  #backlogTime(): number {
+    const { frontier } = this.#world.checker.history
+    const timeOf = ({ applyTime, consensus }: SimulatedPeer): number =>
+      applyTime * (frontier - (consensus?.status().appliedIndex ?? frontier))
+    return Math.max(0, ...this.#obliged().map(timeOf))
   }
 
   get #number(): number {
