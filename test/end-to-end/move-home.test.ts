@@ -22,6 +22,15 @@ async function add(kubo: TestKubo, content: string | Uint8Array<ArrayBuffer>, qu
   return (JSON.parse(await kubo.call(`add?${query}`, form)) as { Hash: string }).Hash
 }
 
+/** Pinset refuses to import from the pinning service of a Pinset. So this proxy drops the headers of the responses. */
+function serveAsOtherService({ runFile }: TestPeer): ReturnType<typeof serve> {
+  return serve(async ({ pathname, search }, { headers: { authorization } }) => {
+    const headers = authorization === undefined ? {} : { authorization }
+    const response = await fetch(`${runFile.pinningService}${pathname}${search}`, { headers })
+    return response.ok ? await response.bytes() : response.status
+  })
+}
+
 describe.skipIf(!hasKubo)('moving pins home', () => {
   it('does what the guide and the README say', async () => {
     await using kubo = await TestKubo.start()
@@ -39,8 +48,9 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     writeFileSync(join(home, 'service.token'), await old.must('users', 'add', 'anna', '--scope', 'pin'))
     await old.must('add', join(home, 'blog'), '--public', '--owner', 'anna', '--metadata', 'colour=red')
     await nas.must('add', join(home, 'photos'))
+    using other = await serveAsOtherService(old)
     const real = {
-      'https://pinning.example/psa': old.runFile.pinningService ?? '',
+      'https://pinning.example/psa': other.url,
       'https://gateway.example': await kubo.gateway(),
       'http://127.0.0.1:5001': await kubo.url(),
       'https://home.example:9094': nas.runFile.api,
@@ -139,7 +149,8 @@ describe.skipIf(!hasKubo)('moving pins home', () => {
     // The pins of an import share a few dates.
     const cids = Array.from({ length: 1500 }, (_, number) => cidOf(`${number}`))
     await (await old.fetch('/pins', { method: 'POST', body: `${cids.join('\n')}\n` })).text()
-    const url = old.runFile.pinningService ?? ''
+    using other = await serveAsOtherService(old)
+    const { url } = other
     using proxy = await serve(async ({ pathname, search }) =>
       search.includes('before') ? 500 : await (await fetch(url + pathname + search)).bytes(),
     )

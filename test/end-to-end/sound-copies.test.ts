@@ -149,7 +149,7 @@ describe.each(['a built-in node', ...(hasKubo ? ['a Kubo'] : [])])('sound copies
     await add(first, folder, ...onlyOn(first))
     damage(folder, first)
 
-    await add(first, folder, '--replication', '2', '--wait')
+    await add(first, folder, '--replication', '2', '--allocations', `${first.name},${second.name}`, '--wait')
 
     expect(countSound(folder)).toBe(2)
   })
