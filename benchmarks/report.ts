@@ -14,7 +14,7 @@
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, cpus, tmpdir, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -71,6 +71,8 @@ output(process.execPath, 'scripts/performance-page.ts')
  */
 async function runBenchmark(name: string): Promise<readonly Comparison[] | undefined> {
   const directory = mkdtempSync(join(tmpdir(), 'pinset-'))
+  // Peers in network namespaces run as another user.
+  chmodSync(directory, 0o711)
   const results = join(directory, 'results')
   const child = spawn(
     process.execPath,
