@@ -147,7 +147,7 @@ export class StateComparison {
     return votersOf(peerset.members).some(({ peerId }) => progress.of(peerId).obstacle?.kind === 'diverged')
   }
 
-  /** Whether all members still are where the last comparison has found them. The leader also needs their clocks. */
+  /** Whether nothing has changed since the last comparison. A leader is never idle, because it needs the clocks. */
   #isIdle(): boolean {
     const { appliedIndex, isLeader, peerset, progress } = this.#runtime
     if (isLeader || this.#verdict.index < appliedIndex) return false

@@ -37,7 +37,7 @@ interface Contact {
 }
 
 const MAX_PAUSE_MS = 30_000
-/** The peer that has made contact may be the only one to ask, so its line may be slow. */
+/** The peer that has made contact may be the only one to ask, so wait even if its line is slow. */
 const PATIENT_MEMBERSHIP = { ...CONSENSUS_METHODS.membership, timeoutMs: 5_000 }
 const NO_TICKET = new Uint8Array(0)
 
