@@ -93,7 +93,8 @@ describe.each([
         (name) => `${name}@^${manifestOf(`node_modules/${name}`).version}`,
       )
       await shell(installConsensus)
-      await shell(`${manager} add ${packages.join(' ')}`)
+      // The tests also import these two packages, which pnpm would hide from them.
+      await shell(`${manager} add ${packages.join(' ')} ./release/pinset-{interface,storage}-*.tgz`)
       cpSync(TESTS, join(project, 'test'), { recursive: true })
     })
 

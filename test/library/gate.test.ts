@@ -81,7 +81,7 @@ const REPLICA: Library<ReplicaNode<Deposit, number>> = {
     'get, linearizable': ['freshRead', (node) => node.get(ACCOUNTS, ['ann'], LINEARIZABLE)],
     range: ['read', (node) => node.range(ACCOUNTS)],
     all: ['read', (node) => node.all(ACCOUNTS)],
-    watch: ['watch', (node, { signal }) => Array.fromAsync(node.watch({ signal }))],
+    watch: ['watch', (node, { signal }) => collect(node.watch({ signal }))],
     propose: ['write', (node) => node.propose(ONE)],
     ...COMMON_CALLS,
   },
@@ -95,8 +95,8 @@ const PINSET: Library<PinsetNode> = {
   calls: {
     find: ['read', (node) => node.find([cid])],
     'find, linearizable': ['freshRead', (node) => node.find([cid], LINEARIZABLE)],
-    pins: ['read', (node) => Array.fromAsync(node.pins())],
-    watch: ['watch', (node, { signal }) => Array.fromAsync(node.watch({ signal }))],
+    pins: ['read', (node) => collect(node.pins())],
+    watch: ['watch', (node, { signal }) => collect(node.watch({ signal }))],
     logPin: ['write', (node) => node.logPin({ cid })],
     logUnpin: ['write', (node) => node.logUnpin(cid)],
     ...COMMON_CALLS,
@@ -245,7 +245,7 @@ describe('a node that has no right to respond', { timeout: 60_000 }, () => {
   it('ends a running watch when it is removed', async () => {
     const start = createCluster()
     const [a, b] = [await start('a', bank), await start('b', bank)]
-    const ended = Array.fromAsync(b.watch(patience())).catch((error: unknown) => error)
+    const ended = collect(b.watch(patience())).catch((error: unknown) => error)
 
     await a.rmPeer(b.peerId)
     expect(await ended).toHaveProperty('diagnosis.code', 'removed')
@@ -256,7 +256,7 @@ describe('a node that has no right to respond', { timeout: 60_000 }, () => {
     const [right, wrong] = [bankWithBonus(() => 0), bankWithBonus(() => 1)]
     const [a, b] = [await start('a', right), await start('b', wrong)]
     await expect.poll(() => b.status().quorum.size, POLL).toBe(2)
-    const ended = resultOf(() => Array.fromAsync(b.watch(patience())))
+    const ended = resultOf(() => collect(b.watch(patience())))
     const tasks: AbortSignal[] = []
     for (const node of [a, b]) node.whileLeading(async ({ signal }) => void tasks.push(signal))
 
@@ -273,7 +273,7 @@ describe('a node that has no right to respond', { timeout: 60_000 }, () => {
     const { node } = await launch(REPLICA, { mode: { kind: 'join', addresses: first.node.addresses, vote } })
     await node.ready()
     await expect.poll(() => node.status().quorum.size, POLL).toBe(vote === 'auto' ? 2 : 1)
-    const strict = Array.fromAsync(node.watch({ requireLeader: true, ...patience() })).catch((error: unknown) => error)
+    const strict = collect(node.watch({ requireLeader: true, ...patience() })).catch((error: unknown) => error)
     const next = node.watch()[Symbol.asyncIterator]().next()
 
     await first.node.stop()
@@ -283,3 +283,10 @@ describe('a node that has no right to respond', { timeout: 60_000 }, () => {
     expect((await next).value).toMatchObject({ commands: [ONE] })
   })
 })
+
+/** A project with the default settings of TypeScript has no `Array.fromAsync`. */
+async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = []
+  for await (const item of items) all.push(item)
+  return all
+}
