@@ -62,8 +62,10 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
   })
 
   it('lets a search through all names take any time', async () => {
+    // The page reads the domains after each event.
+    const nextEvent = (): Promise<unknown> => page.waitForResponse(/\/domains/u)
     await page.clock.install()
-    await open('alice')
+    await Promise.all([nextEvent(), open('alice')])
     const asked = Promise.withResolvers<Route>()
     await page.route(/search=needle/u, asked.resolve)
     await page.getByRole('searchbox').fill('needle')
@@ -71,12 +73,13 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
 
     // Shorter steps let the stream of events stay open.
     for (const name of ['needle-1', 'needle-2', 'needle-3']) {
-      await add(name, name)
+      await Promise.all([nextEvent(), add(name, name)])
       await page.clock.runFor(12_000)
     }
+
+    // Later searches get no response, so only the first search can bring this row.
     await route.continue()
-    await shows('needle-3')
-    expect(route.request().failure()).toBeNull()
+    await checkbox('needle-3').waitFor()
   })
 
   it('makes all versions of a name private, and the later ones', async () => {
