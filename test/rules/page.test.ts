@@ -79,7 +79,7 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
 
     // Later searches get no response, so only the first search can bring this row.
     await route.continue()
-    await checkbox('needle-3').waitFor()
+    await expect.poll(() => checkbox('needle-3').isVisible(), WAIT).toBe(true)
   })
 
   it('makes all versions of a name private, and the later ones', async () => {
