@@ -1,3 +1,4 @@
+import { unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { type ChildProcess, spawn, type SpawnOptions, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -214,7 +215,7 @@ describe.skipIf(!canMount)('full disks', () => {
     process.kill(peer.pid ?? 0, 'SIGSTOP')
     try {
       await retry('reconciled', async () => ipfs.reconciled((await ipfs.state()).store.instance))
-      await retry('unpinned', () => ipfs.unpin([CID.parse(cids[0] ?? '')]))
+      await retry('unpinned', () => unpinAll(ipfs, [CID.parse(cids[0] ?? '')]))
       await retry('collected', () => ipfs.collectGarbage())
       expect(freeBytes(peer)).toBeGreaterThan(11 * MEGABYTE)
     } finally {

@@ -1,5 +1,6 @@
 /** What outsiders get: a connected Kubo, a removed member, and a routing server that records its requests. */
 import type { IpfsIdentity, PinMode, WantedPin } from '@pinset/interface'
+import { fetchPins } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -273,12 +274,12 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     )
     const member = await nodeOf(a)
     await node.setSiblings([{ ...member, tunnel: member.addresses[0]?.replace(/\/p2p\/.*/u, '') ?? '' }])
-    expect(await node.fetch([pinOf(open)], { signal: AbortSignal.timeout(60_000) })).toMatchObject([
+    expect(await fetchPins(node, [pinOf(open)], { signal: AbortSignal.timeout(60_000) })).toMatchObject([
       { bytes: expect.any(Number) as number },
     ])
     await Promise.all(
       [pinOf(root), pinOf(inner, 'direct')].map((pin) =>
-        expect(node.fetch([pin], { signal: AbortSignal.timeout(2_000) })).rejects.toThrow('timeout'),
+        expect(fetchPins(node, [pin], { signal: AbortSignal.timeout(2_000) })).rejects.toThrow('timeout'),
       ),
     )
   })

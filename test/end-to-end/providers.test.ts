@@ -1,3 +1,4 @@
+import { fetchPins } from '@pinset/model'
 /** The bundle loads the code for each kind of provider when it needs it. */
 import { CID } from 'multiformats/cid'
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -66,11 +67,11 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
     const address = await addressOf(kubo, 'QUIC', pem)
     const { node } = await start(root, address)
     const pin = { cid: CID.parse(cid), mode: 'recursive', name: '', origins: [address] } as const
-    const [failure] = await connectTo(node.api, { stallMs: 3_000 }).fetch([pin])
+    const [failure] = await fetchPins(connectTo(node.api, { stallMs: 3_000 }), [pin])
     expect(String(failure as Error)).toMatch(
       /QUIC is not available.*none can be reached.*QUIC, which is not available/u,
     )
-    const [copy] = await node.ipfs.fetch([{ ...pin, origins: [await addressOf(kubo, 'ws', pem)] }])
+    const [copy] = await fetchPins(node.ipfs, [{ ...pin, origins: [await addressOf(kubo, 'ws', pem)] }])
     expect(copy).not.toBeInstanceOf(Error)
   })
 })

@@ -1,3 +1,4 @@
+import { unpinAll } from '@pinset/model'
 /** Nothing is released before its successor is verified. The pack files on disk are the judge. */
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
@@ -109,7 +110,7 @@ describe('three peers', () => {
     // Only the first peer has the first chunk, and nobody has the second one.
     for (const peer of [two, three]) blocksWith(peer, first).forEach(rot)
     for (const peer of cluster.peers) blocksWith(peer, second).forEach(rot)
-    await (await connectIpfsNode(one)).unpin([CID.parse(cid)]) // as after a rebuild of its index
+    await unpinAll(await connectIpfsNode(one), [CID.parse(cid)]) // as after a rebuild of its index
     await one.must('pin', 'set', cid, '--replication', '1', '--allocations', 'peer-3')
     await until('the first peer waits', () => findNodePin(one, cid), {
       timeoutMs: 15_000,

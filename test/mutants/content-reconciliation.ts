@@ -70,7 +70,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-restores-no-pins',
     file: `${cluster}/tracker/reconciler.ts`,
-    find: 'await ipfs.pinStored(unpinned, { isThorough: true, signal })',
+    find: 'await pinStored(ipfs, unpinned, { isThorough: true, signal })',
     replace: '',
     harm: 'After the node has lost its pins, garbage collection deletes the stored copies.',
     test: reconciliation,

@@ -66,8 +66,11 @@ async function upload(): Promise<{ readonly block: Block; readonly endRequest: (
 }
 
 function delayUnpins(): void {
-  const unpin = node.ipfs.unpin.bind(node.ipfs)
-  vi.spyOn(node.ipfs, 'unpin').mockImplementation((...args) => setTimeout(300).then(() => unpin(...args)))
+  const { apply } = node.ipfs
+  vi.spyOn(node.ipfs, 'apply').mockImplementation(async (batch, options) => {
+    if (batch.unpins?.length) await setTimeout(300)
+    return await apply(batch, options)
+  })
 }
 
 describe.each<[string, () => Promise<unknown>]>([

@@ -2,6 +2,7 @@ import { type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 
+import { KUBO_POLICY } from '../../ipfs-connector/src/kubo/kubo-connector.ts'
 import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
 import {
   responseFor,
@@ -148,7 +149,7 @@ describe('PinTracker', () => {
     })
 
     it('removes and hands over what a snapshot has removed and moved', async () => {
-      ipfs.hasIndex = false
+      ipfs.policy = KUBO_POLICY
       await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
       // Without a size, a row would wait for its report, and that step reads the pinset too.
       const [removed, moved] = ['removed', 'moved'].map((name) => ({ ...pinOf(name), bytes: 1 })) as [Pin, Pin]
@@ -237,7 +238,7 @@ describe('PinTracker', () => {
     })
 
     it('pins a CID again that is missing on a Kubo', async () => {
-      ipfs.hasIndex = false
+      ipfs.policy = KUBO_POLICY
       await startTracker({ reconcileIntervalMs: 5 })
       const pin = pinOf('a')
       await consensus.put(pin)
@@ -247,7 +248,7 @@ describe('PinTracker', () => {
     })
 
     it('does not ask the IPFS node about pins that the tracker already works on', async () => {
-      ipfs.hasIndex = false
+      ipfs.policy = KUBO_POLICY
       const asking = vi.spyOn(ipfs, 'copies')
       const [here, missing] = [pinOf('here'), pinOf('missing')]
       ipfs.immediate = false

@@ -144,8 +144,12 @@ describe('PinTracker: reconciliation', () => {
   it('pins stored content before a collection, even if its job has not ended', async () => {
     await tracker.start()
     await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
-    vi.spyOn(ipfs, 'pinStored').mockResolvedValueOnce([undefined])
-    vi.spyOn(ipfs, 'fetch').mockImplementation((_, { signal } = {}) => raceSignal(new Promise<never>(() => {}), signal))
+    const apply = ipfs.apply.bind(ipfs)
+    vi.spyOn(ipfs, 'apply').mockImplementation(async (batch, options = {}) => {
+      if (options.isThorough === true) return await apply(batch, options)
+      if (batch.fetches?.length) await raceSignal(new Promise(() => {}), options.signal)
+      return { pinned: [undefined], unpinned: [], fetched: Promise.resolve([]) }
+    })
     await consensus.put(pin)
     await becomes({ status: 'pinning' })
     await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))

@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
 
 import { findUnapplied } from '../../consensus/src/unapplied.ts'
+import { KUBO_POLICY } from '../../ipfs-connector/src/kubo/kubo-connector.ts'
 import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
 import type { PinTrackerInit } from '../src/tracker/context.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
@@ -103,7 +104,7 @@ describe('a pin that succeeds', () => {
     ['no row if the node has an index', true, 0],
     ['a row with a Kubo', false, 3],
   ])('leaves %s, and its status has the last check', async (_, hasIndex, rows) => {
-    ipfs.hasIndex = hasIndex
+    if (!hasIndex) ipfs.policy = KUBO_POLICY
     await startQuietly()
     await consensus.putAll(sizedPins(3))
     await untilAllPinned(3)

@@ -4,6 +4,7 @@ import { code as RAW } from 'multiformats/codecs/raw'
 import { identity } from 'multiformats/hashes/identity'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { BUILT_IN_POLICY } from '../../ipfs-connector/src/built-in/built-in-connector.ts'
 import { leaf, parent, store } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { builtInNode } from '../../ipfs-connector/test/conformance/kinds.ts'
 import { StoredSizes, type StoredSizesComponents } from '../src/pins/stored-sizes.ts'
@@ -51,14 +52,14 @@ describe('StoredSizes', () => {
     [1e6, 600],
     [1000, undefined],
   ])('gives the pin of an owner a size only with plenty of room: a quota of %s bytes', async (maxBytes, bytes) => {
-    const sizes = createSizes({ hasIndex: true, sizes: async () => [600] }, maxBytes)
+    const sizes = createSizes({ policy: BUILT_IN_POLICY, sizes: async () => [600] }, maxBytes)
 
     expect((await sizes.complete({ ...requestFor(leaf()), owner: 'alice' })).bytes).toBe(bytes)
   })
 
   it('begins only a few reads of the quotas while the pinset hangs', async () => {
     const state = vi.fn<() => Promise<never>>(() => new Promise(() => {}))
-    const ipfs = { hasIndex: true, sizes: async () => [600] }
+    const ipfs = { policy: BUILT_IN_POLICY, sizes: async () => [600] }
     const parts = { consensus: { state }, ipfs, watch: { error: null }, privateContent: { isOnNoMember: () => false } }
     const sizes = new StoredSizes(parts as unknown as StoredSizesComponents, SELF)
 

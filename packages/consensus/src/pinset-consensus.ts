@@ -7,6 +7,7 @@ import {
   type ConsensusEvents,
   type FoundPins,
   type LeaderTask,
+  type PinChange,
   type PinDefaults,
   type PinManyOptions,
   type PinOutcome,
@@ -40,7 +41,7 @@ import { type Extension, type ExtensionHost, findReferences, toExtensionRequest 
 import { HOLD_EXTENSION, isEpochOnHold } from './machine/hold-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { recordOfRow } from './machine/pin-row.ts'
-import { PINS } from './machine/pin-table.ts'
+import { type PinReport, PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 import { SnapshotView } from './snapshot-view.ts'
 import { findUnapplied } from './unapplied.ts'
@@ -71,21 +72,20 @@ export class PinsetConsensus
 
   constructor({ allocate, admit, extensions = [], ...components }: PinsetConsensusComponents, init: ReplicaInit) {
     // The machine reports changes while it applies an entry. Listeners get them later, when they can be read.
-    const changes: PinsetChange[] = []
-    const sized: CID[] = []
+    const changes: (PinsetChange | PinReport)[] = []
     const machine = createPinsetMachine({
       allocate,
       admit,
       extensions,
       onChange: (change) => changes.push(change),
-      onSize: (cid) => sized.push(cid),
+      onReport: (report) => changes.push(report),
     })
     super({ ...components, machine }, init)
 
     this.#extensions = extensions
     this.#storage = components.storage
     this.whileLeading(expiry(this, this.clocks, components))
-    this.events.on('entries:apply', ({ revision }) => this.#emitChanges(revision, changes.splice(0), sized.splice(0)))
+    this.events.on('entries:apply', ({ revision }) => this.#emitChanges(revision, changes.splice(0)))
   }
 
   async logPin(request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
@@ -241,15 +241,17 @@ export class PinsetConsensus
     return { ...status, members, ...rowToDefaults(this.all(DEFAULTS).get('')) }
   }
 
-  #emitChanges(revision: number, changes: readonly PinsetChange[], sized: readonly CID[]): void {
+  #emitChanges(revision: number, changes: readonly (PinsetChange | PinReport)[]): void {
     // If an entry has failed, its changes were undone.
-    const applied = changes.filter((change) => change.revision <= revision)
+    const all = changes.filter((change) => change.revision <= revision)
+    this.emitter.emit('record:apply', { revision, changes: all.map(toPinChange) })
+
+    const applied = all.filter((change) => change.kind !== 'report')
     for (const [at, change] of applied.entries()) {
       if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })
     }
 
     if (applied.length > 0) this.emitter.emit('pin:apply', { revision, changes: applied })
-    if (sized.length > 0) this.emitter.emit('size:apply', { cids: sized })
   }
 
   /** The casts are safe: an idempotency key returns an earlier outcome only for the same kind of request. */
@@ -264,4 +266,12 @@ export class PinsetConsensus
     const { revision, ...outcome } = committed.outcome
     return { outcome: outcome as Outcome, revision }
   }
+}
+
+function toPinChange(change: PinsetChange | PinReport): PinChange {
+  if (change.kind === 'report') return change
+  if (change.kind === 'unpin') return { cid: change.cid, record: undefined, before: change.before }
+
+  const { pin, requests = [], revision, before, holder, isUpload } = change
+  return { cid: pin.cid, record: { pin, requests, modifiedIndex: revision }, before, holder, isUpload }
 }

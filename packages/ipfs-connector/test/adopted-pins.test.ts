@@ -1,4 +1,5 @@
 import { type PinMode, silentLogger } from '@pinset/interface'
+import { unpinAll } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -56,7 +57,7 @@ describe.skipIf(!hasKubo)('adopted pins', () => {
     expect(await adopt([listed, named, leaf().cid])).toEqual([true, false, false])
     expect(await adopt([listed])).toEqual([true])
     expect(await adopt([deeper], 'direct')).toEqual([false])
-    expect(await ipfs.unpin([listed, named, unlisted, deeper])).toEqual(['unpinned', 'kept', 'kept', 'kept'])
+    expect(await unpinAll(ipfs, [listed, named, unlisted, deeper])).toEqual(['unpinned', 'kept', 'kept', 'kept'])
     expect(await arePinned(listed, named, unlisted, deeper)).toEqual([false, true, true, true])
   })
 
@@ -65,9 +66,9 @@ describe.skipIf(!hasKubo)('adopted pins', () => {
     const [named, again] = [await foreign('', first), await foreign('', second)]
     await adopt([named, again])
     await foreign('mine', first)
-    await ipfs.unpin([named, again])
+    await unpinAll(ipfs, [named, again])
     await foreign('', second)
-    await ipfs.unpin([again])
+    await unpinAll(ipfs, [again])
     expect(await arePinned(named, again)).toEqual([true, true])
   })
 
@@ -83,9 +84,9 @@ describe.skipIf(!hasKubo)('adopted pins', () => {
     const block = leaf()
     await adopt([await foreign('', block)])
     await restart(kubo, 'fedcba9876543210')
-    expect(await ipfs.unpin([block.cid])).toEqual(['kept'])
+    expect(await unpinAll(ipfs, [block.cid])).toEqual(['kept'])
     await using other = await TestKubo.start()
     await restart(other)
-    expect(await ipfs.unpin([await foreign('', block, other)])).toEqual(['kept'])
+    expect(await unpinAll(ipfs, [await foreign('', block, other)])).toEqual(['kept'])
   })
 })

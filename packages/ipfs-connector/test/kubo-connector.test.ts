@@ -1,4 +1,5 @@
 import { type AddedEntry, InvalidRequestError, NoSpaceError, silentLogger, StoppedError } from '@pinset/interface'
+import { unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
@@ -185,7 +186,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     const cid = rawCid('x')
     const { ipfs, pins, removing, removed } = await slowNode(cid)
     const giveUp = new AbortController()
-    const unpinning = ipfs.unpin([cid], { signal: giveUp.signal })
+    const unpinning = unpinAll(ipfs, [cid], { signal: giveUp.signal })
     await removing
     giveUp.abort(new Error('wanted again'))
     await expect(unpinning).rejects.toThrow('wanted again')
@@ -196,7 +197,7 @@ describe('KuboConnector with a node that misbehaves', () => {
 
   it('add() while an older pin of the content is being removed: the content stays pinned', async () => {
     const { ipfs, pins, removing, removed } = await slowNode(rawCid('x'))
-    const unpinning = ipfs.unpin([rawCid('x')])
+    const unpinning = unpinAll(ipfs, [rawCid('x')])
     await removing
     await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1, onLease: () => {} }))
     await unpinning

@@ -1,5 +1,6 @@
 /** Kubo refuses some content for good. Its other errors may pass, and say nothing about the content. */
 import { NoSpaceError, silentLogger } from '@pinset/interface'
+import { pinStored, unpinAll } from '@pinset/model'
 import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -51,7 +52,7 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
   it('reports that it cannot remove a pin from before its denylist, and removes the other pins', async () => {
     const other = leaf()
     await storeAndPin(ipfs, other)
-    expect(await ipfs.unpin([pinned.cid, denied.cid, other.cid])).toMatchObject([
+    expect(await unpinAll(ipfs, [pinned.cid, denied.cid, other.cid])).toMatchObject([
       { code: 'ERR_IPFS', message: expect.stringContaining('denylist') },
       'unpinned',
       'unpinned',
@@ -64,7 +65,7 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
     body.append('file', new Blob([Uint8Array.of(0xff)]))
     await kubo.call('block/put', body)
     for (const mode of ['recursive', 'direct'] as const) {
-      expect(await ipfs.pinStored([pinOf(block, mode)], { isThorough: true })).toEqual([undefined])
+      expect(await pinStored(ipfs, [pinOf(block, mode)], { isThorough: true })).toEqual([undefined])
     }
   })
 
@@ -75,19 +76,19 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
     {
       using _ = hide(child.bytes)
       for (const pin of [pinOf(top), pinOf(child, 'direct')]) {
-        await expect(ipfs.pinStored([pin], { isThorough: true })).rejects.toThrow(/symbolic links/u)
+        await expect(pinStored(ipfs, [pin], { isThorough: true })).rejects.toThrow(/symbolic links/u)
       }
-      expect(await ipfs.pinStored([pinOf(top), pinOf(other)])).toMatchObject([undefined, { bytes: 100 }])
+      expect(await pinStored(ipfs, [pinOf(top), pinOf(other)])).toMatchObject([undefined, { bytes: 100 }])
       expect(await ipfs.stat([child.cid, other.cid])).toEqual([undefined, 100])
     }
-    expect(await ipfs.pinStored([pinOf(top)], { isThorough: true })).not.toEqual([undefined])
+    expect(await pinStored(ipfs, [pinOf(top)], { isThorough: true })).not.toEqual([undefined])
   })
 
   it('keeps a recursive pin that should become direct when it cannot open a file', async () => {
     const block = leaf()
     await storeAndPin(ipfs, block)
     using _ = hide(block.bytes)
-    await ipfs.pinStored([{ ...pinOf(block, 'direct'), mayWeaken: true }])
+    await pinStored(ipfs, [{ ...pinOf(block, 'direct'), mayWeaken: true }])
     expect(await ipfs.findPins([block.cid])).toMatchObject([{ mode: 'recursive' }])
   })
 

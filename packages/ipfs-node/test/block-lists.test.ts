@@ -1,4 +1,5 @@
 import { BLOCK_LIST_LIMITS, type BlockList } from '@pinset/interface'
+import { unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
 import { afterEach, describe, expect, it } from 'vitest'
@@ -20,7 +21,7 @@ describe('the list of blocks', () => {
     const garbage = await node.add('garbage')
     const first = await list(node)
     expect(first.checksums).toEqual([checksum(garbage)])
-    await node.ipfs.unpin([CID.parse(garbage)])
+    await unpinAll(node.ipfs, [CID.parse(garbage)])
     await node.ipfs.collectGarbage()
     expect(must(node.running).store.index.usage().blocks).toBe(0)
     const [secret, removed] = [await node.add('secret'), leaf().cid]

@@ -1,6 +1,7 @@
 /** The sockets between a peer and its built-in node. The conformance suite of the connector tests what the calls do. */
 import { type AddEntry, IpfsError, type Lease, NoSpaceError, StoppedError } from '@pinset/interface'
 import { FrameSocket } from '@pinset/ipfs-connector'
+import { pinStored, unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { randomBytes } from 'node:crypto'
@@ -124,9 +125,9 @@ describe('calls', () => {
     await ipfs.id()
     const writev = vi.spyOn(Socket.prototype as Required<Socket>, '_writev')
     await Promise.all([
-      ipfs.pinStored([pinOf(first)]),
-      ipfs.unpin([first.cid, second.cid]),
-      ipfs.pinStored([pinOf(second)]),
+      pinStored(ipfs, [pinOf(first)]),
+      unpinAll(ipfs, [first.cid, second.cid]),
+      pinStored(ipfs, [pinOf(second)]),
     ])
     expect(writev.mock.calls[0]?.[0]).toHaveLength(3)
     expect(await ipfs.findPins([first.cid, second.cid])).toMatchObject([undefined, { isOwn: true }])

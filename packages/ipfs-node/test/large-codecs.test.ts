@@ -1,6 +1,6 @@
 /** The codec of a CID may have 63 bits, and a number of JavaScript has 53. */
 import { carHeader, carSection } from '@pinset/dag'
-import { parseCid } from '@pinset/model'
+import { parseCid, pinStored } from '@pinset/model'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -51,7 +51,7 @@ describe('a codec above 2^53', () => {
     const [node, block] = [await nodes.start(), leaf()]
     const cid = CID.createV1(CODEC, block.cid.multihash)
     await store(node.ipfs, block)
-    await node.ipfs.pinStored([{ ...pinOf({ cid }), keepsIncomplete: true }])
+    await pinStored(node.ipfs, [{ ...pinOf({ cid }), keepsIncomplete: true }])
     await node.unpin(cid)
     await node.ipfs.access.setRoots([{ cid, state: 'unpinned', mode: 'recursive' }], 'changes')
     await node.ipfs.access.setRoots([], 'first')

@@ -398,9 +398,16 @@ describe('a damaged pin in a rebuilt index', () => {
     const warnings: string[] = []
     await start({ awaitReconciliation: true }, { ...silentLogger, warn: (message) => void warnings.push(message) })
     const restore = async ({ cid }: Block): Promise<unknown> =>
-      await createChangeHandlers(node).pinStored(
-        { owner: '', pins: [{ cid, mode: 'recursive', keepsIncomplete: true }] },
-        { signal } as Call,
+      await createChangeHandlers(node).apply(
+        {
+          owner: '',
+          pins: [{ cid, mode: 'recursive', keepsIncomplete: true }],
+          unpins: [],
+          fetches: [],
+          sources: [],
+          stallMs: 0,
+        },
+        { signal, send(_) {} } as Call,
       )
     await restore(root)
     node.garbage.allow()

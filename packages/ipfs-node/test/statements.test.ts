@@ -1,6 +1,7 @@
 /** Counts the SQL statements for each small pin, because they take much of the node's CPU time. */
 import type { Block } from '@pinset/dag'
 import type { Lease } from '@pinset/interface'
+import { pinStored } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { afterEach, describe, expect, it, vi } from 'vitest'
@@ -61,7 +62,7 @@ describe('the SQL statements', () => {
     const leases: Lease[] = []
     const car = file('', carOf([block], [block]))
     await collect(ipfs.add(streamOf([car]), { format: 'car', onLease: (lease) => leases.push(lease) }))
-    expect(await ipfs.pinStored([pinOf(block)])).toEqual([COPY])
+    expect(await pinStored(ipfs, [pinOf(block)])).toEqual([COPY])
     await must(leases[0]).release()
 
     // On a slow computer, a timer may add a commit.

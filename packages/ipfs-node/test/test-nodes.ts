@@ -2,6 +2,7 @@
 import { type Block, createBlockReader, exportDag, type GetBlock, readCar } from '@pinset/dag'
 import { type FetchOptions, type IpfsCopies, type PinMode, silentLogger } from '@pinset/interface'
 import { BuiltInConnector, type BuiltInConnectorInit } from '@pinset/ipfs-connector'
+import { fetchPins, unpinAll } from '@pinset/model'
 import { asFile, buildTree, readFile, readNode } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -121,12 +122,12 @@ export class TestNode {
    * @throws the error of the pin.
    */
   async pin(cid: CID | string, { mode = 'recursive', ...options }: PinOptions = {}): Promise<void> {
-    const [result] = await this.ipfs.fetch([{ cid: toCid(cid), mode, name: '' }], options)
+    const [result] = await fetchPins(this.ipfs, [{ cid: toCid(cid), mode, name: '' }], options)
     if (result instanceof Error) throw result
   }
 
   async unpin(cid: CID | string): Promise<void> {
-    await this.ipfs.unpin([toCid(cid)])
+    await unpinAll(this.ipfs, [toCid(cid)])
   }
 
   async pinned(): Promise<string[]> {

@@ -1,3 +1,4 @@
+import { pinStored } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -116,7 +117,7 @@ describe('the directory of the blocks', () => {
 
     const missing = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
     const pins = [cid, missing].map((text) => ({ cid: CID.parse(text), mode: 'recursive' as const, name: '' }))
-    expect(await node.ipfs.pinStored(pins)).toEqual([expect.objectContaining({}), undefined])
+    expect(await pinStored(node.ipfs, pins)).toEqual([expect.objectContaining({}), undefined])
     await node.ipfs.reconciled((await node.ipfs.state()).store.instance)
     expect(await node.collectGarbage()).toEqual([])
     expect((await node.cat(cid)).equals(content)).toBe(true)

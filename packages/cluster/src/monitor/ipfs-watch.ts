@@ -37,7 +37,7 @@ export interface IpfsWatchInit {
 }
 
 export interface IpfsWatchComponents {
-  readonly ipfs: Pick<IpfsConnector, 'hasIndex' | 'state'>
+  readonly ipfs: Pick<IpfsConnector, 'policy' | 'state'>
   /** The process of the built-in node. It knows why the node cannot start. */
   readonly node?: { readonly startError: string | undefined } | undefined
   readonly logger: Logger
@@ -129,7 +129,8 @@ export class IpfsWatch implements Startable {
    * for a failed node, or for a Kubo, which can be slow to measure its repository.
    */
   async refreshStorage(): Promise<void> {
-    if (this.#components.ipfs.hasIndex && this.error === null) await waitBriefly(this.check(), REFRESH_WAIT_MS)
+    if (this.#components.ipfs.policy.isStorageCheap && this.error === null)
+      await waitBriefly(this.check(), REFRESH_WAIT_MS)
   }
 
   /** Checks the node within a second. Call this when its pins have changed. */

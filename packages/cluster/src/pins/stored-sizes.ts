@@ -23,7 +23,7 @@ import { SIZES, SMALL_PIN_BYTES } from '../rpc/methods.ts'
 
 export interface StoredSizesComponents {
   readonly consensus: Pick<Consensus, 'state' | 'status'>
-  readonly ipfs: Pick<IpfsConnector, 'hasIndex' | 'sizes'>
+  readonly ipfs: Pick<IpfsConnector, 'policy' | 'sizes'>
   readonly watch: Pick<IpfsWatch, 'error'>
   readonly privateContent: { isOnNoMember(cid: CID): boolean }
   readonly rpc: Pick<Rpc, 'call'>
@@ -214,7 +214,7 @@ export async function measureForMember(
 
 /** Only a node with an index is asked for sizes. A Kubo would read all blocks to measure a pin. */
 function hasWorkingIndex({ ipfs, watch }: Pick<StoredSizesComponents, 'ipfs' | 'watch'>): boolean {
-  return ipfs.hasIndex && watch.error === null
+  return ipfs.policy.isStorageCheap && watch.error === null
 }
 
 /** A size changes the meaning of `holders`. */

@@ -113,8 +113,8 @@ export class PublicRoots implements Startable {
         this.#hidden.applied = revision
         this.#dropChanges()
       }),
-      consensus.events.on('size:apply', ({ cids }) => {
-        this.#lag += cids.length
+      consensus.events.on('record:apply', ({ changes }) => {
+        this.#lag += changes.filter(({ isReport }) => isReport).length
       }),
       watchDenylist(consensus, () => this.#sender.wake()),
       consensus.events.on('status:change', () => this.#sender.wake()),

@@ -12,7 +12,7 @@ import {
   type PinProgress,
   QuotaExceededError,
 } from '@pinset/interface'
-import { listPublicRoots } from '@pinset/model'
+import { fetchPins, listPublicRoots } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
 import { RETRY } from '../rpc/methods.ts'
@@ -268,7 +268,7 @@ export class Attempts {
 
     const { origins, visibility, pinUpdate: oldVersion } = pin
     const shardOf = await this.#findShardOf(job, signal)
-    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins, visibility, oldVersion, size, shardOf }], {
+    const [result] = await fetchPins(ipfs, [{ ...jobs.toMake(job), origins, visibility, oldVersion, size, shardOf }], {
       sources: row.source === '' ? [] : [row.source],
       onProgress,
       onSearch: (found) => {

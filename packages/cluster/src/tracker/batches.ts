@@ -1,5 +1,6 @@
 /** The steps that pin, fetch and unpin many CIDs with one call to the IPFS node. */
 import { type CompleteCopy, DivergedError, type PinProgress } from '@pinset/interface'
+import { fetchPins, pinStored, unpinAll } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setImmediate } from 'node:timers/promises'
 
@@ -34,7 +35,7 @@ export async function pinAndUnpin(context: JobContext, newPins: NewPins, signal:
     table.take('new', BATCH_ROWS),
     jobs.hasCaughtUp ? table.take('unpin', BATCH_ROWS) : [],
   ])
-  const pin: Step = (batch, running) => pinStored(context, batch, running)
+  const pin: Step = (batch, running) => pinNew(context, batch, running)
 
   try {
     await newPins.runDue('new', signal, pin)
@@ -48,11 +49,7 @@ export async function pinAndUnpin(context: JobContext, newPins: NewPins, signal:
   }
 }
 
-async function pinStored(
-  context: JobContext,
-  batch: readonly Job[],
-  signal: AbortSignal,
-): Promise<readonly RowChange[]> {
+async function pinNew(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<readonly RowChange[]> {
   const { ipfs, jobs, logger, quotas, table } = context
   const areLimited = await quotas.areLimited(batch.map(({ record }) => record))
   const sources = findHolders(
@@ -71,7 +68,7 @@ async function pinStored(
     logger.debug('Cannot pin stored content', { err })
     return []
   }
-  const found = pins.length === 0 ? [] : await ipfs.pinStored(pins, { signal }).catch(giveUp)
+  const found = pins.length === 0 ? [] : await pinStored(ipfs, pins, { signal }).catch(giveUp)
 
   const copies = new Map(found.map((copy, at) => [allowed[at], copy]))
   return batch.map((job) => {
@@ -225,12 +222,12 @@ async function fetchBatch(
   }, checkMs)
 
   const signal = AbortSignal.any([outer, cut.signal])
-  const results = await ipfs.fetch(pins, { sources, onProgress, signal }).catch(() => undefined)
+  const results = await fetchPins(ipfs, pins, { sources, onProgress, signal }).catch(() => undefined)
   clearInterval(timer)
 
   const copies =
     results?.map((result) => (result instanceof Error ? undefined : result)) ??
-    (outer.aborted ? [] : await ipfs.pinStored(pins, { signal: outer }).catch(() => []))
+    (outer.aborted ? [] : await pinStored(ipfs, pins, { signal: outer }).catch(() => []))
   await quotas.releaseMissing(pins.filter((_, at) => copies[at] === undefined))
   outer.throwIfAborted()
 
@@ -262,7 +259,7 @@ export async function unpin(
 
   const cids = rows.map(({ cid }) => cid)
   try {
-    const results = await ipfs.unpin(cids, { signal })
+    const results = await unpinAll(ipfs, cids, { signal })
     for (const cid of cids.filter((_, at) => results[at] === 'kept' && jobs.mayName('kept'))) {
       logger.warn(`This peer does not need ${cid.toString()} any more, but ${keptByKubo(cid)}`)
     }

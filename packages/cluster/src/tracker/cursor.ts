@@ -165,7 +165,7 @@ export class Cursor {
 
   /** Those of the pins that are complete by the index of the node. None if the node does not respond. */
   async #confirm(pins: readonly Pin[]): Promise<readonly Pin[]> {
-    const copies = this.#context.ipfs.hasIndex ? await askForCopies(this.#context, pins) : undefined
+    const copies = this.#context.ipfs.policy.isStorageCheap ? await askForCopies(this.#context, pins) : undefined
     return pins.filter((pin) => copies?.get(pin)?.state === 'complete')
   }
 

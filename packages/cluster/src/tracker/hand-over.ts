@@ -5,6 +5,7 @@
  * An unfinished download waits for only one verified copy. Otherwise, full peers could wait for each other's room.
  */
 import { IpfsError, messageOf } from '@pinset/interface'
+import { pinStored } from '@pinset/model'
 
 import { verifyCopies } from '../release/verify-copies.ts'
 import { unpin } from './batches.ts'
@@ -87,7 +88,7 @@ async function keepStored(
     copies[at]?.state === 'missing' ? { ...pin, keepsIncomplete: batch[at]?.pin.shards === undefined } : [],
   )
   if (unpinned.length > 0) {
-    await ipfs.pinStored(unpinned, { isThorough: true, signal })
+    await pinStored(ipfs, unpinned, { isThorough: true, signal })
     copies = await ipfs.copies(pins, { signal })
   }
 

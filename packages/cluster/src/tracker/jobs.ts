@@ -137,7 +137,7 @@ export class Jobs {
 
     changed.add(row.cid)
     // A Kubo may need long to measure its repository.
-    if (ipfs.hasIndex) watch.checkSoon()
+    if (ipfs.policy.isStorageCheap) watch.checkSoon()
   }
 
   /** The pin of a job, as the IPFS node needs it. */
@@ -151,7 +151,7 @@ export class Jobs {
 
   /** The node has pinned a verified copy. */
   complete({ pin }: Job, { bytes, checkedMs }: CompleteCopy): RowChange {
-    if (pin.bytes !== undefined && this.#context.ipfs.hasIndex) return null
+    if (pin.bytes !== undefined && this.#context.ipfs.policy.isStorageCheap) return null
 
     const queue = bytes > LARGE_BYTES ? 'large-size' : 'size'
     const next: Partial<RowFields> = pin.bytes === undefined ? { queue, dueMs: this.#sizeDueMs(pin) } : { queue: null }
@@ -160,7 +160,7 @@ export class Jobs {
 
   /** Nothing is left to do for a complete copy. Its row is only needed if the node does not remember its last check. */
   finished(): RowChange {
-    return this.#context.ipfs.hasIndex ? null : { queue: null }
+    return this.#context.ipfs.policy.isStorageCheap ? null : { queue: null }
   }
 
   /** The row waits for its next attempt. The pauses grow, and those of a resting pin grow to hours. */
@@ -168,7 +168,8 @@ export class Jobs {
     const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
     const isResting = queue === 'silent' && askMs === RESTING_MS && damage === 'none'
     // Only a search finds what somebody has added to a Kubo.
-    const maxDelayMs = isResting && this.#context.ipfs.hasIndex ? RESTING_FACTOR * maxRetryDelayMs : maxRetryDelayMs
+    const maxDelayMs =
+      isResting && this.#context.ipfs.policy.isStorageCheap ? RESTING_FACTOR * maxRetryDelayMs : maxRetryDelayMs
 
     // The removal of a peer waits for its hand-overs, so their pauses stay a small part of the time so far.
     const growth = queue === 'hand-over' ? 1.2 : 2

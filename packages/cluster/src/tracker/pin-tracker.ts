@@ -206,7 +206,7 @@ export class PinTracker implements Startable {
     const pins = records.flatMap((each, at) => (each !== undefined && hadCopy(rows[at]) ? each.pin : []))
 
     // Without an index, only a walk shows whether a missing block belongs to a shard of this peer.
-    if (!ipfs.hasIndex && record?.pin.shards !== undefined) {
+    if (!ipfs.policy.isStorageCheap && record?.pin.shards !== undefined) {
       for (const pin of pins) await verifier.verify(pin, { sinceMs, repairTimeoutMs: 0, signal })
     }
 

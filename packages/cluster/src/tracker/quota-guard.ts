@@ -16,7 +16,7 @@ import {
   QuotaExceededError,
   type WantedPin,
 } from '@pinset/interface'
-import { cidKey, isReservedOwner } from '@pinset/model'
+import { cidKey, isReservedOwner, pinStored, unpinAll } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
@@ -183,8 +183,8 @@ export class QuotaGuard {
     } catch (error) {
       // The node may also have finished an aborted attempt.
       await (root?.state === 'missing'
-        ? ipfs.unpin([cid], options)
-        : ipfs.pinStored([{ ...direct, mayWeaken: true }], options))
+        ? unpinAll(ipfs, [cid], options)
+        : pinStored(ipfs, [{ ...direct, mayWeaken: true }], options))
       throw error
     }
   }

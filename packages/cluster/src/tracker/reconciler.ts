@@ -10,7 +10,7 @@
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import { IpfsError, type IpfsStoreHealth, MAX_DAMAGED_LISTED, type PinRecord } from '@pinset/interface'
-import { countText } from '@pinset/model'
+import { countText, pinStored } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
@@ -212,7 +212,7 @@ export class Reconciler {
     if ((await comparison.next()).done !== true) this.#comparison = comparison
 
     if (this.#comparison !== null || this.#isDue) return 0
-    return ipfs.hasIndex ? Infinity : settings.reconcileIntervalMs
+    return ipfs.policy.isStorageCheap ? Infinity : settings.reconcileIntervalMs
   }
 
   async *#compare(signal: AbortSignal): AsyncGenerator<void, void> {
@@ -310,7 +310,7 @@ export class Reconciler {
         const mode = present === 'recursive' ? present : (asked ?? present)
         return mode === undefined ? [] : { cid, mode, name }
       })
-      const copies = await ipfs.pinStored(pins, { isThorough: true, signal })
+      const copies = await pinStored(ipfs, pins, { isThorough: true, signal })
       this.#unapplied.push(...pins.flatMap(({ cid }, at) => (copies[at] ? cid : [])))
     }
     return true
@@ -346,7 +346,7 @@ export class Reconciler {
     let copies = await ipfs.copies(pins, { signal })
     const unpinned = pins.filter((_, at) => copies[at]?.state === 'missing')
     if (isUrgent && unpinned.length > 0) {
-      await ipfs.pinStored(unpinned, { isThorough: true, signal })
+      await pinStored(ipfs, unpinned, { isThorough: true, signal })
       copies = await ipfs.copies(pins, { signal })
     }
 

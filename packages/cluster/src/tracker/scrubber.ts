@@ -82,7 +82,7 @@ async function runPass(context: ScrubContext, settings: ScrubSettings, signal: A
   if (copies > 0) logger.info('The scrub has checked the copies that were due', { copies })
 
   // The first start has compared everything, and a Kubo is compared every hour.
-  if (notes === undefined || !ipfs.hasIndex) return
+  if (notes === undefined || !ipfs.policy.isStorageCheap) return
   for await (const _ of reconciler.removeSurplus(signal)) await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
 }
 
@@ -102,7 +102,7 @@ async function findCopies(
   )
   if (table.failure !== null) throw table.failure
   const complete = records.flatMap(({ pin }, at) => (rows[at]?.mode ? { ...rows[at], pin } : []))
-  return ipfs.hasIndex ? await askNode(context, complete, signal) : complete
+  return ipfs.policy.isStorageCheap ? await askNode(context, complete, signal) : complete
 }
 
 /** Those of the copies that are complete by the index of the node, with its figures. Records the others as lost. */

@@ -214,7 +214,8 @@ export class Sources {
   /** False if a search would only ask the members again. */
   #mayFindOutside({ origins, visibility }: Pin): boolean {
     return (
-      origins.length > 0 || (!this.#context.watch.isAlone && (visibility !== 'private' || !this.#context.ipfs.hasIndex))
+      origins.length > 0 ||
+      (!this.#context.watch.isAlone && (visibility !== 'private' || !this.#context.ipfs.policy.isStorageCheap))
     )
   }
 
@@ -222,7 +223,7 @@ export class Sources {
   async #probe(members: readonly PeerId[], signal: AbortSignal): Promise<ReadonlyMap<PeerId, number>> {
     const { ipfs, jobs, watch } = this.#context
     const usedBytes = new Map<PeerId, number>()
-    if (ipfs.hasIndex && watch.store !== null) usedBytes.set(jobs.peerId, watch.storage?.usedBytes ?? 0)
+    if (ipfs.policy.isStorageCheap && watch.store !== null) usedBytes.set(jobs.peerId, watch.storage?.usedBytes ?? 0)
 
     const probe = async (peerId: PeerId): Promise<void> => {
       usedBytes.set(peerId, (await this.#context.rpc.call(peerId, HAS_ROOTS, [], { signal })).usedBytes)

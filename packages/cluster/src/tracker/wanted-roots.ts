@@ -19,7 +19,7 @@ import {
   type WantedPin,
   type WantedRoots,
 } from '@pinset/interface'
-import { bothVersionsOf, cidKey } from '@pinset/model'
+import { bothVersionsOf, cidKey, pinStored } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout } from 'node:timers/promises'
 
@@ -208,6 +208,6 @@ export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext,
       // The node has pinned a complete copy already, and its hand-over may be removing that pin now.
       return record === undefined || (queue === 'hand-over' && mode === record.pin.mode) ? [] : record
     })
-    await ipfs.pinStored(await quotas.admitStored(waiting, new Map(), signal), { isThorough: true, signal })
+    await pinStored(ipfs, await quotas.admitStored(waiting, new Map(), signal), { isThorough: true, signal })
   }
 }

@@ -4,6 +4,8 @@
  */
 import {
   type AddedEntry,
+  type AppliedBatch,
+  type ApplyOptions,
   type CompleteCopy,
   type Fetched,
   type FetchedPin,
@@ -17,6 +19,7 @@ import {
   type IpfsSibling,
   type IpfsState,
   type IpfsStoreHealth,
+  type NodeBatch,
   type OwnCollections,
   type Pin,
   type PinMode,
@@ -25,6 +28,8 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
+
+import { BUILT_IN_POLICY } from '../../../ipfs-connector/src/built-in/built-in-connector.ts'
 
 interface Fetch {
   readonly finish: () => void
@@ -54,8 +59,7 @@ export class FakeIpfs implements IpfsConnector {
   siblings: readonly IpfsSibling[] = []
   nodeId = 'ipfs'
   isAlone = false
-  /** False: as a Kubo. */
-  hasIndex = true
+  policy = BUILT_IN_POLICY
   /** Undefined: each start of the tracker compares all pins. */
   pinChanges: IpfsStoreHealth['pinChanges']
   /** The highest number of pins that were fetched at the same time. */
@@ -65,6 +69,17 @@ export class FakeIpfs implements IpfsConnector {
     refuse: async () => {},
     next: ({ signal }) => raceSignal(new Promise(() => {}), signal),
     async run() {},
+  }
+
+  async apply({ pins = [], unpins = [], fetches = [] }: NodeBatch, options: ApplyOptions = {}): Promise<AppliedBatch> {
+    const pinned = pins.length === 0 ? [] : await this.pinStored(pins)
+    const unpinned = unpins.length === 0 ? [] : await this.unpin(unpins)
+
+    if (fetches.length > 0 && options.guessedBytes === undefined) {
+      return { pinned, unpinned, fetched: this.fetch(fetches, options) }
+    }
+    const guessed = fetches.map((pin) => (this.available.has(pin.cid.toString()) ? this.#pin(pin) : undefined))
+    return { pinned, unpinned, fetched: Promise.resolve(guessed) }
   }
 
   async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
@@ -83,7 +98,7 @@ export class FakeIpfs implements IpfsConnector {
     return pins.map((pin) => (this.#isStored(pin) ? this.#pin(pin) : undefined))
   }
 
-  async unpin(cids: readonly CID[]): ReturnType<IpfsConnector['unpin']> {
+  async unpin(cids: readonly CID[]): Promise<AppliedBatch['unpinned']> {
     await new Promise(setImmediate)
     this.#check()
     return cids.map(String).map((key) => {

@@ -13,7 +13,7 @@ import { changeDefaults } from './defaults-table.ts'
 import { type Extension, readExtensionRequest, renameReferences } from './extension.ts'
 import { PIN_KEYS } from './idempotency-table.ts'
 import { setQuota } from './owner-table.ts'
-import { PinWriter } from './pin-table.ts'
+import { type PinReport, PinWriter } from './pin-table.ts'
 import { REFUSALS } from './refusals.ts'
 
 /** `revision` is there if the request has finished before, with the same idempotency key. */
@@ -23,7 +23,7 @@ export function applyCommand(
   command: PinsetCommand,
   context: ApplyContext,
   extensions: readonly Extension[],
-  onChange: (change: PinsetChange) => void,
+  onChange: (change: PinsetChange | PinReport) => void,
 ): CommandOutcome {
   const { request, idempotency } = command
   const { rows, index, timeMs } = context

@@ -16,7 +16,7 @@ import { PIN_KEYS } from './idempotency-table.ts'
 import { LISTED_NAMES, NAMES } from './name-changes.ts'
 import { SETTINGS } from './name-table.ts'
 import { OWNERS } from './owner-table.ts'
-import { PINS } from './pin-table.ts'
+import { type PinReport, PINS } from './pin-table.ts'
 import { TOTALS } from './totals.ts'
 
 /**
@@ -37,7 +37,7 @@ interface PinsetMachineOptions {
   /** Called for each change of a pin, in the order of the log. A new size alone is no change. */
   readonly onChange?: (change: PinsetChange) => void
   /** Called for each pin that may have got its size. */
-  readonly onSize?: (cid: CID) => void
+  readonly onReport?: (report: PinReport) => void
 }
 
 const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, LISTED_NAMES, SETTINGS, OWNERS, ALLOCATIONS, ...PIN_KEYS.tables]
@@ -74,10 +74,9 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
     // An outcome with a revision is that of an earlier request with the same idempotency key.
     tookEffect: ({ kind, revision }) => revision === undefined && !WITHOUT_EFFECT.has(kind),
     apply(command, context) {
-      if (command.request.kind === 'update-many') {
-        for (const { cid } of command.request.updates) options.onSize?.(cid)
-      }
-      return applyCommand(command, context, extensions, onChange)
+      return applyCommand(command, context, extensions, (change) =>
+        change.kind === 'report' ? options.onReport?.(change) : onChange(change),
+      )
     },
   }
 }

@@ -2,6 +2,7 @@
 import {
   type ChangeOutcome,
   MAX_ROW_BYTES,
+  type PinChange,
   type PinOutcome,
   type PinRecord,
   type PinsetChange,
@@ -38,6 +39,9 @@ import { isUndecided, withDecision, withoutRequests, withRequest, withShards, wi
 import { REFUSALS, refused } from './refusals.ts'
 import { chooseShards, lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
 import { countPin, notePrivateRemoval, noteShardChange } from './totals.ts'
+
+/** A record has changed, but not its requests or allocations. */
+export type PinReport = PinChange & { readonly kind: 'report'; readonly revision: number }
 
 const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
 const pinRow = createCodec(
@@ -90,11 +94,11 @@ export class PinWriter {
   readonly removed: SizedRequest[] = []
   readonly #command: PinsetCommand
   readonly #context: ApplyContext
-  readonly #onChange: (change: PinsetChange) => void
+  readonly #onChange: (change: PinsetChange | PinReport) => void
   /** All new requests of one owner in one command get the same creation time. */
   readonly #createdMs = new Map<string, number>()
 
-  constructor(command: PinsetCommand, context: ApplyContext, onChange: (change: PinsetChange) => void) {
+  constructor(command: PinsetCommand, context: ApplyContext, onChange: (change: PinsetChange | PinReport) => void) {
     this.names = new NameWriter(command, context)
     this.#command = command
     this.#context = context
@@ -278,7 +282,7 @@ export class PinWriter {
     return selectedBy({ cid: other, owner, requestId }, other.equals(cid) ? next : this.get(other)).length > 0
   }
 
-  /** @param owners - whose requests have changed. Null: only the size has changed, which causes no event. */
+  /** @param owners - whose requests have changed. Null: only the size has changed, which is a `PinReport`. */
   #write(
     cid: CID,
     next: PinRow | undefined,
@@ -294,7 +298,7 @@ export class PinWriter {
     if (before !== undefined) countPin(rows, before, -1)
     if (after !== undefined) countPin(rows, after, 1)
     else if (before !== undefined) notePrivateRemoval(rows, before.pin, this.#context.timeMs)
-    if (owners === null) return
+    if (owners === null) return this.#onChange({ kind: 'report', revision, cid, record: after, before, isReport: true })
 
     const { actor, holder, isUpload } = this.#command
     const change: Mutable<PinsetChange> =

@@ -173,6 +173,21 @@ export interface PinsetView extends AsyncDisposable {
   close(): Promise<void>
 }
 
+/** The new record of one CID. */
+export interface PinChange {
+  readonly cid: CID
+  /** Undefined: the CID is not pinned. */
+  readonly record: PinRecord | undefined
+  /** The record before the change. Undefined: there was none, or it is not known. */
+  readonly before?: PinRecord | undefined
+  /** See `PinWriteOptions.holder`. */
+  readonly holder?: PeerId | undefined
+  /** The content was just uploaded to a peer. */
+  readonly isUpload?: boolean | undefined
+  /** A holder has reported its copy. The requests and the allocations are the same. */
+  readonly isReport?: boolean | undefined
+}
+
 /** The events of `Consensus.events`, by name. */
 export interface ConsensusEvents extends ReplicaEvents {
   'status:change': ClusterStatus
@@ -181,8 +196,8 @@ export interface ConsensusEvents extends ReplicaEvents {
    * the pinset.
    */
   'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
-  /** These pins may have got their sizes. */
-  'size:apply': { readonly cids: readonly CID[] }
+  /** For `ChangeFeed`: comes after each batch of log entries, also if no record has changed. */
+  'record:apply': { readonly revision: number; readonly changes: readonly PinChange[] }
 }
 
 /** The replicated pinset. Every method works on every peer. Followers forward writes to the leader. */

@@ -29,6 +29,12 @@ export interface IpfsRoot {
  */
 export type RootsPart = 'first' | 'next' | 'last' | 'changes'
 
+/** The node stores all these roots, or none. After a failure, nothing is public until the caller begins again. */
+export interface AccessChanges extends Omit<SetRootsOptions, 'signal'> {
+  readonly roots: readonly IpfsRoot[]
+  readonly part: RootsPart
+}
+
 /** The options of `IpfsAccess.setRoots`. */
 export interface SetRootsOptions extends AbortOptions {
   /** Only with `first` and `last`: the node fetches public pins, but neither serves nor announces them. */

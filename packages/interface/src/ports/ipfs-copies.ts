@@ -6,6 +6,7 @@ import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
 import type { Pin, PinMode } from '../pins/pin.ts'
 import type { CompleteCopy, PinProgress } from '../status.ts'
+import type { AccessChanges } from './ipfs-access.ts'
 
 /** The fields of a pin that an IPFS node needs. */
 export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>
@@ -21,13 +22,13 @@ export interface PinToMake extends WantedPin {
   readonly mayWeaken?: boolean | undefined
 }
 
-/** A pin of `IpfsCopies.pinStored`. */
+/** A pin of `NodeBatch.pins`. */
 export interface StoredPin extends PinToMake {
   /** Also pin an incomplete copy, if the node can. It may have the only sound copy of some blocks. */
   readonly keepsIncomplete?: boolean | undefined
 }
 
-/** A pin of `IpfsCopies.fetch`. */
+/** A pin of `NodeBatch.fetches`. */
 export interface FetchedPin extends PinToMake, Pick<Pin, 'visibility'> {
   /** Addresses of IPFS nodes and gateways that are likely to have the content. No gateway hears of a private pin. */
   readonly origins?: readonly MultiaddrText[] | undefined
@@ -49,7 +50,7 @@ export interface ExpectedSize {
   readonly ignoresDeclared?: boolean | undefined
 }
 
-/** The options of `IpfsCopies.fetch`. */
+/** The options for `NodeBatch.fetches`. */
 export interface FetchOptions extends AbortOptions {
   /** The ids of members' IPFS nodes that have just said that they have the first blocks. The node asks them first. */
   readonly sources?: readonly string[] | undefined
@@ -62,8 +63,67 @@ export interface FetchOptions extends AbortOptions {
   readonly onSearch?: (found: string) => void
 }
 
-/** The result of one pin of `IpfsCopies.fetch`. */
+/** The result of one pin of `NodeBatch.fetches`. */
 export type Fetched = CompleteCopy | NoSpaceError | NotArrivedError | IpfsError
+
+/** The changes of one call of `IpfsCopies.apply`, in the order in which the node makes them. */
+export interface NodeBatch {
+  /** Only for a node with `IpfsAccess`. */
+  readonly access?: AccessChanges | undefined
+  /**
+   * Pins the content that the node stores completely, within its storage limit. Fetches nothing. An existing pin keeps
+   * its owner.
+   */
+  readonly pins?: readonly StoredPin[] | undefined
+  /** Removes the pins that this cluster has made or adopted. */
+  readonly unpins?: readonly CID[] | undefined
+  /**
+   * Fetches missing and damaged blocks, verifies them, and pins. Give one pin of any size, or many of some megabytes.
+   * A pin fails with `NotArrivedError` when no block has come for two minutes.
+   */
+  readonly fetches?: readonly FetchedPin[] | undefined
+}
+
+/** The options of `IpfsCopies.apply`. The signal also ends the downloads. */
+export interface ApplyOptions extends FetchOptions {
+  /**
+   * Check stored DAGs of any size, and throw if an error leaves open whether one is stored. Otherwise a Kubo reads only
+   * a few megabytes of each, because other pins wait.
+   */
+  readonly isThorough?: boolean | undefined
+  /**
+   * The `sources` are only a guess. The node takes what they send at once, up to these bytes, and asks nobody else. A
+   * Kubo cannot do that, so it fetches nothing.
+   */
+  readonly guessedBytes?: number | undefined
+}
+
+/** The results for the lists of a `NodeBatch`, in their order. */
+export interface AppliedBatch {
+  /** Undefined: no verified copy is pinned now. */
+  readonly pinned: readonly (CompleteCopy | undefined)[]
+  /** `kept` where a Kubo has a pin of somebody else, and an error where it refuses. */
+  readonly unpinned: readonly ('unpinned' | 'kept' | IpfsError)[]
+  /**
+   * Undefined only after a wrong guess. Rejects when the node fails or the signal is aborted; then some pins may have
+   * been made.
+   */
+  readonly fetched: Promise<readonly (Fetched | undefined)[]>
+}
+
+/** How the tracker has to treat a kind of node. */
+export interface NodePolicy {
+  /** The pause between two comparisons of all pins. Infinity if no other program can change them. */
+  readonly comparePauseMs: number
+  /** Multiplies the longest pause between searches for absent content. 1 if only a search finds added content. */
+  readonly searchPauseFactor: number
+  /** The node measures its storage at once, so it may be asked after each change. */
+  readonly isStorageCheap: boolean
+  /** The node asks no outsider for a private pin. */
+  readonly hidesPrivatePins: boolean
+  /** The node knows all pins that contain a damaged block. */
+  readonly tracesDamage: boolean
+}
 
 /**
  * The content of one pin on the node.
@@ -91,7 +151,7 @@ export interface IpfsStoreHealth {
   readonly damagedBlocks: number
   /**
    * Counts the changes of the pins, durably. A lower count or another id shows that the node may lack pins. Missing
-   * without `IpfsCopies.hasIndex`.
+   * for a Kubo.
    */
   readonly pinChanges?: { readonly indexId: string; readonly atStart: number; readonly now: number } | undefined
 }
@@ -133,39 +193,15 @@ export interface IpfsVerification {
  * Calls for one CID take effect in their order. After its signal is aborted, a call begins no further change.
  */
 export interface IpfsCopies {
-  /**
-   * True for the built-in node: it remembers the size and the last check of each copy, only this peer changes its pins,
-   * and `copies` and `sizes` read no blocks.
-   */
-  readonly hasIndex: boolean
+  readonly policy: NodePolicy
   /** What is known about these pins. Reads at most the first block of each. */
   copies(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
   /**
-   * Pins the content that the node stores completely, within its storage limit. Fetches nothing. An existing pin keeps
-   * its owner.
+   * Gives the node a batch of changes. Resolves when the downloads have begun and the other changes are made.
    *
-   * Every new pin waits for this call. So a Kubo reads only a few megabytes to check a DAG, unless `isThorough` is set.
-   *
-   * @returns undefined if no verified copy is pinned now. Then `fetch` has to do it.
-   * @throws with `isThorough`, also when an error of the node leaves open whether content is stored.
+   * @throws when the node fails or the signal is aborted. Some changes may have been made.
    */
-  pinStored(
-    pins: readonly StoredPin[],
-    options?: AbortOptions & { readonly isThorough?: boolean },
-  ): Promise<readonly (CompleteCopy | undefined)[]>
-  /**
-   * Fetches missing and damaged blocks, verifies them, and pins. Give one pin of any size, or many of some megabytes.
-   * A pin fails with `NotArrivedError` when no block has come for two minutes.
-   *
-   * @throws only when the node fails or the signal is aborted. Some pins may have been made.
-   */
-  fetch(pins: readonly FetchedPin[], options?: FetchOptions): Promise<readonly Fetched[]>
-  /**
-   * Removes the pins that this cluster has made or adopted.
-   *
-   * @returns `kept` where a Kubo has a pin of somebody else, and an error where it refuses.
-   */
-  unpin(cids: readonly CID[], options?: AbortOptions): Promise<readonly ('unpinned' | 'kept' | IpfsError)[]>
+  apply(batch: NodeBatch, options?: ApplyOptions): Promise<AppliedBatch>
   /** The CIDs of all pins that this cluster has made or adopted, in pages and in any order. Leases are no pins. */
   ownPins(options?: AbortOptions): AsyncIterable<readonly CID[]>
   /**
@@ -210,7 +246,7 @@ export interface IpfsCopies {
   verify(pin: WantedPin, options: VerifyOptions): Promise<IpfsVerification & { readonly copy: IpfsCopy }>
   /**
    * Reads and hashes many small DAGs with one call. Afterwards, `copies` shows the time of each check that has passed.
-   * Repairs nothing, and may end at the first damage. Undefined without `hasIndex`.
+   * Repairs nothing, and may end at the first damage. Undefined for a Kubo.
    */
   recheck?(
     roots: readonly CID[],

@@ -2,16 +2,18 @@
 import { carHeader } from '@pinset/dag'
 import {
   type AbortOptions,
+  type AppliedBatch,
+  type BlockImport,
   type CollectGarbageOptions,
   type Consensus,
+  type ImportedBlocks,
   type IpfsAccess,
   type IpfsConnector,
   type NameRecord,
+  type NodePolicy,
   NotImplementedError,
   type OwnCollections,
   type ResolveOptions,
-  type ImportedBlocks,
-  type BlockImport,
 } from '@pinset/interface'
 import { NameResolver, type NameResolverInit } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
@@ -29,6 +31,14 @@ export interface BuiltInConnectorInit extends ConnectorInit, CallClientInit, Nam
   readonly hasDht?: boolean
   /** Lets the node notice that the peer has started with an older pinset. */
   readonly pinset?: Pick<Consensus, 'position' | 'unapplied'>
+}
+
+export const BUILT_IN_POLICY: NodePolicy = {
+  comparePauseMs: Infinity,
+  searchPauseFactor: 72,
+  isStorageCheap: true,
+  hidesPrivatePins: true,
+  tracesDamage: true,
 }
 
 /** The longest delay of a timer. */
@@ -91,8 +101,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly access: IpfsAccess = {
     beginRoots: (options) => this.#call('beginRoots', {}, options),
-    setRoots: (roots, part, { isOnHold = false, position, signal } = {}) =>
-      this.#call('setRoots', { roots, part, isOnHold, position, revision: this.#revision }, { signal }),
+    setRoots: async (roots, part, { signal, ...more } = {}) => {
+      await this.apply({ access: { roots, part, ...more } }, { signal })
+    },
     resume: (options) => this.#call('resume', {}, options),
     setDenyRows: (rows, options) => this.#call('setDenyRows', { rows }, options),
     provenance: (cids, options) => this.#call('provenance', { cids }, options),
@@ -103,7 +114,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   // ---- pins ----
 
-  readonly hasIndex = true
+  readonly policy = BUILT_IN_POLICY
 
   readonly findPins: IpfsConnector['findPins'] = (cids, options) =>
     this.#call('findPins', { owner: this.#owner, cids }, options)
@@ -111,36 +122,28 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly copies: IpfsConnector['copies'] = (pins, options) =>
     this.#call('copies', { owner: this.#owner, pins: pins.map(toNodePin) }, options)
 
-  readonly pinStored: IpfsConnector['pinStored'] = async (pins, options) => {
-    if (this.#owner === '') throw noCluster()
-    return await this.#call('pinStored', { owner: this.#owner, pins: pins.map(toNodePin) }, options)
-  }
+  readonly apply: IpfsConnector['apply'] = async ({ access, pins = [], unpins = [], fetches = [] }, options = {}) => {
+    const { sources = [], guessedBytes, onProgress, onSearch, signal } = options
+    if (this.#owner === '' && pins.length + fetches.length > 0) throw noCluster()
 
-  readonly fetch: IpfsConnector['fetch'] = async (wanted, { sources = [], onProgress, onSearch, signal } = {}) => {
-    if (this.#owner === '') throw noCluster()
-    const pins = wanted.map((pin) => ({
-      ...toNodePin(pin),
-      origins: pin.origins,
-      size: pin.size,
-      shardOf: pin.shardOf,
-    }))
-
+    const applied = Promise.withResolvers<AppliedBatch['pinned']>()
     let reportedBlocks = 0
     let reportedSearch = ''
-    const report: CallOptions['onProgress'] = ({ searched = '', blocks = 0, bytes = 0, ...total }) => {
+    const report: CallOptions['onProgress'] = ({ pinned, searched = '', blocks = 0, bytes = 0, ...total }) => {
+      if (pinned !== undefined) return applied.resolve(pinned)
+
       if (searched !== reportedSearch) onSearch?.(searched)
       reportedSearch = searched
       if (blocks !== reportedBlocks) onProgress?.({ blocks, bytes, ...total })
       reportedBlocks = blocks
     }
 
-    const request = { owner: this.#owner, pins, sources, stallMs: this.limits.stallMs }
-    return await this.#call('fetch', request, { signal }, report)
-  }
-
-  readonly unpin: IpfsConnector['unpin'] = async (cids, options) => {
-    await this.#call('unpin', { owner: this.#owner, cids, revision: this.#revision }, options)
-    return cids.map(() => 'unpinned')
+    const changes = { access, pins: pins.map(toNodePin), unpins, fetches: fetches.map(toFetchedPin) }
+    const { stallMs } = this.limits
+    const request = { ...changes, owner: this.#owner, revision: this.#revision, sources, guessedBytes, stallMs }
+    const fetched = this.#call('apply', request, { signal }, report)
+    fetched.catch(applied.reject)
+    return { pinned: await applied.promise, unpinned: unpins.map(() => 'unpinned'), fetched }
   }
 
   async *ownPins(options?: AbortOptions): AsyncGenerator<readonly CID[]> {
@@ -291,4 +294,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 /** The caller may pass a pin of the pinset, which has many more fields. */
 function toNodePin({ cid, mode, mayWeaken, keepsIncomplete }: NodePin): NodePin {
   return { cid, mode, mayWeaken, keepsIncomplete }
+}
+
+function toFetchedPin({ cid, mode, mayWeaken, origins, size, shardOf }: NodePin): NodePin {
+  return { cid, mode, mayWeaken, origins, size, shardOf }
 }

@@ -3,6 +3,7 @@
  * method with the same name.
  */
 import type {
+  AccessChanges,
   BlockList,
   CompleteCopy,
   ExpectedSize,
@@ -12,7 +13,6 @@ import type {
   IpfsGarbage,
   IpfsIdentity,
   IpfsPin,
-  IpfsRoot,
   IpfsState,
   IpfsStorage,
   IpfsVerification,
@@ -22,7 +22,6 @@ import type {
   PinProgress,
   PinsetPosition,
   Provenance,
-  RootsPart,
   VerifyOptions,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -71,9 +70,18 @@ export interface NodeCalls {
 
   findPins(request: Owned<Cids>): readonly (IpfsPin | undefined)[]
   copies(request: Owned<Pins>): readonly IpfsCopy[]
-  pinStored(request: Owned<Pins>): readonly (CompleteCopy | undefined)[]
-  fetch(request: Owned<Pins> & { readonly sources: readonly string[]; readonly stallMs: number }): readonly Fetched[]
-  unpin(request: Owned<Cids & Revision>): void
+  /** Sends `CallProgress.pinned` before the downloads, and returns their results. */
+  apply(
+    request: Owned<Revision> & {
+      readonly access?: AccessChanges | undefined
+      readonly pins: readonly NodePin[]
+      readonly unpins: readonly CID[]
+      readonly fetches: readonly NodePin[]
+      readonly sources: readonly string[]
+      readonly guessedBytes?: number | undefined
+      readonly stallMs: number
+    },
+  ): readonly (Fetched | undefined)[]
   /** One page. `after` is 0, or the position from the page before. An empty page is the last one. */
   ownPins(request: Owned<{ readonly after: number }>): Cids & { readonly position: number }
   stat(request: Cids): readonly (number | undefined)[]
@@ -109,14 +117,6 @@ export interface NodeCalls {
   release(request: { readonly leases: readonly string[] }): void
 
   beginRoots(request: object): PinsetPosition | undefined
-  setRoots(
-    request: Revision & {
-      readonly roots: readonly IpfsRoot[]
-      readonly part: RootsPart
-      readonly isOnHold?: boolean
-      readonly position?: PinsetPosition | undefined
-    },
-  ): void
   resume(request: object): void
   setDenyRows(request: { readonly rows: readonly (readonly [string, string])[] }): void
   provenance(request: Cids): readonly Provenance[]
@@ -129,10 +129,12 @@ export type CallName = keyof NodeCalls
 export type CallRequest<Name extends CallName> = Parameters<NodeCalls[Name]>[0]
 export type CallResult<Name extends CallName> = ReturnType<NodeCalls[Name]>
 
-/** A long call sends this regularly, so that the caller sees that the node is alive. Only `fetch` has figures. */
+/** A long call sends this regularly, so that the caller sees that the node is alive. Only `apply` has figures. */
 export interface CallProgress extends Partial<PinProgress> {
   /** A sentence about the search for nodes that have the content. */
   readonly searched?: string | undefined
+  /** The node has made all changes of `apply` that need no download. */
+  readonly pinned?: readonly (CompleteCopy | undefined)[] | undefined
 }
 
 /** The messages on a socket. The caller chooses the `id` of a call. An error with the id 0 ends the connection. */

@@ -5,11 +5,13 @@
 import { checkDagSpace, type DagSpaceComponents } from '@pinset/dag'
 import {
   type AbortOptions,
+  type BlockImport,
   type CollectGarbageOptions,
   type CompleteCopy,
   type Fetched,
   type FetchedPin,
   type FetchOptions,
+  type ImportedBlocks,
   type IpfsCall,
   type IpfsConnector,
   IpfsError,
@@ -23,6 +25,7 @@ import {
   MAX_GARBAGE_LISTED,
   messageOf,
   type NameRecord,
+  type NodePolicy,
   NoSpaceError,
   NotArrivedError,
   NotFoundError,
@@ -30,8 +33,6 @@ import {
   type PinProgress,
   type ResolveOptions,
   StoppedError,
-  type ImportedBlocks,
-  type BlockImport,
 } from '@pinset/interface'
 import { encodeUpload, parseCid } from '@pinset/model'
 import { NameResolver } from '@pinset/sources'
@@ -74,6 +75,14 @@ const MEASURE_MS = 2_000
 const PARALLEL_FETCHES = 32
 /** Addresses that the nodes of other peers cannot use, or that only browsers need. */
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
+
+export const KUBO_POLICY: NodePolicy = {
+  comparePauseMs: 3_600_000,
+  searchPauseFactor: 1,
+  isStorageCheap: false,
+  hidesPrivatePins: false,
+  tracesDamage: false,
+}
 
 export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc {
   readonly #parts: KuboCopiesComponents
@@ -200,10 +209,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   // ---- pins ----
 
-  readonly hasIndex = false
+  readonly policy = KUBO_POLICY
   readonly copies: IpfsConnector['copies'] = (pins, options) => this.#copies.copies(pins, options)
-  readonly pinStored: IpfsConnector['pinStored'] = (pins, options) => this.#copies.pinStored(pins, options)
-  readonly unpin: IpfsConnector['unpin'] = (cids, options) => this.#copies.unpin(cids, options)
   readonly verify: IpfsConnector['verify'] = (pin, options) => this.#copies.verify(pin, options)
   readonly askOrigins: IpfsConnector['askOrigins'] = (pins, options) => this.#swarm.askOrigins(pins, options)
   readonly reconciled: IpfsConnector['reconciled'] = async () => this.#parts.leases.allowRemovals()
@@ -236,8 +243,17 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       return total
     })
 
+  readonly apply: IpfsConnector['apply'] = async ({ pins = [], unpins = [], fetches = [] }, options = {}) => {
+    const pinned = pins.length === 0 ? [] : await this.#copies.pinStored(pins, options)
+    const unpinned = unpins.length === 0 ? [] : await this.#copies.unpin(unpins, options)
+
+    const mayFetch = fetches.length > 0 && options.guessedBytes === undefined
+    const fetched = mayFetch ? this.#fetch(fetches, options) : Promise.resolve(fetches.map(() => undefined))
+    return { pinned, unpinned, fetched }
+  }
+
   /** Kubo asks all its neighbours, so `sources` only spares the gateways. */
-  async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
+  async #fetch(pins: readonly FetchedPin[], options: FetchOptions): Promise<readonly Fetched[]> {
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
@@ -315,7 +331,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     this.#swarm.dialOrigins(origins, onFailure)
 
     const pinStored = async (as: PinMode): Promise<unknown> =>
-      (await this.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
+      (await this.#copies.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
     let before: NamedPin | undefined
 
     return await this.#limit.pin({
@@ -339,7 +355,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
           return
         }
 
-        const [result] = await this.unpin([cid], { signal })
+        const [result] = await this.#copies.unpin([cid], { signal })
         if (result instanceof Error) throw result
       },
       expectedBytes: pin.size?.knownBytes ?? pin.size?.estimatedBytes,

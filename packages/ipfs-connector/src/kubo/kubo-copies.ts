@@ -5,6 +5,8 @@
 import { findEmptyBlock, IDENTITY } from '@pinset/dag'
 import {
   type AbortOptions,
+  type AppliedBatch,
+  type ApplyOptions,
   type CompleteCopy,
   type FetchedPin,
   type IpfsCopies,
@@ -36,7 +38,6 @@ export interface KuboCopiesComponents extends KuboUploadsComponents {
 
 /** Undefined: the copy is damaged. */
 type Checked = CompleteCopy | undefined
-type PinStoredOptions = NonNullable<Parameters<IpfsCopies['pinStored']>[1]>
 
 const REPAIR_MS = 10_000
 const MAX_CANARIES = 16
@@ -77,7 +78,7 @@ export class KuboCopies {
   }
 
   /**
-   * Fetches, pins and verifies one pin of `IpfsCopies.fetch`.
+   * Fetches, pins and verifies one pin of `NodeBatch.fetches`.
    *
    * @throws {NotArrivedError} when no block comes for `stallMs`.
    * @throws {IpfsError} when Kubo refuses the pin, or a damaged block cannot be repaired.
@@ -95,8 +96,8 @@ export class KuboCopies {
     return copy
   }
 
-  /** See `IpfsCopies.pinStored`. Stored content needs no space, so the storage limit does not apply. */
-  async pinStored(pins: readonly PinToMake[], options: PinStoredOptions = {}): Promise<readonly Checked[]> {
+  /** See `NodeBatch.pins`. Stored content needs no space, so the storage limit does not apply. */
+  async pinStored(pins: readonly PinToMake[], options: ApplyOptions = {}): Promise<readonly Checked[]> {
     const found = await this.#find(pins, options)
     const { isThorough = false, signal } = options
     return await pLimit(PARALLEL_CALLS).map(pins, (pin, at) =>
@@ -108,7 +109,7 @@ export class KuboCopies {
     )
   }
 
-  async unpin(cids: readonly CID[], options: AbortOptions = {}): ReturnType<IpfsCopies['unpin']> {
+  async unpin(cids: readonly CID[], options: AbortOptions = {}): Promise<AppliedBatch['unpinned']> {
     const keys = new Set(cids.map(String))
     for (const key of keys) this.#damaged.delete(key)
     this.#canaries = this.#canaries.filter(({ cid }) => !keys.has(cid.toString()))
@@ -183,7 +184,7 @@ export class KuboCopies {
     return await this.#pins.find(cids, options)
   }
 
-  async #pinStored(pin: PinToMake, present: IpfsPin | undefined, options: PinStoredOptions): Promise<Checked> {
+  async #pinStored(pin: PinToMake, present: IpfsPin | undefined, options: ApplyOptions): Promise<Checked> {
     const { isThorough = false, signal } = options
     const budget = isThorough ? undefined : QUICK_CHECK
     const { cid, mode, name, verified } = pin

@@ -10,9 +10,9 @@
  */
 import {
   type AbortOptions,
+  type AppliedBatch,
   type FetchedPin,
   type FetchOptions,
-  type IpfsCopies,
   IpfsError,
   type IpfsPin,
   messageOf,
@@ -130,7 +130,7 @@ export class KuboPins {
   }
 
   /** See `IpfsCopies.unpin`. */
-  async unpin(cids: readonly CID[], { signal }: AbortOptions): ReturnType<IpfsCopies['unpin']> {
+  async unpin(cids: readonly CID[], { signal }: AbortOptions): Promise<AppliedBatch['unpinned']> {
     const pins = await this.find(cids, { findsRefused: true, signal })
     return await pLimit(PARALLEL_CALLS).map(cids, async (cid, at) => {
       if (pins[at]?.isOwn !== true) return pins[at] === undefined ? 'unpinned' : 'kept'

@@ -1,6 +1,7 @@
 /** Small DAGs of random blocks. They are made without Pinset's code. */
 import type { Block } from '@pinset/dag'
 import type { CompleteCopy, FetchedPin, FetchOptions, IpfsConnector, PinMode, WantedPin } from '@pinset/interface'
+import { fetchPins } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash, randomBytes } from 'node:crypto'
@@ -27,7 +28,7 @@ export async function fetchPin(
   cid: CID,
   options: Partial<FetchedPin> & FetchOptions = {},
 ): Promise<CompleteCopy> {
-  const [result] = await ipfs.fetch([{ ...pinOf({ cid }), ...options }], options)
+  const [result] = await fetchPins(ipfs, [{ ...pinOf({ cid }), ...options }], options)
   if (result instanceof Error) throw result
   return must(result)
 }

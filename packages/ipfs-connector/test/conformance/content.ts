@@ -13,6 +13,7 @@ import {
   NotStoredError,
   type Lease,
 } from '@pinset/interface'
+import { fetchPins, unpinAll } from '@pinset/model'
 import { extract } from 'it-tar'
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
@@ -61,7 +62,7 @@ export function describeContent(kind: NodeKind): void {
     it('does not serve a cached block after garbage collection has deleted it', async () => {
       const cid = await addFile(Buffer.from('cached, then deleted'))
       await fetchPin(ipfs, cid)
-      await ipfs.unpin([cid])
+      await unpinAll(ipfs, [cid])
       using reader = await ipfs.open(cid, { offline: true })
       await reader.getBlock(cid)
       await ipfs.collectGarbage()
@@ -221,7 +222,7 @@ export function describeContent(kind: NodeKind): void {
       })
       expect(performance.now() - startMs).toBeGreaterThan(190)
       expect(await ipfs.verify(pin, { ...options, sinceMs: options.sinceMs - 1 })).toMatchObject({ blocks: 0 })
-      await ipfs.unpin([pin.cid])
+      await unpinAll(ipfs, [pin.cid])
       expect(await ipfs.verify(pin, options)).toMatchObject({ blocks: 0, copy: { state: 'missing' } })
     })
 
@@ -255,7 +256,7 @@ export function describeContent(kind: NodeKind): void {
       for await (const _ of ipfs.add(streamOf([file('file', bytes)]))) {
         await addFile(bytes)
         await fetchPin(ipfs, cid)
-        for await (const page of ipfs.ownPins()) await ipfs.unpin(page)
+        for await (const page of ipfs.ownPins()) await unpinAll(ipfs, page)
         await ipfs.collectGarbage()
         expect(await ipfs.has([cid])).toEqual([true])
       }
@@ -263,16 +264,17 @@ export function describeContent(kind: NodeKind): void {
       expect(await ipfs.has([cid])).toEqual([false])
     })
 
-    it.each(['pinStored', 'fetch'] as const)(
-      '%s() makes a pin direct, and keeps only its first block',
-      async (method) => {
+    it.each(['pins', 'fetches'] as const)(
+      'the %s of a batch make a pin direct, and keep only its first block',
+      async (list) => {
         const cid = await addFile(bytesOf(600_000, 16))
         await fetchPin(ipfs, cid)
-        await ipfs[method]([{ ...pinOf({ cid }, 'direct'), mayWeaken: true }])
+        const { fetched } = await ipfs.apply({ [list]: [{ ...pinOf({ cid }, 'direct'), mayWeaken: true }] })
+        await fetched
         await ipfs.collectGarbage()
         expect(await ipfs.findPins([cid])).toMatchObject([{ mode: 'direct', isOwn: true }])
         expect([await ipfs.has([cid], { blocks: true }), await ipfs.has([cid])]).toEqual([[true], [false]])
-        await ipfs.unpin([cid])
+        await unpinAll(ipfs, [cid])
         await ipfs.collectGarbage()
         expect(await ipfs.has([cid], { blocks: true })).toEqual([false])
       },
@@ -349,7 +351,7 @@ export function describeContent(kind: NodeKind): void {
       await expect.poll(() => ipfs.askOrigins(pins), { timeout: 20_000 }).toEqual([true, true, true, false])
       const patient = await node.connect({ stallMs: 2000 })
       const copy = expect.objectContaining({ bytes: 100 }) as unknown
-      expect(await patient.fetch(pins, { sources: [id] })).toEqual([copy, copy, copy, expect.any(NotArrivedError)])
+      expect(await fetchPins(patient, pins, { sources: [id] })).toEqual([copy, copy, copy, expect.any(NotArrivedError)])
     })
 
     it('pins a new version and fetches only what differs', async () => {

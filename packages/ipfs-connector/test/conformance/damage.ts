@@ -1,6 +1,7 @@
 /** A node never gives out damaged bytes, and never calls a copy with known damage complete. */
 import { createBlockReader } from '@pinset/dag'
 import type { IpfsConnector, VerifyOptions } from '@pinset/interface'
+import { pinStored } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
@@ -42,7 +43,7 @@ export function describeDamage(kind: NodeKind): void {
       expect(await ipfs.copies([pin])).toEqual([{ state: 'damaged', isOwn: true }])
       expect(await damagedPins()).toContain(pin.cid.toString())
       expect(await ipfs.has([pin.cid])).toEqual([false])
-      expect(await ipfs.pinStored([{ ...pin, verified: { bytes: 1, checkedMs: 1 } }])).toEqual([undefined])
+      expect(await pinStored(ipfs, [{ ...pin, verified: { bytes: 1, checkedMs: 1 } }])).toEqual([undefined])
       expect(await ipfs.sizes([pin])).toEqual([undefined])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, sound, rotten)).toEqual([true, false])

@@ -1,5 +1,6 @@
 /** Which blocks a node keeps, and which pins. */
 import type { IpfsConnector, WantedPin, WantedRoots } from '@pinset/interface'
+import { pinStored, unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { randomBytes } from 'node:crypto'
@@ -31,11 +32,11 @@ export function describeKeeping(kind: NodeKind): void {
       await storeAndPin(ipfs, old, folder, shared, onlyOld)
       await storeAndPin(ipfs, next, onlyNew)
 
-      await ipfs.unpin([old.cid])
+      await unpinAll(ipfs, [old.cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, next, folder, shared, onlyNew)).toEqual([true, true, true, true])
       expect(await readable(ipfs, old, onlyOld)).toEqual([false, false])
-      await ipfs.unpin([next.cid])
+      await unpinAll(ipfs, [next.cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, next, folder, shared, onlyNew)).toEqual([false, false, false, false])
     })
@@ -77,7 +78,7 @@ export function describeKeeping(kind: NodeKind): void {
       const { cid } = await storeAndPin(ipfs, parent(whole, direct), whole, direct, kept, dropped)
       await fetchPin(ipfs, whole.cid)
       await fetchPin(ipfs, direct.cid, { mode: 'direct' })
-      await ipfs.unpin([cid])
+      await unpinAll(ipfs, [cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, whole, kept, direct, dropped)).toEqual([true, true, true, false])
       expect(await statesOf(pinOf(direct, 'direct'), pinOf(direct), pinOf(kept))).toEqual([
@@ -93,7 +94,7 @@ export function describeKeeping(kind: NodeKind): void {
       const asRaw = blockOf(0x55, top.bytes)
       await storeAndPin(ipfs, top, child)
       await fetchPin(ipfs, asRaw.cid)
-      await ipfs.unpin([top.cid])
+      await unpinAll(ipfs, [top.cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, asRaw, child)).toEqual([true, false])
     })
@@ -104,14 +105,14 @@ export function describeKeeping(kind: NodeKind): void {
       const neighbour = await node.connect({ clusterId: () => 'fedcba98' })
       expect((await collect(neighbour.ownPins())).flat()).toEqual([])
       expect(await neighbour.findPins([cid])).not.toMatchObject([{ isOwn: true }])
-      await neighbour.unpin([cid])
+      await unpinAll(neighbour, [cid])
       await neighbour.collectGarbage()
       expect(await ipfs.findPins([cid])).toMatchObject([{ mode: 'recursive', isOwn: true }])
       expect(await readable(ipfs, block)).toEqual([true])
 
       // A shared node may still serve the other cluster. A built-in node has left it.
-      await neighbour.pinStored([pinOf(block)])
-      expect(await neighbour.unpin([cid])).toEqual([kind.isShared ? 'kept' : 'unpinned'])
+      await pinStored(neighbour, [pinOf(block)])
+      expect(await unpinAll(neighbour, [cid])).toEqual([kind.isShared ? 'kept' : 'unpinned'])
       expect(await statesOf(pinOf(block))).toEqual([kind.isShared ? 'complete' : 'missing'])
     })
 
@@ -121,10 +122,10 @@ export function describeKeeping(kind: NodeKind): void {
       const [incomplete, large] = [parent(present, leaf()), parent(...leaves)]
       await store(ipfs, small, present, incomplete, large, ...leaves)
       const pins = [small, incomplete, large].map((block) => pinOf(block))
-      const copies = await ipfs.pinStored(pins)
+      const copies = await pinStored(ipfs, pins)
       expect(copies.slice(0, 2)).toMatchObject([{ bytes: 100 }, undefined])
       expect(await statesOf(...pins)).toEqual(['complete', 'missing', copies[2] ? 'complete' : 'missing'])
-      await ipfs.pinStored(pins, { isThorough: true })
+      await pinStored(ipfs, pins, { isThorough: true })
       expect(await statesOf(...pins)).toEqual(['complete', 'missing', 'complete'])
     })
 
@@ -174,7 +175,7 @@ export function describeKeeping(kind: NodeKind): void {
       const [child, removed, absent] = [leaf(), leaf(5), leaf()]
       const [pin, incomplete] = [await storeAndPin(ipfs, parent(child), child), parent(absent)]
       await storeAndPin(ipfs, removed, incomplete)
-      await ipfs.unpin([removed.cid])
+      await unpinAll(ipfs, [removed.cid])
       const { instance } = (await ipfs.state()).store
       expect((await ipfs.state()).store.instance).toBe(instance)
       await node.losePins()
@@ -183,7 +184,10 @@ export function describeKeeping(kind: NodeKind): void {
 
       // A search for the absent block would last longer than the test may take.
       const wanted = [pin, pinOf(absent), pinOf(incomplete)]
-      await ipfs.pinStored(wanted.map((each, at) => ({ ...each, keepsIncomplete: at < 2 })))
+      await pinStored(
+        ipfs,
+        wanted.map((each, at) => ({ ...each, keepsIncomplete: at < 2 })),
+      )
       expect(await statesOf(...wanted)).toEqual(['complete', 'missing', 'missing'])
       await reconcile()
       await ipfs.collectGarbage()
@@ -194,7 +198,7 @@ export function describeKeeping(kind: NodeKind): void {
       const countChanges = async () => (await ipfs.state()).store.pinChanges
       const before = await countChanges()
       const pin = await storeAndPin(ipfs, leaf())
-      await ipfs.unpin([pin.cid])
+      await unpinAll(ipfs, [pin.cid])
       const after = await countChanges()
       expect(after?.now).toBe((before?.now ?? 0) + 2)
 
@@ -213,7 +217,7 @@ export function describeKeeping(kind: NodeKind): void {
       await expect(ipfs.reconciled(instance)).rejects.toThrow(/has restarted/u)
       await expect(ipfs.collectGarbage()).rejects.toThrow(/has not compared its pins/u)
 
-      await ipfs.pinStored([{ ...pin, keepsIncomplete: true }])
+      await pinStored(ipfs, [{ ...pin, keepsIncomplete: true }])
       expect(await statesOf(pin)).toEqual(['damaged'])
       await reconcile()
       await ipfs.collectGarbage()

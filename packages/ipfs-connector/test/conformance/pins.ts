@@ -4,6 +4,7 @@
  * The nodes may have other pins, and several tests may use them.
  */
 import type { IpfsConnector, PinMode } from '@pinset/interface'
+import { pinStored, unpinAll } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
@@ -45,7 +46,7 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
         expect(await isListed(cid)).toBe(true)
       }
       for (const _ of [1, 2]) {
-        await ipfs.unpin([cid])
+        await unpinAll(ipfs, [cid])
         expect(await ipfs.findPins([cid])).toEqual([undefined])
         expect(await isListed(cid)).toBe(false)
       }
@@ -68,7 +69,7 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
       ])
       expect(await ipfs.findPins([f, a, f])).toEqual([own('recursive'), undefined, own('recursive')])
       expect(await ipfs.findPins([])).toEqual([])
-      await ipfs.unpin([d])
+      await unpinAll(ipfs, [d])
       expect(await ipfs.findPins([d])).toEqual([undefined])
     })
 
@@ -76,10 +77,10 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
       const [whole, direct] = [await fixture.store('stored 1'), await fixture.store('stored 2')]
       const pins = [pinOf({ cid: whole }), pinOf({ cid: fixture.missing }), pinOf({ cid: direct }, 'direct')]
       const cids = pins.map(({ cid }) => cid)
-      expect((await ipfs.pinStored(pins)).map((copy) => copy !== undefined)).toEqual([true, false, true])
+      expect((await pinStored(ipfs, pins)).map((copy) => copy !== undefined)).toEqual([true, false, true])
       const complete = { state: 'complete', isOwn: true }
       expect(await ipfs.copies(pins)).toMatchObject([complete, { state: 'missing' }, complete])
-      expect(await ipfs.unpin(cids)).toEqual(['unpinned', 'unpinned', 'unpinned'])
+      expect(await unpinAll(ipfs, cids)).toEqual(['unpinned', 'unpinned', 'unpinned'])
       expect(await ipfs.findPins(cids)).toEqual([undefined, undefined, undefined])
     })
 
@@ -91,7 +92,7 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
       expect(await ipfs.findPins([cid])).toEqual([own('recursive')])
       await fetchPin(ipfs, cid, { mode: 'direct' })
       expect(await ipfs.findPins([cid])).toEqual([own('recursive')])
-      await ipfs.unpin([cid])
+      await unpinAll(ipfs, [cid])
       expect(await ipfs.findPins([cid])).toEqual([undefined])
     })
 
@@ -106,7 +107,7 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
         await fixture.pinAsUser(cid, userMode)
         expect(await ipfs.findPins([cid])).toEqual([foreign(userMode)])
         await fetchPin(ipfs, cid, { mode, mayWeaken: true })
-        expect(await ipfs.unpin([cid])).toEqual(['kept'])
+        expect(await unpinAll(ipfs, [cid])).toEqual(['kept'])
         expect(await ipfs.findPins([cid])).toEqual([foreign(after)])
         expect(await isListed(cid)).toBe(false)
       }
@@ -116,7 +117,7 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
       const cid = await fixture.store('adopted')
       await fetchPin(ipfs, cid)
       await fixture.pinAsUser(cid, 'recursive')
-      await ipfs.unpin([cid])
+      await unpinAll(ipfs, [cid])
       expect(await ipfs.findPins([cid])).toEqual([foreign('recursive')])
     })
 

@@ -1,5 +1,6 @@
 /** One CID that a node cannot use must not fail the other items of a batch. */
 import type { IpfsConnector } from '@pinset/interface'
+import { fetchPins, pinStored, unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { randomBytes } from 'node:crypto'
@@ -46,15 +47,15 @@ export async function expectAllResults(ipfs: IpfsConnector, unusable: CID): Prom
   expect(await ipfs.sizes(pins)).toEqual([100, undefined, 100])
   expect(await ipfs.askOrigins(pins.map(({ cid }) => ({ cid, origins: [] })))).toEqual([false, false, false])
   for (const isThorough of [false, true]) {
-    expect(await ipfs.pinStored(pins, { isThorough })).toMatchObject([copy, undefined, copy])
+    expect(await pinStored(ipfs, pins, { isThorough })).toMatchObject([copy, undefined, copy])
   }
-  expect(await ipfs.fetch(pins)).toMatchObject([copy, { code: 'ERR_IPFS' }, copy])
+  expect(await fetchPins(ipfs, pins)).toMatchObject([copy, { code: 'ERR_IPFS' }, copy])
   expect(await ipfs.copies(pins)).toMatchObject([complete, { state: 'missing' }, complete])
   expect(await ipfs.findPins(cids)).toMatchObject([{ isOwn: true }, undefined, { isOwn: true }])
   expect(await ipfs.adopt(pins)).toEqual([false, false, false])
   const direct = cids.map((cid) => pinOf({ cid }, 'direct'))
-  expect(await ipfs.pinStored(direct, { isThorough: true })).toHaveLength(3)
-  expect(await ipfs.unpin(cids)).toEqual(['unpinned', 'unpinned', 'unpinned'])
+  expect(await pinStored(ipfs, direct, { isThorough: true })).toHaveLength(3)
+  expect(await unpinAll(ipfs, cids)).toEqual(['unpinned', 'unpinned', 'unpinned'])
   await ipfs.collectGarbage()
   expect(await ipfs.has(cids)).toEqual([false, false, false])
 }

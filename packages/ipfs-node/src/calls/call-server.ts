@@ -25,6 +25,8 @@ export interface Call {
    * nothing while the progress is undefined.
    */
   report(progress?: () => CallProgress | undefined): void
+  /** Sends this progress now. */
+  send(progress: CallProgress): void
   /** Sends data. Resolves when the caller can take more. */
   write(bytes: Uint8Array): Promise<void>
   /**
@@ -153,6 +155,7 @@ class Connection {
         }
         timer = setInterval(sendProgress, PROGRESS_MS)
       },
+      send: (progress) => socket.send({ kind: 'progress', id, progress }),
       write: (bytes) => socket.write(bytes),
       read: (onRoots) => this.#read(onRoots),
       findWanted: async (cids, tooLarge) => {

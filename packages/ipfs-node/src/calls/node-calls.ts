@@ -18,15 +18,7 @@ import type { IpfsNode } from '../node.ts'
 import { parsePeerAddress } from '../routing/peering.ts'
 import type { Handlers } from './call-server.ts'
 
-type AccessCalls =
-  | 'beginRoots'
-  | 'setRoots'
-  | 'resume'
-  | 'setDenyRows'
-  | 'provenance'
-  | 'listBlocks'
-  | 'publicPins'
-  | 'undecided'
+type AccessCalls = 'beginRoots' | 'resume' | 'setDenyRows' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
 
 const UNDECIDED_WAIT_MS = 10_000
 
@@ -123,19 +115,9 @@ export function createSwarmHandlers(
   }
 }
 
-export function createAccessHandlers({ access, blockLists, reprovider }: IpfsNode): Handlers<AccessCalls> {
+export function createAccessHandlers({ access, blockLists }: IpfsNode): Handlers<AccessCalls> {
   return {
     beginRoots: () => access.beginRoots(),
-    setRoots({ roots, part, isOnHold = false, position, revision }) {
-      if (isOnHold) access.hold()
-      access.changeRoots(roots, part, position, revision)
-      // The pins of a listing are not new, and are announced with all others.
-      if (part === 'changes') {
-        for (const { cid, state } of roots) {
-          if (state === 'public') reprovider?.announce(cid)
-        }
-      }
-    },
     resume: () => access.resume(),
     setDenyRows: ({ rows }) => access.changeDenyRows(rows),
     provenance: ({ cids }) => cids.map((cid) => access.provenance(cid)),

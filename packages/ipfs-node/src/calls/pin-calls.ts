@@ -1,6 +1,12 @@
 /** The calls about pins. Most of them read only the index, so one call answers for many CIDs. */
-import { type CompleteCopy, type IpfsCopy } from '@pinset/interface'
-import { type CallRequest, type CallResult, type NodePin, readDeclaredBytes } from '@pinset/ipfs-connector'
+import type { AccessChanges, CompleteCopy, IpfsCopy } from '@pinset/interface'
+import {
+  type CallProgress,
+  type CallRequest,
+  type CallResult,
+  type NodePin,
+  readDeclaredBytes,
+} from '@pinset/ipfs-connector'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
@@ -27,56 +33,87 @@ const PAGE_PINS = 256
 /** `stat` has this many first blocks in memory at a time. */
 const PARALLEL_READS = 8
 
-export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fetch' | 'unpin'> {
-  const { store, pins } = node
+export function createChangeHandlers(node: IpfsNode): Handlers<'apply'> {
   /** The calls for one CID take effect in their order, although pinning waits for the disk. */
   const inOrder = pLimit(1)
   return {
-    pinStored: ({ owner, pins: wanted }, { signal }) =>
-      inOrder(async () => {
-        await store.check()
-        return await pins.addPresent(
-          wanted.map((pin) => toPin(pin, owner)),
-          { isRestoring: !node.garbage.isAllowed, signal },
-        )
-      }),
-    unpin: ({ owner, cids, revision }, { signal }) =>
-      inOrder(async () => {
-        signal.throwIfAborted()
-        await pins.table.change(() => {
-          noteRevision(store.db, revision)
-          for (const cid of cids) {
-            // An incomplete copy has no pin, but its lease begins now too.
-            const pin = pins.table.get(cid)
-            if (pin === undefined ? store.size(cid) !== undefined : pin.owner === owner) pins.remove(cid)
-          }
-        })
-      }),
-    async fetch({ owner, pins: wanted, sources, stallMs }, call) {
-      const progress: PinProgress = { blocks: 0, bytes: 0 }
-      const single = wanted.length === 1 ? wanted[0] : undefined
-      let totalBytes: number | undefined
-      call.report(() => {
-        const { blocks, bytes, session } = progress
-        if (single?.mode === 'recursive' && totalBytes === undefined) {
-          estimate(node, single.cid).then(
-            (found) => {
-              totalBytes = found
-            },
-            () => {},
-          )
-        }
-        const total = Number.isFinite(totalBytes) && { totalBytes: totalBytes as number }
-        return { blocks, bytes, searched: session?.problem || undefined, ...total }
-      })
+    async apply(request, call) {
+      const { access, pins, unpins, fetches } = request
+      if (access !== undefined) changeAccess(node, access, request.revision)
 
-      // An earlier unpin must not remove the pin of this fetch.
-      await inOrder(() => {})
-      return await pins.addMany(
-        wanted.map((pin) => toPin(pin, owner)),
-        { signal: call.signal, sources, progress, stallMs },
+      const progress: PinProgress = { blocks: 0, bytes: 0 }
+      if (fetches.length > 0) call.report(describeProgress(node, fetches, progress))
+
+      // A fetch waits too, because an earlier unpin must not remove its pin.
+      const hasPins = pins.length + unpins.length + fetches.length > 0
+      call.send({ pinned: hasPins ? await inOrder(() => changePins(node, request, call.signal)) : [] })
+      if (fetches.length === 0) return []
+
+      const { owner, sources, guessedBytes, stallMs } = request
+      return await node.pins.addMany(
+        fetches.map((pin) => toPin(pin, owner)),
+        { signal: call.signal, sources, guessedBytes, progress, stallMs },
       )
     },
+  }
+}
+
+function changeAccess({ access, reprovider }: IpfsNode, changes: AccessChanges, revision: number | undefined): void {
+  const { roots, part, isOnHold = false, position } = changes
+  if (isOnHold) access.hold()
+  access.changeRoots(roots, part, position, revision)
+
+  // The pins of a listing are not new, and are announced with all others.
+  if (part !== 'changes') return
+  for (const { cid, state } of roots) {
+    if (state === 'public') reprovider?.announce(cid)
+  }
+}
+
+/** @returns the copies of the request's `pins`. */
+async function changePins(
+  { garbage, pins, store }: IpfsNode,
+  { owner, pins: wanted, unpins, revision }: CallRequest<'apply'>,
+  signal: AbortSignal,
+): Promise<readonly (CompleteCopy | undefined)[]> {
+  let copies: readonly (CompleteCopy | undefined)[] = []
+  if (wanted.length > 0) {
+    await store.check()
+    copies = await pins.addPresent(
+      wanted.map((pin) => toPin(pin, owner)),
+      { isRestoring: !garbage.isAllowed, signal },
+    )
+  }
+  if (unpins.length === 0) return copies
+
+  signal.throwIfAborted()
+  await pins.table.change(() => {
+    noteRevision(store.db, revision)
+    for (const cid of unpins) {
+      // An incomplete copy has no pin, but its lease begins now too.
+      const pin = pins.table.get(cid)
+      if (pin === undefined ? store.size(cid) !== undefined : pin.owner === owner) pins.remove(cid)
+    }
+  })
+  return copies
+}
+
+function describeProgress(node: IpfsNode, fetches: readonly NodePin[], progress: PinProgress): () => CallProgress {
+  const single = fetches.length === 1 ? fetches[0] : undefined
+  let totalBytes: number | undefined
+
+  return () => {
+    const { blocks, bytes, session } = progress
+    if (single?.mode === 'recursive' && totalBytes === undefined) {
+      estimate(node, single.cid).then(
+        (found) => {
+          totalBytes = found
+        },
+        () => {},
+      )
+    }
+    const total = Number.isFinite(totalBytes) && { totalBytes: totalBytes as number }
+    return { blocks, bytes, searched: session?.problem || undefined, ...total }
   }
 }
 

@@ -53,7 +53,12 @@ export interface PullOptions {
   readonly onBlock: (bytes: number) => void
   /** Fetch only the roots themselves. */
   readonly isDirect?: boolean
+  /** Ask only the given sources, and give up if one has more than these bytes to send. */
+  readonly guessedBytes?: number | undefined
 }
+
+/** `budget` has what is left of `guessedBytes`. */
+type RoundOptions = PullOptions & { readonly budget: { bytes: number } }
 
 type Outcome = 'ended' | 'interrupted'
 
@@ -112,7 +117,8 @@ export class DagTransfer {
     const { libp2p, isMember } = this.#components
     if (sources.size > 0 && ![...sources].some(isMember)) return 'ended'
 
-    const members = new Set([...sources, ...libp2p.getPeers().map(String)].filter(isMember))
+    const others = options.guessedBytes === undefined ? libp2p.getPeers().map(String) : []
+    const members = new Set([...sources, ...others].filter(isMember))
     let hasWorked = false
     let isInterrupted = false
     const onBlock = (bytes: number): void => {
@@ -139,12 +145,13 @@ export class DagTransfer {
     const ended = new AbortController()
     const signal = AbortSignal.any([options.signal, ended.signal])
     setMaxListeners(0, signal)
+    const budget = { bytes: options.guessedBytes ?? Infinity }
     try {
       for (let fetched = roots.length; ;) {
         const limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH))
         const absent = this.#absent(roots, limit / 2, options)
         if (absent.length === 0) return 'complete'
-        const round = this.#round(absent, options.isDirect === true ? 0 : limit, source, { ...options, signal })
+        const round = this.#round(absent, options.isDirect === true ? 0 : limit, source, { ...options, budget, signal })
         fetched = await raceSignal(round, signal)
         if (fetched === 0) return 'ended'
       }
@@ -173,7 +180,7 @@ export class DagTransfer {
   }
 
   /** Fetches one manifest and its new blocks. Returns their number, or 0 if no absent block has come. */
-  async #round(absent: readonly CID[], limit: number, source: DagClient, options: PullOptions): Promise<number> {
+  async #round(absent: readonly CID[], limit: number, source: DagClient, options: RoundOptions): Promise<number> {
     const { store } = this.#components
     const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
     const listed = await source.request(request, ({ message }) => MANIFEST.decode(message))
@@ -183,6 +190,9 @@ export class DagTransfer {
     const wanted = listed.filter(({ cid }) => asked.has(multihashKey(cid.multihash)) || store.size(cid) === undefined)
     // If everything is new, a long manifest saves the pause between two rounds.
     if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(absent, MAX_CIDS, source, options)
+
+    options.budget.bytes -= bytesOf(wanted)
+    if (options.budget.bytes < 0) return 0
 
     const fetches: Promise<void>[] = []
     const failure = Promise.withResolvers<void>()

@@ -59,6 +59,8 @@ export interface FetchOptions {
   readonly signal: AbortSignal
   /** The ids of members that have just said that they have the first blocks. They are asked first. */
   readonly sources?: readonly string[] | undefined
+  /** See `ApplyOptions.guessedBytes`. */
+  readonly guessedBytes?: number | undefined
   /** Updated while blocks are fetched. */
   readonly progress?: PinProgress | undefined
 }
@@ -115,10 +117,13 @@ export class Pins {
    *
    * @param options.stallMs - the open pins fail when no block has come for this time. Default: two minutes.
    * @returns a result for each pin.
-   * @throws only the reason of the signal.
+   * @throws only the reason of the signal, unless the sources are a guess.
    */
-  async addMany(pins: readonly PinToAdd[], options: FetchOptions & { readonly stallMs?: number }): Promise<Fetched[]> {
-    const { sources = [], progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
+  async addMany(
+    pins: readonly PinToAdd[],
+    options: FetchOptions & { readonly stallMs?: number },
+  ): Promise<(Fetched | undefined)[]> {
+    const { sources = [], guessedBytes, progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
     const stalled = new AbortController()
     const timer = setTimeout(() => stalled.abort(new NotArrivedError(`came for ${stallMs / 1000} s`)), stallMs)
     const signal = AbortSignal.any([options.signal, stalled.signal])
@@ -129,8 +134,10 @@ export class Pins {
       progress.bytes += bytes
       if (!signal.aborted) timer.refresh()
     }
-    const call = { signal, sources, progress, onBlock }
+    const call = { signal, sources, guessedBytes, progress, onBlock }
     try {
+      if (guessedBytes !== undefined) return await this.#addTogether(pins, call)
+
       // After a failure, each pin tries again and gets its own error.
       const copies = pins.length > 1 && sources.length > 0 ? await this.#addTogether(pins, call).catch(() => []) : []
       const results = await Promise.all(pins.map(async (pin, at) => copies[at] ?? (await this.#addAlone(pin, call))))

@@ -73,7 +73,9 @@ export class ListBuilder implements Startable {
 
     const { consensus, logger, peerId } = peer
     const subscribe = (): (() => void)[] => [
-      consensus.events.on('size:apply', ({ cids }) => cids.forEach((cid) => this.#note(cid))),
+      consensus.events.on('record:apply', ({ changes }) =>
+        changes.filter(({ isReport }) => isReport).forEach(({ cid }) => this.#note(cid)),
+      ),
       consensus.events.on('pin:apply', ({ changes }) => this.#noteChanges(changes)),
       consensus.events.on('leader:change', () => this.#noteAll()),
     ]
