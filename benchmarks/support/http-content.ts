@@ -1,12 +1,17 @@
 /** Uploads and downloads over HTTP. They run in this process, so their CPU time counts for no system. */
+import * as dagPb from '@ipld/dag-pb'
 import { CID } from 'multiformats/cid'
-import { randomUUID } from 'node:crypto'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { hash, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { open } from 'node:fs/promises'
 import { type IncomingMessage, request, type RequestOptions } from 'node:http'
 
-import { carHeader, carSection } from '../../packages/dag/src/index.ts'
-import { cidOf, type TestPeer } from '../../test/end-to-end/harness.ts'
+import { type Block, carHeader, carSection, DAG_PB, RAW } from '../../packages/dag/src/index.ts'
+import type { TestPeer } from '../../test/end-to-end/harness.ts'
+
+const BLOCKS_IN_UPLOAD = 10_000
+const UNIXFS_DIRECTORY = Uint8Array.of(8, 1)
 
 /**
  * @param url - of `/add` in the API of a peer, or in Kubo's RPC API.
@@ -27,11 +32,41 @@ export async function upload(url: string, file: Blob): Promise<string> {
  * @returns their CIDs.
  */
 export async function storeBlocks(peer: TestPeer, length: number): Promise<string[]> {
-  const texts = Array.from({ length }, () => randomUUID())
-  const sections = texts.flatMap((text) => carSection({ cid: CID.parse(cidOf(text)), bytes: Buffer.from(text) }))
+  const blocks = Array.from({ length }, createLeaf)
+  await store(peer, blocks)
+  return blocks.map(({ cid }) => cid.toString())
+}
+
+/** Like `storeBlocks`, for UnixFS folders with this number of small files. */
+export async function storeFolders(peer: TestPeer, length: number, files: number): Promise<string[]> {
+  const folders = Array.from({ length }, () => {
+    const leaves = Array.from({ length: files }, createLeaf)
+    const Links = leaves.map(({ cid, bytes }, at) => ({ Name: `${at}.txt`, Hash: cid, Tsize: bytes.length }))
+    const bytes = dagPb.encode(dagPb.prepare({ Data: UNIXFS_DIRECTORY, Links }))
+    return { root: createBlock(DAG_PB, bytes), leaves }
+  })
+
+  await store(
+    peer,
+    folders.flatMap(({ root, leaves }) => [...leaves, root]),
+  )
+  return folders.map(({ root }) => root.cid.toString())
+}
+
+function createLeaf(): Block {
+  return createBlock(RAW, Buffer.from(randomUUID()))
+}
+
+function createBlock(codec: number, bytes: Uint8Array): Block {
+  return { cid: CID.createV1(codec, createDigest(0x12, hash('sha256', bytes, 'buffer'))), bytes }
+}
+
+async function store(peer: TestPeer, blocks: readonly Block[]): Promise<void> {
   const headers = { 'content-type': 'application/vnd.ipld.car' }
-  await post(`${peer.runFile.api}/add`, { headers, body: Buffer.concat([carHeader([]), ...sections]) })
-  return texts.map(cidOf)
+  for (let at = 0; at < blocks.length; at += BLOCKS_IN_UPLOAD) {
+    const sections = blocks.slice(at, at + BLOCKS_IN_UPLOAD).flatMap((block) => carSection(block))
+    await post(`${peer.runFile.api}/add`, { headers, body: Buffer.concat([carHeader([]), ...sections]) })
+  }
 }
 
 /**

@@ -36,12 +36,12 @@ export class Layout extends MachineCluster {
   /** The first peer founds the cluster, and the others join with its invitation. */
   async form(): Promise<void> {
     const [first, ...others] = this.peers as [TestPeer, ...TestPeer[]]
-    await pinset(['init'], { host: first.host })
+    await pinset(['init'], { host: first.host, program: first.program })
     await this.start(first)
     const input = await first.must('invite')
     await Promise.all(
       others.map(async (peer) => {
-        await pinset(['init', '--join', '-'], { host: peer.host, input })
+        await pinset(['init', '--join', '-'], { host: peer.host, program: peer.program, input })
         await this.start(peer)
       }),
     )
