@@ -72,7 +72,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-trusts-an-allocation',
     file: wantedRoots,
-    find: "responses[at]?.status === 'pinned'",
+    find: "results[at]?.status === 'pinned'",
     replace: 'true',
     harm: 'The only copy is deleted before the allocated peer has fetched it.',
     test: { file: 'test/end-to-end/incomplete-pins.test.ts', name: 'for another peer' },

@@ -18,8 +18,8 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-to-a-peer-without-a-copy',
     file: `${cluster}/release/verify-copies.ts`,
-    find: "if (responses[row]?.status === 'pinned')",
-    replace: 'if (responses[row] !== undefined)',
+    find: "responses[row]?.status === 'pinned'",
+    replace: 'responses[row] !== undefined',
     harm: 'The last copy is deleted before another peer has the content.',
     test: handOver,
   },

@@ -98,8 +98,8 @@ export const uploadMutants: readonly Mutant[] = [
   {
     id: 'content-removed-comes-back-without-content',
     file: UNDELETE,
-    find: 'hasAll !== true',
-    replace: 'hasAll === undefined',
+    find: '!hasContent(results[0], mode)',
+    replace: 'results[0] === undefined',
     harm: 'The command reports success for files that are gone.',
     test: { file: REMOVED, name: 'content is gone' },
   },

@@ -1,6 +1,6 @@
 /** Answers the requests of other members. */
 import { sampleDag } from '@pinset/dag'
-import { type AbortOptions, IpfsError } from '@pinset/interface'
+import { type AbortOptions, IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
 import { FETCHING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -11,19 +11,14 @@ import { findStoredCids } from './pins/visible-pins.ts'
 import {
   CHECK,
   CHECK_BLOCKS,
-  type CheckRequest,
   COLLECT_GARBAGE,
-  COMPLETE,
-  HAS_BLOCKS,
-  HAS_DAGS,
+  type CopyStatus,
   INFO,
   LEAVE,
   LOG_POSITION,
   MAX_CIDS_PER_REQUEST,
   MAX_UNFINISHED,
-  NEVER_FOUND,
   type PeerResponse,
-  type PinInfoResponse,
   PUBLIC_PARENT,
   PUBLIC_PINS,
   REBALANCE,
@@ -31,7 +26,9 @@ import {
   RETRY,
   SAMPLE,
   SIZES,
+  STAT,
   STATUS,
+  type StatusRequest,
   TRANSFER,
   UNFINISHED,
   VERIFY,
@@ -45,25 +42,36 @@ const ASK_BACK_MS = 2_000
 
 /** @returns the functions that stop answering. */
 export function handleMemberRequests(components: ClusterComponents, init: ClusterInit): readonly (() => void)[] {
-  const { allocator, consensus, ipfs, publicContent, reports, rpc, tracker } = components
+  const { allocator, consensus, ipfs, publicContent, reports, rpc, tracker, watch } = components
   return [
-    ...handleAdoption(components),
+    handleAdoption(components),
     rpc.handle(INFO, async ({ withConnections, askBack }, { from, signal }) => {
       if (askBack) await reports.ask({ peerId: from, name: '' }, { timeoutMs: ASK_BACK_MS, signal })
       return await describePeer(components, init, { withConnections, signal })
     }),
-    rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
-    rpc.handle(CHECK, (items, { signal }) => {
-      const cids = items.map(({ cid }) => cid)
-      return statusesOf(components, cids, items, signal)
+    rpc.handle(STATUS, (request, { signal }) => findStatuses(components, request, signal)),
+    rpc.handle(CHECK, async (checks, { signal }) => {
+      const { identity } = await watch.health()
+      const subjects = await findSubjects(
+        components,
+        checks.map(({ cid }) => cid),
+        signal,
+      )
+      return withIdentity(identity, await tracker.check(subjects, checks, signal))
+    }),
+    rpc.handle(STAT, async ({ cids, needs }, { signal }) => {
+      // The caller may wait for all members, so a broken node must fail at once.
+      const { identity, error } = await watch.health()
+      if (identity === null) throw new IpfsError(error)
+
+      const dags = cids.length === 0 ? [] : await ipfs.stat(cids, { needs, signal })
+      return { node: { id: identity.id, usedBytes: watch.storage?.usedBytes ?? 0 }, dags }
     }),
     rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null),
     rpc.handle(PUBLIC_PINS, ({ cids, minRevision }, { signal }) => publicContent.search(cids, { minRevision, signal })),
-    rpc.handle(HAS_BLOCKS, (cids, { signal }) => ipfs.has(cids, { blocks: true, signal })),
-    rpc.handle(HAS_DAGS, (cids, { signal }) => ipfs.has(cids, { signal })),
     rpc.handle(CHECK_BLOCKS, async ({ cids, ...options }, { signal }) => {
       // An upload may wait for all members, so a broken node must fail at once.
-      if (components.watch.error !== null) throw new IpfsError(components.watch.error)
+      if (watch.error !== null) throw new IpfsError(watch.error)
 
       const sinceMs = Date.now() - options.checkedWithinMs
       const areSound = await ipfs.has(cids, { ...options, signal })
@@ -74,9 +82,6 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     }),
     rpc.handle(SIZES, (pins, { signal }) => measureForMember(components, pins, signal)),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
-    rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
-    // Nobody can read the copies of a node that does not work.
-    rpc.handle(COMPLETE, async (cids) => (components.watch.error === null ? await tracker.complete(cids) : [])),
     rpc.handle(RECOVER, async (cid, { signal }) => {
       const [stored = []] = await findStoredCids(consensus, [cid], { signal })
       await Promise.all(stored.map((each) => tracker.recover(each)))
@@ -152,27 +157,44 @@ export async function describePeer(
   }
 }
 
-/** @param checks - verify the copies. See `PinTracker.check`. */
-async function statusesOf(
-  { consensus, ipfs, tracker, watch }: ClusterComponents,
-  cids: readonly CID[],
-  checks: readonly CheckRequest[] | null,
+async function findStatuses(
+  components: ClusterComponents,
+  { cids, isRecordEnough, withNodePins }: StatusRequest,
   signal: AbortSignal,
-): Promise<readonly PinInfoResponse[]> {
+): Promise<readonly CopyStatus[]> {
+  const { ipfs, tracker, watch } = components
   const { identity } = await watch.health()
-  const { records } = await consensus.find(cids, { signal })
-  const subjects = cids.map((cid, at) => ({ cid, record: records[at] }))
-  const responses = await (checks !== null ? tracker.check(subjects, checks, signal) : tracker.statuses(subjects))
+  const subjects = await findSubjects(components, cids, signal)
+  const statuses = await (isRecordEnough ? tracker.recorded(subjects) : tracker.statuses(subjects))
+  const nodePins = withNodePins ? await ipfs.findPins(cids, { signal }) : []
 
   // Tell whether Kubo keeps the CID for another pin. Lists leave this out, because each CID costs a request.
-  const single = cids.length === 1 && identity !== null && responses[0]?.status === 'unpinned' ? cids[0] : undefined
+  const mayAskNode = !isRecordEnough && identity !== null
+  const single = mayAskNode && cids.length === 1 && statuses[0]?.status === 'unpinned' ? cids[0] : undefined
   const [pin] = single
     ? await ipfs.findPins([single], { signal: AbortSignal.timeout(KUBO_WAIT_MS) }).catch(() => [])
     : []
 
-  return responses.map((response) => ({
-    ...response,
+  const described = statuses.map((status, at) => ({
+    ...status,
     ...(single && pin?.isOwn === false && { error: keptByKubo(single) }),
+    ...(nodePins[at] && { nodePin: nodePins[at] }),
+  }))
+  return withIdentity(identity, described)
+}
+
+async function findSubjects(
+  { consensus }: ClusterComponents,
+  cids: readonly CID[],
+  signal: AbortSignal,
+): Promise<readonly { readonly cid: CID; readonly record: PinRecord | undefined }[]> {
+  const { records } = await consensus.find(cids, { signal })
+  return cids.map((cid, at) => ({ cid, record: records[at] }))
+}
+
+function withIdentity(identity: IpfsIdentity | null, statuses: readonly CopyStatus[]): readonly CopyStatus[] {
+  return statuses.map((status) => ({
+    ...status,
     ipfsPeerId: identity?.id ?? '',
     ipfsAddresses: identity?.addresses ?? [],
   }))

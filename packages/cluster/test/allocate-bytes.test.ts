@@ -376,7 +376,7 @@ describe('Allocator: moves', () => {
     const failure = { status: 'pin_error', error: 'no room', errorCode: 'ERR_NO_SPACE', attemptCount: 1 } as const
     rpc.respond(idOf('full'), INFO, () => toResponse({ pins: { byStatus: { pin_error: 2 }, arrivingBytes: 0 } }))
     rpc.respond(idOf('full'), UNFINISHED, () => cids)
-    rpc.respond(idOf('full'), STATUS, (asked) =>
+    rpc.respond(idOf('full'), STATUS, ({ cids: asked }) =>
       asked.map(() => ({ ...failure, timestampMs: 0, ipfsPeerId: '', ipfsAddresses: [] })),
     )
     await leader.pass(30)

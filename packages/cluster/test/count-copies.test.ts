@@ -64,7 +64,7 @@ async function clusterOf(world: World) {
         .flatMap(({ pin, statuses }) => (wantedStatuses.includes(statuses[at] as PinStatus) ? pin.cid : []))
         .toSorted(byBytes),
     )
-    rpc.respond(member.peerId, STATUS, (cids) =>
+    rpc.respond(member.peerId, STATUS, ({ cids }) =>
       cids.map((cid) => {
         const status = pins.find(({ pin }) => pin.cid.equals(cid))?.statuses[at] ?? 'pin_error'
         return { status, timestampMs: 1, error: '', attemptCount: 1, ipfsPeerId: '', ipfsAddresses: [] }

@@ -36,7 +36,7 @@ function held(text: string, ...allocations: readonly PeerId[]): Pin {
 }
 
 function respond(network: FakeRpc, peerId: PeerId, infos: (cids: readonly CID[]) => Promise<PinInfoResponse[]>): void {
-  network.respond(peerId, STATUS, infos)
+  network.respond(peerId, STATUS, ({ cids }) => infos(cids))
   network.respond(peerId, CHECK, (items) => infos(items.map(({ cid }) => cid)))
 }
 

@@ -2,7 +2,7 @@ import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { movePinsAway } from '../src/allocator/move-pins-away.ts'
-import { CHECK, INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { CHECK, type CopyStatus, INFO, LEAVE, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
@@ -53,6 +53,7 @@ describe('movePinsAway', () => {
 
   describe('a dead peer', () => {
     let here: PinInfoResponse['status']
+    const neverFound = (): CopyStatus[] => statusOf(here).map((info) => ({ ...info, isNeverFound: true }))
 
     beforeEach(() => {
       rpc.respond(leaving.peerId, INFO, () => Promise.reject(new Error('off')))
@@ -60,8 +61,7 @@ describe('movePinsAway', () => {
       rpc.respond(leader.peerId, UNFINISHED, () =>
         here === 'pinning' || here === 'unpin_queued' ? [cidOf('films')] : [],
       )
-      rpc.respond(leader.peerId, STATUS, (cids) => cids.flatMap(() => statusOf(here)))
-      rpc.respond(leader.peerId, NEVER_FOUND, () => [])
+      rpc.respond(leader.peerId, STATUS, ({ cids }) => cids.flatMap(() => statusOf(here)))
       // Nobody else can hold the pins of the dead peer.
       rpc.respond(leader.peerId, LEAVE, () => ({ pins: 1, revision: 1, problem: 'there are too few peers' }))
     })
@@ -79,14 +79,14 @@ describe('movePinsAway', () => {
     ])('leaves if nobody ever had the content of a pin that %s', async (_, allocations) => {
       await consensus.put(pinOf('films', { allocations }))
       here = 'pinning'
-      rpc.respond(leader.peerId, NEVER_FOUND, (cids) => cids)
+      rpc.respond(leader.peerId, STATUS, neverFound)
       await expect(move()).resolves.toHaveLength(2)
     })
 
     it('stays if a pin has a size, although another peer has never found its content', async () => {
       await consensus.put(pinOf('films', { bytes: 5 }))
       here = 'pinning'
-      rpc.respond(leader.peerId, NEVER_FOUND, (cids) => cids)
+      rpc.respond(leader.peerId, STATUS, neverFound)
       await expect(move()).rejects.toThrow('only copy')
     })
 

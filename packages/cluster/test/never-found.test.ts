@@ -1,7 +1,6 @@
 import type { Pin } from '@pinset/interface'
 import { beforeEach, describe, expect, it } from 'vitest'
 
-import { HAS_ROOTS } from '../src/tracker/sources.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
   becomes,
@@ -17,7 +16,7 @@ import {
 
 useTracker()
 
-describe('PinTracker.neverFound', () => {
+describe('CopyStatus.isNeverFound', () => {
   const pin = pinOf('a')
   const key = pin.cid.toString()
   const isAllocatedHere = ({ allocations }: Pin): boolean => allocations.length === 0
@@ -25,7 +24,7 @@ describe('PinTracker.neverFound', () => {
   beforeEach(() => {
     ipfs.immediate = false
     consensus.members.push(memberOf('other'))
-    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({ ipfsId: 'other', usedBytes: 0, found: [] }))
+    rpc.respondStat(memberOf('other').peerId, () => ({ has: 'nothing' }))
   })
 
   async function start(): Promise<void> {
@@ -37,7 +36,9 @@ describe('PinTracker.neverFound', () => {
   /** The response once the IPFS node searches for the content. */
   async function isNeverFound(): Promise<boolean> {
     await eventually(() => expect(ipfs.fetching.get(key)?.options.signal?.aborted).toBe(false))
-    return (await tracker.neverFound([pin.cid])).length > 0
+    const [record] = (await consensus.find([pin.cid])).records
+    const [status] = await tracker.recorded([{ cid: pin.cid, record }])
+    return status?.isNeverFound === true
   }
 
   it('names a new pin for which no data has come, also after a restart and a change of its options', async () => {
@@ -122,11 +123,7 @@ describe('PinTracker.neverFound', () => {
   })
 
   it('does not name a pin whose first block a member has', async () => {
-    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({
-      ipfsId: 'other',
-      usedBytes: 0,
-      found: [{ at: 0, bytes: 1e9 }],
-    }))
+    rpc.respondStat(memberOf('other').peerId, () => ({ has: 'root', estimatedBytes: 1e9 }))
     await start()
     await consensus.put(pin)
     expect(await isNeverFound()).toBe(false)

@@ -42,7 +42,7 @@ describe('releaseOldVersions', () => {
    */
   async function keepsOldVersion(): Promise<boolean> {
     const rpc = new FakeRpc()
-    rpc.respond(HOLDER.peerId, STATUS, (cids) => Promise.all(cids.map((cid) => responseOf(cid, reported))))
+    rpc.respond(HOLDER.peerId, STATUS, ({ cids }) => Promise.all(cids.map((cid) => responseOf(cid, reported))))
     rpc.respond(HOLDER.peerId, CHECK, (items) => Promise.all(items.map(({ cid }) => responseOf(cid, checked))))
     const leading = new AbortController()
     const task = releaseOldVersions({ consensus, rpc, logger: silentLogger })({ term: 1, signal: leading.signal })

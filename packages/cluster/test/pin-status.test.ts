@@ -52,7 +52,7 @@ describe('listStatuses()', () => {
     consensus.members.push(a, b, c)
     rpc = new FakeRpc()
     for (const { peerId } of consensus.members) {
-      rpc.respond(peerId, STATUS, (cids) => cids.map(() => toResponse('pinned')))
+      rpc.respond(peerId, STATUS, ({ cids }) => cids.map(() => toResponse('pinned')))
       rpc.respond(peerId, UNFINISHED, () => [])
       // This revision means that the member may have missed changes. So it is asked about all pins.
       rpc.respond(peerId, INFO, () => infoOf({ pins: { byStatus: { pin_queued: 1 }, arrivingBytes: 0 }, revision: 0 }))
@@ -131,7 +131,7 @@ describe('listStatuses()', () => {
     const pins = Array.from({ length: count }, (_, position) => pinOf(`pin ${position}`))
     await consensus.putAll(pins)
     const marked = (cid: CID): PinInfoResponse => ({ ...toResponse('pinned'), error: cid.toString() })
-    rpc.respond(b.peerId, STATUS, (cids) => cids.map(marked))
+    rpc.respond(b.peerId, STATUS, ({ cids }) => cids.map(marked))
     const infos = await all()
 
     const sorted = pins.map(({ cid }) => cid).toSorted((x, y) => Buffer.compare(x.bytes, y.bytes))
@@ -192,7 +192,7 @@ describe('listStatuses()', () => {
     await consensus.put(pinOf('again'))
     rpc.respond(b.peerId, UNFINISHED, () => [cidOf('left'), cidOf('again')])
     rpc.respond(c.peerId, UNFINISHED, () => [cidOf('left')])
-    rpc.respond(b.peerId, STATUS, (cids) =>
+    rpc.respond(b.peerId, STATUS, ({ cids }) =>
       cids.map((cid) => toResponse(cid.equals(cidOf('left')) ? 'unpin_queued' : 'pinned')),
     )
     const infos = await all()
@@ -204,7 +204,7 @@ describe('listStatuses()', () => {
   it('all() with statuses returns the pins that have one of them on any peer, with the statuses of all peers', async () => {
     for (const text of ['good', 'bad', 'worse']) await consensus.put(pinOf(text))
     rpc.respond(c.peerId, UNFINISHED, () => [cidOf('bad'), cidOf('worse')])
-    rpc.respond(c.peerId, STATUS, (cids) =>
+    rpc.respond(c.peerId, STATUS, ({ cids }) =>
       cids.map((cid) =>
         toResponse(cid.equals(cidOf('bad')) ? 'pin_error' : cid.equals(cidOf('worse')) ? 'unpin_error' : 'pinned'),
       ),
@@ -227,7 +227,7 @@ describe('listStatuses()', () => {
     }
     rpc.respond(b.peerId, UNFINISHED, list(1))
     rpc.respond(c.peerId, UNFINISHED, list(3))
-    rpc.respond(b.peerId, STATUS, (asked) => asked.map(() => toResponse('pin_error')))
+    rpc.respond(b.peerId, STATUS, ({ cids: asked }) => asked.map(() => toResponse('pin_error')))
 
     expect(texts(await all({ statuses: ['pin_error'] }))).toEqual(sorted.map(String))
   })
@@ -240,7 +240,7 @@ describe('listStatuses()', () => {
     rpc.respond(b.peerId, UNFINISHED, () => [cidOf('waiting')])
     const asked = new Map<PeerId, readonly string[]>()
     for (const { peerId } of consensus.members) {
-      rpc.respond(peerId, STATUS, (cids) => {
+      rpc.respond(peerId, STATUS, ({ cids }) => {
         asked.set(peerId, cids.map(String).toSorted())
         return cids.map(() => toResponse('pinning'))
       })
@@ -261,7 +261,7 @@ describe('listStatuses()', () => {
     for (const text of ['good', 'bad']) await consensus.put(pinOf(text))
     rpc.respond(c.peerId, INFO, () => infoOf({ pins: { byStatus: { pinned: 1, pin_error: 1 }, arrivingBytes: 0 } }))
     rpc.respond(c.peerId, UNFINISHED, () => [cidOf('bad')])
-    rpc.respond(c.peerId, STATUS, (cids) => cids.map(() => toResponse('pin_error')))
+    rpc.respond(c.peerId, STATUS, ({ cids }) => cids.map(() => toResponse('pin_error')))
 
     const views = vi.spyOn(consensus, 'state')
     expect(await all({ statuses: ['pin_error', 'unexpectedly_unpinned', 'cluster_error'] })).toHaveLength(1)
@@ -294,7 +294,7 @@ describe('listStatuses()', () => {
 
     expect(texts(infos)).toEqual(cids.map((cid) => cid.toString()))
     expect(infos.map(({ name }) => name).filter((name) => name !== '')).toEqual(['known'])
-    expect(rpc.requests.map((request) => (request as CID[]).length).toSorted((x, y) => x - y)).toEqual([
+    expect(rpc.requests.map((request) => (request as { cids: CID[] }).cids.length).toSorted((x, y) => x - y)).toEqual([
       2, 2, 2, 128, 128, 128,
     ])
   })

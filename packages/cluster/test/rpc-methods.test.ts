@@ -38,10 +38,12 @@ it('a peer reads the response of a newer version, which has other fields and wor
 })
 
 it('a peer refuses JSON that has other types than its schema', () => {
-  for (const body of [undefined, null, 5, 'text', {}, [5], [''], [['AVUAAA==']], Array(129).fill('AVUAAA==')]) {
-    expect(() => STATUS.request.decode(sent(body))).toThrow(CorruptError)
+  const flags = { isRecordEnough: false, withNodePins: false }
+  for (const cids of [undefined, null, 5, 'text', {}, [5], [''], [['AVUAAA==']], Array(129).fill('AVUAAA==')]) {
+    expect(() => STATUS.request.decode(sent(cids))).toThrow(CorruptError)
+    expect(() => STATUS.request.decode(sent({ ...flags, cids }))).toThrow(CorruptError)
   }
-  expect(STATUS.request.decode(sent(['AVUAAA=='])).join()).toBe('bafkqaaa')
+  expect(STATUS.request.decode(sent({ ...flags, cids: ['AVUAAA=='] })).cids.join()).toBe('bafkqaaa')
   expect(() => LAST_SEEN.request.decode(sent({ peerId: ['alice'] }))).toThrow(CorruptError)
   expect(() => STATUS.request.decode(Uint8Array.of(0xff))).toThrow(CorruptError)
 })

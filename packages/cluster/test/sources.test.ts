@@ -2,9 +2,8 @@ import { OVER_QUOTA, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { SIZES } from '../src/rpc/methods.ts'
+import { STAT } from '../src/rpc/methods.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
-import { HAS_ROOTS } from '../src/tracker/sources.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
   becomes,
@@ -29,10 +28,18 @@ const STUCK = { firstSliceMs: 3_600_000, retryDelayMs: 1, maxRetryDelayMs: 3_600
 
 const BYTES = { small: 1_000, photo: 1 << 20, large: 1e9 }
 
-function respond(size: keyof typeof BYTES): void {
-  rpc.respond(BOB.peerId, HAS_ROOTS, (cids: readonly CID[]) => {
-    const found = cids.flatMap((cid, at) => (ipfs.available.has(cid.toString()) ? { at, bytes: BYTES[size] } : []))
-    return { ipfsId: 'node of bob', usedBytes: ipfs.available.size, found }
+const askedCids = (request: unknown): readonly CID[] => (request as { cids: readonly CID[] }).cids
+
+/** @param measure - gives the exact size of the pins. */
+function respond(size: keyof typeof BYTES, measure?: () => Promise<number>): void {
+  rpc.respond(BOB.peerId, STAT, async ({ cids, needs }) => {
+    const stored = {
+      has: 'all',
+      estimatedBytes: BYTES[size],
+      bytes: needs === 'size' ? await measure?.() : undefined,
+    } as const
+    const dags = cids.map((cid) => (ipfs.available.has(cid.toString()) ? stored : ({ has: 'nothing' } as const)))
+    return { node: { id: 'node of bob', usedBytes: ipfs.available.size }, dags }
   })
 }
 
@@ -43,7 +50,7 @@ async function fillWithDeadPins(): Promise<void> {
 
 async function waits(pin: Pin): Promise<void> {
   await consensus.put(pin)
-  await eventually(() => expect(rpc.requests.flat().map(String)).toContain(pin.cid.toString()))
+  await eventually(() => expect(rpc.requests.flatMap(askedCids).map(String)).toContain(pin.cid.toString()))
 }
 
 describe('PinTracker: what somebody has comes first', () => {
@@ -94,7 +101,7 @@ describe('PinTracker: what somebody has comes first', () => {
     await eventually(() => expect(ipfs.fetching.size).toBe(2))
     const pin = pinOf('a')
     await waits(pin)
-    await eventually(() => expect(rpc.requests.slice(-5).flat()).toEqual([]))
+    await eventually(() => expect(rpc.requests.slice(-5).flatMap(askedCids)).toEqual([]))
 
     ipfs.local.add(pin.cid.toString())
     await becomes(pin, 'pinned')
@@ -120,9 +127,9 @@ describe('PinTracker: what somebody has comes first', () => {
   })
 
   it('does not end all pauses again and again for a member that fails only real requests', async () => {
-    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => {
+    rpc.respond(BOB.peerId, STAT, ({ cids }) => {
       if (cids.length > 0) throw new Error('too slow')
-      return { ipfsId: 'bob', usedBytes: 0, found: [] }
+      return { node: { id: 'bob', usedBytes: 0 }, dags: [] }
     })
     using skip = vi.spyOn(CopyTable.prototype, 'skip')
     await startTracker(STUCK)
@@ -135,10 +142,11 @@ describe('PinTracker: what somebody has comes first', () => {
     respond('small')
     await startTracker(STUCK)
     await fillWithDeadPins()
-    const countAsked = (): number => rpc.requests.flat().length
+    const countAsked = (): number => rpc.requests.flatMap(askedCids).length
     /** Waits until the tracker has sent only probes for a while. */
-    const untilQuiet = (): Promise<void> => eventually(() => expect(rpc.requests.slice(-20).flat()).toEqual([]))
-    await eventually(() => expect(new Set(rpc.requests.flat().map(String)).size).toBe(2_000))
+    const untilQuiet = (): Promise<void> =>
+      eventually(() => expect(rpc.requests.slice(-20).flatMap(askedCids)).toEqual([]))
+    await eventually(() => expect(new Set(rpc.requests.flatMap(askedCids).map(String)).size).toBe(2_000))
     await untilQuiet()
     const [asked, calls] = [countAsked(), rpc.calls.length]
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(calls + 50))
@@ -189,7 +197,7 @@ describe('PinTracker: what somebody has comes first', () => {
       expect(await responseFor(pin)).toMatchObject({ errorCode: 'ERR_NOT_ARRIVED' })
 
       // The last sweep has ended, and the pause after it has passed.
-      await eventually(() => expect(rpc.requests.slice(-20).flat()).toEqual([]))
+      await eventually(() => expect(rpc.requests.slice(-20).flatMap(askedCids)).toEqual([]))
       const now = performance.now.bind(performance)
       using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + 600_000)
       ipfs.available.add(pin.cid.toString())
@@ -243,8 +251,7 @@ describe('PinTracker: what somebody has comes first', () => {
   })
 
   it('fetches the pins of an owner with a quota together, as far as their measured sizes fit', async () => {
-    respond('small')
-    rpc.respond(BOB.peerId, SIZES, (pins) => pins.map(() => 2_000))
+    respond('small', async () => 2_000)
     await consensus.logQuota('alice', { maxBytes: 40_000 })
     await startTracker(STUCK)
     const pins = Array.from({ length: 25 }, (_, n) => ({ ...pinOf(`photo ${n}`), owner: 'alice' }))
@@ -268,14 +275,13 @@ describe('PinTracker: what somebody has comes first', () => {
   })
 
   it('fetches no batch whose quota has shrunk while it waited', async () => {
-    respond('small')
     await consensus.logQuota('alice', { maxBytes: 40_000 })
     const pin = { ...pinOf('photo'), owner: 'alice' }
     ipfs.available.add(pin.cid.toString())
     ipfs.bytes.set(pin.cid.toString(), 2_000)
-    rpc.respond(BOB.peerId, SIZES, async () => {
+    respond('small', async () => {
       await consensus.logQuota('alice', { maxBytes: 1_500 })
-      return [2_000]
+      return 2_000
     })
 
     await startTracker(STUCK)
@@ -286,8 +292,7 @@ describe('PinTracker: what somebody has comes first', () => {
 
   it('frees the quota of a batch that brings nothing', async () => {
     const [lost, next] = [pinOf('lost'), pinOf('next')]
-    rpc.respond(BOB.peerId, HAS_ROOTS, () => ({ ipfsId: 'bob', usedBytes: 0, found: [{ at: 0, bytes: 1 }] }))
-    rpc.respond(BOB.peerId, SIZES, () => [2_000])
+    rpc.respondStat(BOB.peerId, () => ({ has: 'all', estimatedBytes: 1, bytes: 2_000 }))
     await consensus.logQuota('alice', { maxBytes: 2_000 })
     await startTracker(STUCK)
 
@@ -305,12 +310,7 @@ describe('PinTracker: what somebody has comes first', () => {
     [2_000, 2],
   ])('counts only the complete pins of an aborted batch: %i more bytes', async (bytes, pinned) => {
     const [done, stuck, removed, next] = [pinOf('done'), pinOf('stuck'), pinOf('removed'), pinOf('next')]
-    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
-      ipfsId: 'bob',
-      usedBytes: 0,
-      found: cids.map((_, at) => ({ at, bytes: 1 })),
-    }))
-    rpc.respond(BOB.peerId, SIZES, (pins) => pins.map(() => 1_000))
+    rpc.respondStat(BOB.peerId, () => ({ has: 'all', estimatedBytes: 1, bytes: 1_000 }))
     await consensus.logQuota('alice', { maxBytes: 3_000 })
     await startTracker(STUCK)
     await eventually(() => expect(tracker.isBehind).toBe(false))
@@ -326,7 +326,7 @@ describe('PinTracker: what somebody has comes first', () => {
     using _ = vi.spyOn(CopyTable.prototype, 'waitMs').mockReturnValue(Infinity)
     using add = vi.spyOn(CopyTable.prototype, 'add')
     await consensus.logUnpin(removed.cid)
-    rpc.respond(BOB.peerId, SIZES, () => [bytes])
+    rpc.respondStat(BOB.peerId, () => ({ has: 'all', estimatedBytes: 1, bytes }))
     ipfs.available.add(next.cid.toString())
     await consensus.put({ ...next, owner: 'alice' })
 
@@ -338,11 +338,7 @@ describe('PinTracker: what somebody has comes first', () => {
     const CHECK_MS = 2 * STUCK.firstSliceMs
 
     beforeEach(async () => {
-      rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
-        ipfsId: 'bob',
-        usedBytes: 0,
-        found: cids.map((_, at) => ({ at, bytes: BYTES.photo / 2 })),
-      }))
+      rpc.respondStat(BOB.peerId, () => ({ has: 'root', estimatedBytes: BYTES.photo / 2 }))
       await startTracker(STUCK)
       await eventually(() => expect(tracker.isBehind).toBe(false))
       vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
@@ -378,7 +374,7 @@ describe('PinTracker: what somebody has comes first', () => {
       }
       await eventually(() => expect(tracker.backlog).toBe(84))
 
-      rpc.respond(BOB.peerId, HAS_ROOTS, () => Promise.reject(new Error('bob is off')))
+      rpc.respond(BOB.peerId, STAT, () => Promise.reject(new Error('bob is off')))
       expect(continuesAfter(0)).toBe(false)
       await eventually(() => expect(tracker.backlog).toBe(0))
     })
@@ -395,7 +391,7 @@ describe('PinTracker: what somebody has comes first', () => {
     const pins = Array.from({ length: 150 }, (_, n) => pinOf(`dead ${n}`, { origins }))
 
     beforeEach(async () => {
-      rpc.respond(BOB.peerId, HAS_ROOTS, () => ({ ipfsId: 'bob', usedBytes: 0, found: [] }))
+      rpc.respondStat(BOB.peerId, () => ({ has: 'nothing' }))
       await startTracker({ ...STUCK, maxRetryDelayMs: 100 })
       await eventually(() => expect(tracker.isBehind).toBe(false))
 
@@ -405,7 +401,7 @@ describe('PinTracker: what somebody has comes first', () => {
         vi.setSystemTime(Date.now() + 86_400_000)
       }
 
-      await eventually(() => expect(new Set(rpc.requests.flat().map(String)).size).toBe(pins.length))
+      await eventually(() => expect(new Set(rpc.requests.flatMap(askedCids).map(String)).size).toBe(pins.length))
       return () => vi.useRealTimers()
     })
 
@@ -454,11 +450,7 @@ describe('PinTracker: what somebody has comes first', () => {
   })
 
   it('completes the other small pins of a batch if one does not arrive, and reports this one', async () => {
-    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
-      ipfsId: 'bob',
-      usedBytes: 0,
-      found: cids.map((_, at) => ({ at, bytes: 1 })),
-    }))
+    rpc.respondStat(BOB.peerId, () => ({ has: 'root', estimatedBytes: 1 }))
     await startTracker({ firstSliceMs: 10, silentMs: 0 })
     const [lost, ...others] = (await pinSome(5, 'small')) as [Pin, ...Pin[]]
     for (const { cid } of others) ipfs.available.add(cid.toString())

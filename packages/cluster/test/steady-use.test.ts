@@ -9,7 +9,6 @@ import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
 import type { PinTrackerInit } from '../src/tracker/context.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
 import { BATCH_ROWS } from '../src/tracker/jobs.ts'
-import { HAS_ROOTS } from '../src/tracker/sources.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
   becomes,
@@ -38,11 +37,7 @@ function sizedPins(count: number, bytes = 1): readonly Pin[] {
 /** Bob says that he has every CID, with this size. */
 function addBob(bytes: number): void {
   consensus.members.push(BOB)
-  rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({
-    ipfsId: 'bob',
-    usedBytes: 0,
-    found: cids.map((_, at) => ({ at, bytes })),
-  }))
+  rpc.respondStat(BOB.peerId, () => ({ has: 'root', estimatedBytes: bytes }))
 }
 
 async function startQuietly(init?: Partial<PinTrackerInit>): Promise<void> {
@@ -355,7 +350,7 @@ describe('the backlog', () => {
     await eventually(() => expect(tracker.backlog + ipfs.fetching.size).toBe(2 * BATCH_ROWS + 100))
     const { backlog } = tracker
 
-    rpc.respond(BOB.peerId, HAS_ROOTS, () => ({ ipfsId: 'bob', usedBytes: 0, found: [] }))
+    rpc.respondStat(BOB.peerId, () => ({ has: 'nothing' }))
     const absent = pinOf('absent')
     await consensus.put(absent)
     await becomes(absent, 'pinning')

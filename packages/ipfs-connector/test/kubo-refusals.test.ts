@@ -79,7 +79,7 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
         await expect(pinStored(ipfs, [pin], { isThorough: true })).rejects.toThrow(/symbolic links/u)
       }
       expect(await pinStored(ipfs, [pinOf(top), pinOf(other)])).toMatchObject([undefined, { bytes: 100 }])
-      expect(await ipfs.stat([child.cid, other.cid])).toEqual([undefined, 100])
+      expect(await ipfs.stat([child.cid, other.cid])).toMatchObject([{ has: 'nothing' }, { bytes: 100 }])
     }
     expect(await pinStored(ipfs, [pinOf(top)], { isThorough: true })).not.toEqual([undefined])
   })

@@ -25,11 +25,11 @@ import {
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import { askStatus } from '../members/member-copies.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { CheckProgress } from '../release/check-progress.ts'
 import { RemovalCheck } from '../release/removal-check.ts'
-import { askMembers } from '../rpc/ask-members.ts'
-import { LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
+import { LEAVE, MAX_CIDS_PER_REQUEST, type PeerResponse } from '../rpc/methods.ts'
 import { listStoredStatuses, type StatusComponents } from '../status/pin-status.ts'
 
 const PAUSE_MS = 500
@@ -149,9 +149,13 @@ async function checkCopies(components: StatusComponents, dead: Member, signal?: 
   const roots = new Set<string>()
   let count = 0
   for await (const cids of inBatches(pinsWithoutOtherCopy(components, peerId, signal), MAX_CIDS_PER_REQUEST)) {
-    const responses = await askMembers(rpc, others, NEVER_FOUND, cids, { signal })
-    others = others.filter((_, at) => responses[at]?.response !== null)
-    const neverFound = new Set(responses.flatMap(({ response }) => response ?? []).map(cidKey))
+    const responses = await Promise.all(
+      others.map((member) => askStatus(rpc, member.peerId, cids, { isRecordEnough: true, signal })),
+    )
+    others = others.filter((_, at) => responses[at]?.error === undefined)
+    const neverFound = new Set(
+      cids.filter((_, at) => responses.some(({ results }) => results[at]?.isNeverFound)).map(cidKey),
+    )
 
     const { records } = await consensus.find(cids, { signal })
     const visible = records.flatMap((record) => (record === undefined ? [] : visibleCidsOf(record)))

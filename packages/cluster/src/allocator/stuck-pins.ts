@@ -10,8 +10,8 @@ import type { Clock } from '@pinset/replica/internal'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
-import { askMembers } from '../rpc/ask-members.ts'
-import { MAX_UNFINISHED, splitList, STATUS, UNFINISHED } from '../rpc/methods.ts'
+import { askStatus } from '../members/member-copies.ts'
+import { MAX_UNFINISHED, UNFINISHED } from '../rpc/methods.ts'
 
 export const STUCK_STATUSES = ['pinning', 'pin_error'] as const
 const MAX_PINS = 100_000
@@ -71,7 +71,7 @@ export class StuckPins {
 
       const { records } = await consensus.find(cids, { signal })
       const allocated = records.flatMap((record) => (record?.pin.allocations.includes(peerId) === true ? record : []))
-      for (const part of splitList(allocated)) stuck.push(...(await this.#stuckAmong(part, peerId, signal)))
+      stuck.push(...(await this.#stuckAmong(allocated, peerId, signal)))
     }
     return stuck
   }
@@ -80,8 +80,8 @@ export class StuckPins {
     const { clock, consensus, rpc } = this.#components
     const members = consensus.peers().membership.members
     const cids = records.map(({ pin }) => pin.cid)
-    const responses = await askMembers(rpc, members, STATUS, cids, { signal })
-    const own = responses.find((each) => each.peerId === peerId)?.response
+    const responses = await Promise.all(members.map((member) => askStatus(rpc, member.peerId, cids, { signal })))
+    const own = responses.find((each) => each.peerId === peerId)?.results
 
     const nowMs = clock.nowMs()
     return records.flatMap((record, at) => {
@@ -93,9 +93,7 @@ export class StuckPins {
       const known = failures.get(peerId)
       const bytes = info.progress?.bytes ?? 0
       const doesNotFit = info.errorCode === 'ERR_NO_SPACE'
-      const holders = responses.flatMap((each) =>
-        each.response?.[at] && hasCopy(each.response[at]) ? each.peerId : [],
-      )
+      const holders = responses.flatMap((each) => (each.results[at] && hasCopy(each.results[at]) ? each.peerId : []))
       if (info.error === '' || !(doesNotFit || holders.length > 0)) {
         failures.delete(peerId)
         return []

@@ -9,12 +9,12 @@
  * If an import stops between two steps, no Kubo loses a pin. A repeated import does all steps again, also for pins that
  * are recorded.
  */
-import { blockLinks } from '@pinset/dag'
+import { blockLinks, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
   type AdoptionReport,
   type Consensus,
-  type IpfsConnector,
+  type DagReader,
   IpfsError,
   type ListedPin,
   type Member,
@@ -22,32 +22,20 @@ import {
   type Pin,
   type PinRequest,
   type Rpc,
-  type RpcMethod,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import { declareCall, field } from '@pinset/protocol'
+import { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
+import { askStat, askStatus, type MemberResults } from '../members/member-copies.ts'
 import { failureText } from '../rpc/ask-members.ts'
-import { batch, cids, splitList, word } from '../rpc/methods.ts'
+import { cids, type CopyStatus, splitList } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 
 /** Kubo needs two requests for each CID that it has not pinned. */
 const SLOW = { timeoutMs: 60_000 }
 const SIZE_TIMEOUT_MS = 30_000
-
-const mode = word(['recursive', 'direct'], 'direct')
-const wanted = z.object({ cid: field.jsonCid, mode })
-const holding = z.object({ mode, isAdoptable: z.boolean() })
-
-/** How the IPFS node of a member has pinned each CID. Null: not at all. */
-const HOLDINGS = declareCall('ipfs.holdings', cids, batch(holding.nullable()), SLOW)
-
-/** The size of each pin. Null: not known in time. */
-const ESTIMATE = declareCall('ipfs.estimate-sizes', batch(wanted), batch(field.int().nullable()), SLOW)
-
-/** The links of a `ListedPin.shardIndex`. IPFS Cluster puts at most 5 984 into one block. */
-const SHARDS = declareCall('ipfs.shards', field.jsonCid, field.list(field.jsonCid, 6000), SLOW)
 
 /** See `PinTracker.adopt`. Returns the adopted CIDs. */
 const ADOPT = declareCall('tracker.adopt', z.object({ cids, minRevision: field.int() }), cids, SLOW)
@@ -70,6 +58,7 @@ export interface Surveyed {
 
 export interface AdoptionComponents {
   readonly consensus: Pick<Consensus, 'find' | 'peers' | 'status'>
+  readonly content: { openStored(root: CID, options: AbortOptions): Promise<DagReader> }
   readonly rpc: Pick<Rpc, 'call'>
 }
 
@@ -88,14 +77,17 @@ export class Adoption {
   async survey(requests: readonly PinRequest[], options: AbortOptions): Promise<readonly Surveyed[]> {
     const members = this.#members
     const all = requests.map(({ cid }) => cid)
-    const holdings = await Promise.all(
-      members.map((member) => this.#ask(member, HOLDINGS, all, (part) => part, options)),
+    const question = { ...SLOW, isRecordEnough: true, withNodePins: true, signal: options.signal }
+    const statuses = await Promise.all(
+      members.map(async (member) =>
+        requireAll(member, await askStatus(this.#components.rpc, member.peerId, all, question)),
+      ),
     )
 
     return requests.map((request, at) => {
-      const where = (test: (pin: z.output<typeof holding>) => boolean): PeerId[] =>
+      const where = (test: (pin: NonNullable<CopyStatus['nodePin']>) => boolean): PeerId[] =>
         members.flatMap(({ peerId }, member) => {
-          const pin = holdings[member]?.[at]
+          const pin = statuses[member]?.[at]?.nodePin
           return pin && test(pin) ? peerId : []
         })
       return {
@@ -121,7 +113,8 @@ export class Adoption {
     const [holder, ofWhole] = (await this.survey([index, whole], options)).map(({ holders }) => holders[0])
     if (holder === undefined) return ofWhole === undefined ? undefined : []
 
-    const links = await this.#components.rpc.call(holder, SHARDS, index.cid, options)
+    using reader = await this.#components.content.openStored(index.cid, options)
+    const links = blockLinks(index.cid, await reader.getBlock(index.cid))
     // IPFS Cluster lists the index as a direct pin, but may have pinned it recursively.
     const recursive = [...links, index.cid].map((cid) => ({ ...part, cid }))
     const surveyed = await this.survey(recursive.toSpliced(-1, 0, index), options)
@@ -141,7 +134,7 @@ export class Adoption {
     const adopted = await Promise.all(
       this.#members.map((member) => {
         const own = surveyed.flatMap(({ request, unnamed }) => (unnamed.includes(member.peerId) ? request.cid : []))
-        return this.#ask(member, ADOPT, own, (part) => ({ cids: part, minRevision }), options)
+        return this.#adoptOn(member, own, minRevision, options)
       }),
     )
     return { ...(await this.report(surveyed, minRevision, options)), adopted: adopted.flat().length }
@@ -191,73 +184,77 @@ export class Adoption {
     return { copies: 0, surplus: Math.min(Math.max(0, holders.length - max), unnamed.length) }
   }
 
-  async #estimateSizes(surveyed: readonly Surveyed[], options: AbortOptions): Promise<ReadonlyMap<PinRequest, number>> {
+  async #estimateSizes(
+    surveyed: readonly Surveyed[],
+    { signal }: AbortOptions,
+  ): Promise<ReadonlyMap<PinRequest, number>> {
     const sizes = new Map<PinRequest, number>()
-    for (const member of this.#members) {
-      const own = surveyed.filter(({ holders }) => holders[0] === member.peerId)
-      const all = own.map(({ request }) => request)
-      const responses = await this.#ask(member, ESTIMATE, all, (part) => part, options)
-      for (const [at, { request }] of own.entries()) {
-        const bytes = responses[at] ?? null
-        if (bytes !== null) sizes.set(request, bytes)
+    // The first block of UnixFS declares the size. To measure it, Kubo reads all blocks.
+    for (const needs of ['root', 'size'] as const) {
+      const open = surveyed.filter(({ request }) => !sizes.has(request))
+      for (const [holder, held] of Map.groupBy(open, ({ holders }) => holders[0])) {
+        if (holder === undefined) continue
+
+        // As a raw block, the content of a direct pin has no links.
+        const roots = held.map(({ request: { cid, mode } }) =>
+          mode === 'direct' ? CID.createV1(RAW, cid.multihash) : cid,
+        )
+        const { results } = await askStat(this.#components.rpc, holder, roots, {
+          needs,
+          timeoutMs: SIZE_TIMEOUT_MS,
+          signal,
+        })
+        for (const [at, { request }] of held.entries()) {
+          const bytes = results[at]?.bytes ?? results[at]?.estimatedBytes
+          if (bytes !== undefined) sizes.set(request, bytes)
+        }
       }
     }
     return sizes
   }
 
-  /** Sends the CIDs in parts that fit into one message. */
-  async #ask<Asked, Request, Item>(
+  async #adoptOn(
     member: Member,
-    method: RpcMethod<Request, readonly Item[]>,
-    all: readonly Asked[],
-    requestOf: (part: readonly Asked[]) => Request,
+    all: readonly CID[],
+    minRevision: number,
     { signal }: AbortOptions,
-  ): Promise<readonly Item[]> {
-    const items: Item[] = []
+  ): Promise<readonly CID[]> {
+    const adopted: CID[] = []
     try {
       for (const part of splitList(all)) {
-        items.push(...(await this.#components.rpc.call(member.peerId, method, requestOf(part), { signal })))
+        adopted.push(
+          ...(await this.#components.rpc.call(member.peerId, ADOPT, { cids: part, minRevision }, { signal })),
+        )
       }
     } catch (cause) {
       signal?.throwIfAborted()
-      throw new IpfsError(
-        `a take-over needs all peers and their IPFS nodes, but ${nameOf(member)} has failed: ${failureText(cause, member)}; repair or remove this peer, then repeat the import`,
-        { cause },
-      )
+      throw memberHasFailed(member, cause)
     }
-    return items
+    return adopted
   }
 }
 
 /**
  * Responds to the peer that reads the list.
  *
- * @returns the functions that stop this.
+ * @returns the function that stops this.
  */
 export function handleAdoption(components: {
-  readonly ipfs: Pick<IpfsConnector, 'findPins' | 'open' | 'sizes' | 'stat'>
   readonly rpc: Pick<Rpc, 'handle'>
   readonly tracker: Pick<PinTracker, 'adopt'>
-}): readonly (() => void)[] {
-  const { ipfs, rpc, tracker } = components
-  return [
-    rpc.handle(HOLDINGS, async (all, { signal }) => (await ipfs.findPins(all, { signal })).map((pin) => pin ?? null)),
-    rpc.handle(ESTIMATE, async (items, given) => {
-      const options = { signal: AbortSignal.any([given.signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]) }
-      const sizes: (number | null)[] = []
-      for (const pin of items) {
-        // The first block of UnixFS declares the size. To measure it, Kubo reads all blocks.
-        const [declared = Infinity] =
-          pin.mode === 'recursive' ? await ipfs.stat([pin.cid], options).catch(() => []) : []
-        const [bytes = Infinity] = declared < Infinity ? [declared] : await ipfs.sizes([pin], options).catch(() => [])
-        sizes.push(bytes <= Number.MAX_SAFE_INTEGER ? bytes : null)
-      }
-      return sizes
-    }),
-    rpc.handle(SHARDS, async (index, { signal }) => {
-      using reader = await ipfs.open(index, { offline: true, signal })
-      return blockLinks(index, await reader.getBlock(index))
-    }),
-    rpc.handle(ADOPT, ({ cids: all, minRevision }, { signal }) => tracker.adopt(all, minRevision, signal)),
-  ]
+}): () => void {
+  const { rpc, tracker } = components
+  return rpc.handle(ADOPT, ({ cids: all, minRevision }, { signal }) => tracker.adopt(all, minRevision, signal))
+}
+
+function requireAll(member: Member, { results, error }: MemberResults<CopyStatus>): readonly CopyStatus[] {
+  if (error !== undefined) throw memberHasFailed(member, error)
+  return results
+}
+
+function memberHasFailed(member: Member, cause: unknown): IpfsError {
+  return new IpfsError(
+    `a take-over needs all peers and their IPFS nodes, but ${nameOf(member)} has failed: ${failureText(cause, member)}; repair or remove this peer, then repeat the import`,
+    { cause },
+  )
 }

@@ -1,5 +1,5 @@
 /** The calls with which members use each other's disks. */
-import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED, PIN_LIMITS } from '@pinset/interface'
+import { MAX_BLOCKS_ASKED, PIN_LIMITS } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
@@ -23,14 +23,6 @@ export type PlanRequest = ValueOf<typeof planRequest>
 
 /** Asks the leader where it would allocate a pin. Reserves nothing. */
 export const PLAN = declareCall('pool.plan', planRequest, plan)
-
-/** The size of each DAG. Null unless the member has all its blocks. */
-export const MEASURE = declareCall(
-  'pool.measure',
-  list(cid, MAX_CIDS_ASKED),
-  list(count.nullable(), MAX_CIDS_ASKED),
-  UNTIL_DONE,
-)
 
 const storeRequest = z.object({ uploadId, hasRoots: z.boolean(), isFeature: z.boolean(), expectedBytes: count })
 export type StoreRequest = ValueOf<typeof storeRequest>

@@ -6,6 +6,7 @@ import {
   type BulkRpc,
   type Consensus,
   type DagReader,
+  type DagStat,
   type HasOptions,
   InvalidRequestError,
   type IpfsContent,
@@ -20,7 +21,8 @@ import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 
-import { CHECK_BLOCKS, HAS_BLOCKS, HAS_DAGS, MAX_CIDS_PER_REQUEST, splitList } from '../rpc/methods.ts'
+import { askStat, hasContent } from '../members/member-copies.ts'
+import { CHECK_BLOCKS, MAX_CIDS_PER_REQUEST, splitList } from '../rpc/methods.ts'
 import { READ } from './calls.ts'
 
 export interface PoolContentComponents {
@@ -43,6 +45,8 @@ const CLOSED = new Error('the reader is closed')
 const CLOSE_MS = 100
 /** Each single read has a shorter time limit. */
 const MAX_WAIT_MS = 600_000
+/** An upload does not wait longer for a slow member. It sends the block instead. */
+const UPLOAD_WAIT_MS = 5_000
 
 /** Reads content like the IPFS node of this peer, but also finds the blocks of shards on other members. */
 export class PoolContent implements Omit<IpfsContent, 'resolve'> {
@@ -105,8 +109,8 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   }
 
   async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
-    const { consensus, ipfs, rpc } = this.#components
-    const { blocks = false, members = false, checkedWithinMs, peer, pin, signal } = options
+    const { consensus, ipfs } = this.#components
+    const { members = false, peer, signal } = options
     if (peer !== undefined && !consensus.status().members.some(({ peerId }) => peerId === peer)) {
       throw new InvalidRequestError(`${peer} is not a member; \`pinset peers ls\` lists the members`)
     }
@@ -115,15 +119,10 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     if (peer === undefined && !members) return here
 
     const lacking = new Set(cids.filter((_, at) => here[at] !== true))
-    const pages = splitList([...lacking])
-    // An upload does not wait for a slow member. It sends the block instead.
-    const check = peer === undefined ? { ...CHECK_BLOCKS, timeoutMs: HAS_BLOCKS.timeoutMs } : CHECK_BLOCKS
+    const asked = [...lacking]
     const ask = async (peerId: PeerId): Promise<void> => {
-      for (const page of pages) {
-        const found = await (checkedWithinMs !== undefined
-          ? rpc.call(peerId, check, { cids: page, checkedWithinMs: Math.max(0, checkedWithinMs), pin }, { signal })
-          : rpc.call(peerId, blocks ? HAS_BLOCKS : HAS_DAGS, page, { signal }))
-        for (const cid of page.filter((_, at) => found[at])) lacking.delete(cid)
+      for await (const found of this.#findOnMember(peerId, asked, options)) {
+        for (const cid of found) lacking.delete(cid)
       }
     }
 
@@ -137,6 +136,27 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   listOthers(): readonly PeerId[] {
     const { members, peerId: self } = this.#components.consensus.status()
     return members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? peerId : []))
+  }
+
+  /** Yields the CIDs that a member has, and then throws if it has not responded for all. */
+  async *#findOnMember(peerId: PeerId, cids: readonly CID[], options: HasOptions): AsyncGenerator<readonly CID[]> {
+    const { rpc } = this.#components
+    const { blocks = false, checkedWithinMs, peer, pin, signal } = options
+    if (cids.length === 0) return
+
+    if (checkedWithinMs === undefined) {
+      const { results, error } = await askStat(rpc, peerId, cids, { needs: blocks ? 'root' : 'completeness', signal })
+      yield cids.filter((_, at) => hasContent(results[at], blocks ? 'direct' : 'recursive'))
+      if (error !== undefined) throw error
+      return
+    }
+
+    const check = peer === undefined ? { ...CHECK_BLOCKS, timeoutMs: UPLOAD_WAIT_MS } : CHECK_BLOCKS
+    for (const page of splitList(cids)) {
+      const request = { cids: page, checkedWithinMs: Math.max(0, checkedWithinMs), pin }
+      const areSound = await rpc.call(peerId, check, request, { signal })
+      yield page.filter((_, at) => areSound[at])
+    }
   }
 
   /** A CID without a pin may be inside of a sharded pin. Other clusters ask for single shards. */
@@ -170,11 +190,11 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
 
   #createSource(peerId: PeerId, signal: AbortSignal): Source {
     const { bulk, rpc } = this.#components
-    let batch: { readonly cids: CID[]; readonly found: Promise<readonly boolean[]> } | undefined
-    const askSoon = async (cids: readonly CID[]): Promise<readonly boolean[]> => {
+    let batch: { readonly cids: CID[]; readonly found: Promise<readonly DagStat[]> } | undefined
+    const askSoon = async (cids: readonly CID[]): Promise<readonly DagStat[]> => {
       await setImmediate()
       batch = undefined
-      return await rpc.call(peerId, HAS_BLOCKS, cids, { signal })
+      return (await askStat(rpc, peerId, cids, { signal })).results
     }
 
     const source: Source = {
@@ -184,8 +204,8 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
           batch = { cids, found: askSoon(cids) }
         }
 
-        const at = batch.cids.push(cid.toV1()) - 1
-        if ((await batch.found)[at] !== true) throw ABSENT
+        const at = batch.cids.push(cid) - 1
+        if (!hasContent((await batch.found)[at], 'direct')) throw ABSENT
         return source
       },
       getBlock: createBlockReader({

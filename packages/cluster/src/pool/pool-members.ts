@@ -18,13 +18,13 @@ import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Allocator } from '../allocator/allocator.ts'
+import { askStat } from '../members/member-copies.ts'
 import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { type ImportComponents, importEntries } from '../pins/import-entries.ts'
 import type { PrivateContent } from '../privacy/private-content.ts'
 import {
   END_UPLOAD,
-  MEASURE,
   PLAN,
   type Plan,
   type PlanRequest,
@@ -41,7 +41,7 @@ export interface PoolComponents extends ImportComponents {
   readonly privateContent: Pick<PrivateContent, 'announcer' | 'isOnNoMember'>
   readonly allocator: Pick<Allocator, 'plan'>
   readonly reports: Pick<MemberReports, 'get'>
-  readonly watch: Pick<IpfsWatch, 'health' | 'refreshStorage' | 'roomBytes' | 'storage'>
+  readonly watch: Pick<IpfsWatch, 'refreshStorage' | 'roomBytes' | 'storage'>
   readonly content: PoolContent
   readonly rpc: Rpc
   readonly bulk: BulkRpc
@@ -79,17 +79,9 @@ export class PoolMembers implements Startable {
   }
 
   async start(): Promise<void> {
-    const { bulk, ipfs, rpc, watch } = this.#components
+    const { bulk, ipfs, rpc } = this.#components
     this.#ends.push(
       rpc.handle(PLAN, async (request) => this.#planAsLeader(request)),
-      rpc.handle(MEASURE, async (cids, { signal }) => {
-        // The caller waits for all members, so a broken node must fail at once.
-        const { error } = await watch.health()
-        if (error !== '') throw new Error(error)
-
-        const pins = cids.map((cid) => ({ cid, mode: 'recursive' }) as const)
-        return (await ipfs.sizes(pins, { signal })).map((bytes) => bytes ?? null)
-      }),
       rpc.handle(END_UPLOAD, (end, { signal }) => this.#endHere(end, signal)),
       bulk.handleUpload(STORE, (request, car, { signal }) => this.#storeHere(request, car, { signal })),
       bulk.handleDownload(READ, ({ cids, unchecked }, { signal }) =>
@@ -129,15 +121,10 @@ export class PoolMembers implements Startable {
   async locate(cids: readonly CID[], { signal }: AbortOptions): Promise<readonly (Piece | undefined)[]> {
     const { content, rpc } = this.#components
     const members = [this.self, ...content.listOthers()].sort()
-    // Version 1 is quicker to write as text.
-    const asked = cids.map((cid) => cid.toV1())
-    const responses = await Promise.all(
-      members.map((peerId) => rpc.call(peerId, MEASURE, asked, { signal }).catch(() => [])),
-    )
-    signal?.throwIfAborted()
+    const responses = await Promise.all(members.map((peerId) => askStat(rpc, peerId, cids, { needs: 'size', signal })))
 
     return cids.map((cid, at) => {
-      const sizes = responses.map((response) => response[at] ?? undefined)
+      const sizes = responses.map(({ results }) => results[at]?.bytes)
       const bytes = sizes.find((size) => size !== undefined)
       return bytes === undefined
         ? undefined

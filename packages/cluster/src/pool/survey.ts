@@ -3,8 +3,9 @@ import type { AbortOptions, PeerId, Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
+import { askStat, hasContent } from '../members/member-copies.ts'
 import { QuickPoll } from '../privacy/quick-poll.ts'
-import { HAS_BLOCKS, HAS_DAGS, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
+import { MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
 import type { PoolComponents } from './pool-members.ts'
 
 /** Where one CID is. Members that may be away do not count, because they get no allocations. */
@@ -65,16 +66,21 @@ export class Survey {
   /** For each subject whose first block this member has: whether the member has all blocks. */
   async #ask(peerId: PeerId, subjects: readonly Subject[]): Promise<ReadonlyMap<Subject, boolean>> {
     const { reports, rpc } = this.#components
-    const hasRoots = await rpc.call(peerId, HAS_BLOCKS, toCids(subjects))
-    const found = subjects.filter((_, at) => hasRoots[at])
-    if (found.length === 0) return new Map()
+    const { results: roots, error } = await askStat(rpc, peerId, toCids(subjects))
+    if (error !== undefined) throw error
 
-    const signal = reports.get(peerId).node?.servesEverybody ? AbortSignal.timeout(KUBO_WALK_MS) : undefined
-    const areComplete = await rpc.call(peerId, HAS_DAGS, toCids(found), { signal }).catch((err: unknown) => {
-      if (signal?.aborted !== true) throw err
-      return found.map(() => true)
-    })
-    return new Map(found.map((subject, at) => [subject, subject.mode === 'direct' || areComplete[at] === true]))
+    const found = new Map<Subject, boolean>()
+    for (const [at, subject] of subjects.entries()) {
+      if (hasContent(roots[at], 'direct')) found.set(subject, hasContent(roots[at], subject.mode))
+    }
+    const open = subjects.filter((subject) => found.get(subject) === false)
+    if (open.length === 0) return found
+
+    const timeoutMs = reports.get(peerId).node?.servesEverybody ? KUBO_WALK_MS : undefined
+    const walk = await askStat(rpc, peerId, toCids(open), { needs: 'completeness', timeoutMs })
+    if (walk.error !== undefined && walk.error.name !== 'TimeoutError') throw walk.error
+    for (const [at, subject] of open.entries()) found.set(subject, (walk.results[at]?.has ?? 'all') === 'all')
+    return found
   }
 }
 
@@ -84,7 +90,6 @@ export function mayBeSpread({ withRoot, holders, responders }: Presence, copies:
   return isRootShared && holders.length < Math.min(copies, withRoot.length)
 }
 
-/** Version 1 is quicker to write as text. */
 function toCids(subjects: readonly Subject[]): readonly CID[] {
-  return subjects.map(({ cid }) => cid.toV1())
+  return subjects.map(({ cid }) => cid)
 }

@@ -7,8 +7,7 @@ import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import { basename } from 'node:path'
 
-import { askMembers } from '../rpc/ask-members.ts'
-import { HAS_BLOCKS } from '../rpc/methods.ts'
+import { askStat } from '../members/member-copies.ts'
 
 /** People do not see these files in their folders, and they often have secrets. */
 const SECRET_NAME = /^\.(?:git|ssh|npmrc|htpasswd|env|env\.(?!(?:example|sample|template)$).+)$/iu
@@ -80,8 +79,8 @@ export class SecretFiles {
     if (isHere === true || root.multihash.code === IDENTITY) return true
 
     const members = consensus.status().members.filter(({ reachable }) => reachable)
-    const responses = await askMembers(rpc, members, HAS_BLOCKS, [root], { signal })
-    return responses.some(({ response }) => response?.[0] === true)
+    const responses = await Promise.all(members.map(({ peerId }) => askStat(rpc, peerId, [root], { signal })))
+    return responses.some(({ results }) => results.some(({ has }) => has !== 'nothing'))
   }
 
   async #walk(root: CID, getBlock: GetBlock): Promise<SecretSearch> {

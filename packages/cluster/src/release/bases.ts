@@ -9,7 +9,7 @@ import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interfac
 import { cidKey, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { splitList, STATUS } from '../rpc/methods.ts'
+import { askStatus } from '../members/member-copies.ts'
 
 interface BasesComponents {
   readonly consensus: Pick<Consensus, 'peers'>
@@ -48,14 +48,13 @@ export async function findHolders(
   const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
   const holders = new Map(pins.map((pin) => [pin, members.filter((peerId) => isAllocatedTo(pin, peerId))]))
 
-  await Promise.allSettled(
+  await Promise.all(
     members.map(async (peerId) => {
-      for (const page of splitList(pins.filter((pin) => !isAllocatedTo(pin, peerId)))) {
-        const cids = page.map(({ cid }) => cid)
-        const infos = await rpc.call(peerId, STATUS, cids, { signal })
-        for (const [at, pin] of page.entries()) {
-          if (infos[at]?.status !== 'remote') holders.get(pin)?.push(peerId)
-        }
+      const others = pins.filter((pin) => !isAllocatedTo(pin, peerId))
+      const cids = others.map(({ cid }) => cid)
+      const { results } = await askStatus(rpc, peerId, cids, { signal })
+      for (const [at, pin] of others.entries()) {
+        if (results[at] && results[at].status !== 'remote') holders.get(pin)?.push(peerId)
       }
     }),
   )

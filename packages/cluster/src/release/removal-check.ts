@@ -7,7 +7,8 @@ import type { Consensus, PeerId, Pin, PinRecord } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, hasCopy, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { MAX_CIDS_PER_REQUEST, STATUS, UNFINISHED } from '../rpc/methods.ts'
+import { askStatus } from '../members/member-copies.ts'
+import { MAX_CIDS_PER_REQUEST, UNFINISHED } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
 import { beginRelease, verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
 
@@ -90,8 +91,7 @@ export class RemovalCheck {
   async #selectHeld(pins: readonly Pin[], unfinished: readonly CID[], signal?: AbortSignal): Promise<readonly Pin[]> {
     const keys = new Set(unfinished.map(cidKey))
     const cids = pins.flatMap(({ cid }) => (keys.has(cidKey(cid)) ? cid : []))
-    const infos =
-      cids.length === 0 ? [] : await this.#components.rpc.call(this.#peerId, STATUS, cids, { signal }).catch(() => [])
+    const { results: infos } = await askStatus(this.#components.rpc, this.#peerId, cids, { signal })
 
     const isLacking = infos.map((info) => !hasCopy(info) && info.copy?.state !== 'damaged')
     const lacking = new Set(cids.filter((_, at) => isLacking[at]).map(cidKey))

@@ -8,11 +8,9 @@ import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interfac
 import { countNodes, SAFE_COPIES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { CHECK, MAX_CIDS_PER_REQUEST, type PinInfoResponse, splitList, STATUS } from '../rpc/methods.ts'
+import { askStatus, askVerify } from '../members/member-copies.ts'
+import type { PinInfoResponse } from '../rpc/methods.ts'
 import { findBases, findHolders } from './bases.ts'
-
-/** So many CIDs fit into one message. */
-const MAX_BASES_PER_REQUEST = 2048
 
 export interface VerifyCopiesComponents {
   readonly consensus: Pick<Consensus, 'find' | 'peers'>
@@ -141,23 +139,23 @@ async function verifyParts(
   // A check reads all bytes, so it begins only when it can succeed.
   const asked = parts.flatMap((part) => peersOf(part.pin).map((peerId) => ({ part, peerId })))
   const failed = new Set<Part>()
-  const reported = await copiesOf(asked, async (peerId, page) => {
-    const cids = page.map(({ pin }) => pin.cid)
-    const infos = await rpc.call(peerId, STATUS, cids, { signal })
-    for (const part of page.filter((_, at) => infos[at]?.status === 'pin_error')) failed.add(part)
+  const reported = await copiesOf(asked, async (peerId, share) => {
+    const cids = share.map(({ pin }) => pin.cid)
+    const { results: infos } = await askStatus(rpc, peerId, cids, { signal })
+    for (const part of share.filter((_, at) => infos[at]?.status === 'pin_error')) failed.add(part)
     return infos
   })
 
   const promising = [...reported].flatMap(([part, copies]) => (isEnough(part, copies) ? copies : []))
-  const checked = await copiesOf(promising, (peerId, page) => {
-    const items = page.map((part) => ({
+  const checked = await copiesOf(promising, async (peerId, share) => {
+    const items = share.map((part) => ({
       cid: part.pin.cid,
       releaseId: part.release.id,
       maxAgeMs: part.release.ageMs(),
       // A peer that has no room for the new version loses the shared blocks with the old version.
       bases: failed.has(part) ? [] : part.bases,
     }))
-    return rpc.call(peerId, CHECK, items, { signal })
+    return (await askVerify(rpc, peerId, items, { signal })).results
   })
   signal?.throwIfAborted()
 
@@ -175,28 +173,19 @@ interface Copy {
   readonly ipfsPeerId: string
 }
 
-/** Returns the copies that their peers report as pinned. A peer that fails is not asked about its further pages. */
+/** Returns the copies that their peers report as pinned. */
 async function copiesOf(
   asked: readonly Omit<Copy, 'ipfsPeerId'>[],
-  ask: (peerId: PeerId, page: readonly Part[]) => Promise<readonly PinInfoResponse[]>,
+  ask: (peerId: PeerId, share: readonly Part[]) => Promise<readonly PinInfoResponse[]>,
 ): Promise<ReadonlyMap<Part, readonly Copy[]>> {
-  const copies: Copy[] = []
-  await Promise.allSettled(
+  const copies = await Promise.all(
     [...Map.groupBy(asked, ({ peerId }) => peerId)].map(async ([peerId, share]) => {
-      for (const page of toPages(share.map(({ part }) => part))) {
-        const responses = await ask(peerId, page)
-        for (const [row, part] of page.entries()) {
-          if (responses[row]?.status === 'pinned') {
-            copies.push({ part, peerId, ipfsPeerId: responses[row].ipfsPeerId || 'unknown' })
-          }
-        }
-      }
+      const parts = share.map(({ part }) => part)
+      const responses = await ask(peerId, parts)
+      return parts.flatMap((part, row) =>
+        responses[row]?.status === 'pinned' ? { part, peerId, ipfsPeerId: responses[row].ipfsPeerId || 'unknown' } : [],
+      )
     }),
   )
-  return Map.groupBy(copies, ({ part }) => part)
-}
-
-function toPages(parts: readonly Part[]): readonly (readonly Part[])[] {
-  const mostBases = parts.reduce((most, { bases }) => Math.max(most, bases.length), 1)
-  return splitList(parts, Math.min(MAX_CIDS_PER_REQUEST, Math.floor(MAX_BASES_PER_REQUEST / mostBases)))
+  return Map.groupBy(copies.flat(), ({ part }) => part)
 }

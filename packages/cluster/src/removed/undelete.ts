@@ -18,7 +18,7 @@ import {
 import { findRequests, isReservedOwner, nameOf, requestIdOf, requestWithId, take, toListedRequest } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { HAS_BLOCKS, HAS_DAGS } from '../rpc/methods.ts'
+import { askStat, hasContent } from '../members/member-copies.ts'
 import type { Wanted } from '../versions/read-name.ts'
 import type { VersionComponents } from '../versions/request-store.ts'
 import { writeVersion } from '../versions/write-version.ts'
@@ -169,9 +169,10 @@ async function checkStored(
   const { members } = consensus.peers().membership
   const silent = new Set(members)
   const calls = members.map(async (member) => {
-    const [hasAll] = await rpc.call(member.peerId, mode === 'direct' ? HAS_BLOCKS : HAS_DAGS, [cid], { signal })
-    silent.delete(member)
-    if (hasAll !== true) throw new NotFoundError('this member lacks blocks')
+    const needs = mode === 'direct' ? 'root' : 'completeness'
+    const { results, error } = await askStat(rpc, member.peerId, [cid], { needs, signal })
+    if (error === undefined) silent.delete(member)
+    if (!hasContent(results[0], mode)) throw new NotFoundError('this member lacks blocks')
   })
 
   try {

@@ -5,6 +5,8 @@ import {
   CONSENSUS_ROLES,
   type Copy,
   COPY_STATES,
+  type DagStat,
+  MAX_CIDS_ASKED,
   MAX_DAMAGED_LISTED,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
@@ -49,14 +51,14 @@ const count = field.int()
 const text = field.text({ max: 4096 })
 const note = field.note(4096)
 const addresses = list(text, MAX_ADDRESSES)
-export const batch = <Item>(item: z.ZodType<Item>): z.ZodType<readonly Item[]> => list(item, MAX_CIDS_PER_REQUEST)
+const batch = <Item>(item: z.ZodType<Item>): z.ZodType<readonly Item[]> => list(item, MAX_CIDS_PER_REQUEST)
 export const cids = batch(cid)
 
 /** `z.optional` for properties that are declared as `name?: Value`. */
 const optional = z.optional as unknown as typeof z.exactOptional
 
 /** One of these words. A newer version may send other words, which are read as `fallback`. */
-export function word<Word extends string>(words: readonly Word[], fallback: NoInfer<Word>): z.ZodType<Word> {
+function word<Word extends string>(words: readonly Word[], fallback: NoInfer<Word>): z.ZodType<Word> {
   return field.mapped(text, {
     decode: (given) => words.find((known) => known === given) ?? fallback,
     encode: (value: Word) => value,
@@ -162,10 +164,31 @@ const pinInfo = z.object({
 })
 /** A `PinInfo` without the fields that the asking peer knows better. */
 export type PinInfoResponse = ValueOf<typeof pinInfo>
-const infos = batch(pinInfo)
 
-/** One response for each CID of the request, in the same order. */
-export const STATUS = declareCall('tracker.status', cids, infos)
+const copyStatus = pinInfo.extend({
+  /** The member has verified the whole DAG. Unlike the status `pinned`, this stays while a pin gets new requests. */
+  isComplete: optional(z.literal(true)),
+  /** Nobody ever had the content, as far as the member can tell. */
+  isNeverFound: optional(z.literal(true)),
+  /** The member is getting the pin from outside of the cluster. Missing: it has not begun its work for this pin. */
+  isAdvancing: optional(z.boolean()),
+  /** Only with `withNodePins`: the pin on the IPFS node, whoever has made it. */
+  nodePin: optional(z.object({ mode: word(['recursive', 'direct'], 'direct'), isAdoptable: z.boolean() })),
+})
+export type CopyStatus = ValueOf<typeof copyStatus>
+const copyStatuses = batch(copyStatus)
+
+const statusRequest = z.object({
+  cids,
+  /** The IPFS node need not confirm the copies. So the response does not wait for a frozen node. */
+  isRecordEnough: z.boolean(),
+  /** This costs a Kubo two requests for each CID that it has not pinned. The call fails if the node fails. */
+  withNodePins: z.boolean(),
+})
+export type StatusRequest = ValueOf<typeof statusRequest>
+
+/** See `askStatus`. */
+export const STATUS = declareCall('copy.status', statusRequest, copyStatuses)
 
 const checkRequest = z.object({
   cid,
@@ -178,17 +201,25 @@ const checkRequest = z.object({
 })
 export type CheckRequest = ValueOf<typeof checkRequest>
 
-/**
- * Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed after a release was asked for. See
- * `PinTracker.check`.
- */
-export const CHECK = declareCall('tracker.check', batch(checkRequest), infos, { timeoutMs: 15_000 })
+/** See `askVerify` and `PinTracker.check`. */
+export const CHECK = declareCall('copy.verify', batch(checkRequest), copyStatuses, { timeoutMs: 15_000 })
 
-/** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
-export const NEVER_FOUND = declareCall('tracker.never-found', cids, cids)
+const statRequest = z.object({ cids: list(cid, MAX_CIDS_ASKED), needs: word(['root', 'completeness', 'size'], 'size') })
+const dagStat: z.ZodType<DagStat> = z.object({
+  // An unknown word must prove neither a copy nor its absence.
+  has: word(['nothing', 'root', 'all'], 'root'),
+  estimatedBytes: claimedBytes,
+  bytes: optional(count),
+})
+const statResponse = z.object({
+  /** The IPFS node of the member. `usedBytes` changes when it gets more blocks. */
+  node: z.object({ id: text, usedBytes: count }),
+  dags: list(dagStat, MAX_CIDS_ASKED),
+})
+export type StatResponse = ValueOf<typeof statResponse>
 
-/** Those of the CIDs whose whole content the member has verified. See `PinTracker.complete`. */
-export const COMPLETE = declareCall('tracker.complete', cids, cids)
+/** See `askStat`. */
+export const STAT = declareCall('dag.stat', statRequest, statResponse)
 
 const changesResponse = z.object({
   /** Ask for the changes after this number next time. */
@@ -283,13 +314,7 @@ export const PUBLIC_PINS = declareCall(
   batch(z.object({ pin: cid.optional(), isBusy: z.boolean().optional() })),
 )
 
-/** For each CID: whether the IPFS node of the member stores this block. */
-export const HAS_BLOCKS = declareCall('ipfs.has-blocks', cids, batch(z.boolean()))
-
-/** The same for whole DAGs. A Kubo has to walk them. */
-export const HAS_DAGS = declareCall('ipfs.has-dags', cids, batch(z.boolean()), UNTIL_DONE)
-
-/** Like `HAS_BLOCKS`, with `HasOptions.checkedWithinMs`. A Kubo reads its whole repository to replace a block. */
+/** See `HasOptions.checkedWithinMs`. A Kubo reads its whole repository to replace a block. */
 export const CHECK_BLOCKS = declareCall(
   'ipfs.check-blocks',
   z.object({ cids, checkedWithinMs: count, pin: cid.optional() }),

@@ -19,7 +19,6 @@ import type {
   PinRecord,
   PinStatus,
   Rpc,
-  RpcMethod,
   StatusFilter,
 } from '@pinset/interface'
 import {
@@ -34,15 +33,15 @@ import {
 import type { CID } from 'multiformats/cid'
 
 import type { AwayCopies } from '../members/away-copies.ts'
+import { askStatus } from '../members/member-copies.ts'
 import type { MemberReports } from '../members/member-reports.ts'
-import { askMember } from '../rpc/ask-members.ts'
+import { askMember, failureText } from '../rpc/ask-members.ts'
 import {
   byBytes,
   MAX_CIDS_PER_REQUEST,
   type PeerResponse,
   type PinInfoResponse,
   splitList,
-  STATUS,
   UNFINISHED,
 } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
@@ -236,7 +235,21 @@ class Listing {
   }
 
   #unfinishedOn(peerId: PeerId, statuses: readonly PinStatus[]): UnfinishedPins {
-    return new UnfinishedPins(async (after) => (await this.#ask(peerId, UNFINISHED, { statuses, after })) ?? [])
+    return new UnfinishedPins(async (after) => {
+      const member = this.#findResponsive(peerId)
+      if (member === undefined) return []
+
+      const method = { ...UNFINISHED, timeoutMs: this.#timeoutMs }
+      const { response, error } = await askMember(
+        this.#components.rpc,
+        member,
+        method,
+        { statuses, after },
+        this.#filter,
+      )
+      if (response === null) this.#fail(peerId, error)
+      return response ?? []
+    })
   }
 
   async #infosOf({ subjects, members }: Page): Promise<readonly GlobalPinInfo[]> {
@@ -288,8 +301,8 @@ class Listing {
     const open = [...responses.keys()].filter((row) => responses[row] === undefined)
     const ask = async (rows: readonly number[]): Promise<void> => {
       const cids = rows.map((row) => (subjects[row] as Subject).cid)
-      const found = await this.#ask(peerId, STATUS, cids)
-      for (const [at, row] of rows.entries()) responses[row] = found?.[at]
+      const found = await this.#askStatus(peerId, cids)
+      for (const [at, row] of rows.entries()) responses[row] = found[at]
     }
     await Promise.all(splitList(open).map(ask))
     return responses
@@ -309,16 +322,23 @@ class Listing {
     this.#filter.onSilent?.(peerId)
   }
 
-  /** Null if the member fails, or has failed before. */
-  async #ask<Query, Reply>(peerId: PeerId, method: RpcMethod<Query, Reply>, request: Query): Promise<Reply | null> {
-    const member = this.#members.find((each) => each.peerId === peerId)
-    if (member === undefined || this.#failed.has(peerId)) return null
+  /** Empty if the member fails, or has failed before. */
+  async #askStatus(peerId: PeerId, cids: readonly CID[]): Promise<readonly PinInfoResponse[]> {
+    const member = this.#findResponsive(peerId)
+    if (member === undefined) return []
 
-    const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
-    const { rpc } = this.#components
-    const { response, error } = await askMember(rpc, member, { ...method, timeoutMs }, request, this.#filter)
-    if (response === null) this.#fail(peerId, error)
-    return response
+    const options = { timeoutMs: this.#timeoutMs, signal: this.#filter.signal }
+    const { results, error } = await askStatus(this.#components.rpc, peerId, cids, options)
+    if (error !== undefined) this.#fail(peerId, failureText(error, member))
+    return results.map(({ isComplete: _complete, isNeverFound: _found, isAdvancing: _advancing, ...info }) => info)
+  }
+
+  #findResponsive(peerId: PeerId): Member | undefined {
+    return this.#failed.has(peerId) ? undefined : this.#members.find((each) => each.peerId === peerId)
+  }
+
+  get #timeoutMs(): number {
+    return Math.min(UNFINISHED.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
   }
 }
 

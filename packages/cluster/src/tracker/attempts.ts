@@ -15,7 +15,7 @@ import {
 import { fetchPins, listPublicRoots } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
-import { RETRY } from '../rpc/methods.ts'
+import { askStatus } from '../members/member-copies.ts'
 import { FETCH_QUEUES, type FetchQueue, type Queue, type Row, type RowChange } from './copy-row.ts'
 import { beganIn, type Job, type JobContext } from './jobs.ts'
 import { type Attempt, nothingCame } from './pin-info.ts'
@@ -294,11 +294,10 @@ export class Attempts {
     if (root === undefined || pin.origins.length === 0 || row.source === '') return root
 
     const others = consensus.status().members.filter(({ peerId, reachable }) => reachable && peerId !== jobs.peerId)
-    const request = { cids: [pin.cid], dryRun: true }
     const responses = await Promise.all(
-      others.map(({ peerId }) => rpc.call(peerId, RETRY, request, { signal }).catch(() => [])),
+      others.map(({ peerId }) => askStatus(rpc, peerId, [pin.cid], { isRecordEnough: true, signal })),
     )
-    return responses.some(([hasCopy]) => hasCopy === true) ? undefined : root
+    return responses.some(({ results }) => results[0]?.isComplete) ? undefined : root
   }
 
   /** Undefined for a direct pin and for a repair, which need few blocks. */
@@ -320,7 +319,8 @@ export class Attempts {
     const { ipfs, jobs, watch } = this.#context
     const left = watch.roomBytes ?? 0
     const signal = AbortSignal.timeout(MEASURE_MS)
-    const [declared = Infinity] = await ipfs.stat([row.cid], { signal }).catch(() => [])
+    const [stat] = await ipfs.stat([row.cid], { signal }).catch(() => [])
+    const declared = stat?.estimatedBytes ?? Infinity
 
     // Other pins may have taken the space. But the declared size may be false, so it counts only once.
     const tooLittle = Math.max(left, row.neededBytes === 0 ? Math.min(roomBytes, declared) : roomBytes)

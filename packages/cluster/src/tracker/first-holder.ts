@@ -7,21 +7,11 @@
  */
 import type { PeerId, Pin } from '@pinset/interface'
 import { isAllocatedTo, visibilityOf } from '@pinset/model'
-import { declareCall, field } from '@pinset/protocol'
 import { parseGateway } from '@pinset/sources'
-import * as z from 'zod'
 
-import type { Attempts } from './attempts.ts'
+import { askStatus } from '../members/member-copies.ts'
 import type { Row } from './copy-row.ts'
-import type { RowContext } from './cursor.ts'
-import { BATCH_ROWS, type Job, type JobContext, type Step } from './jobs.ts'
-
-/** For each CID, the result of `Attempts.isAdvancing`. Null: the member has not begun its work for this pin. */
-const IS_ADVANCING = declareCall(
-  'tracker.is-advancing',
-  field.list(field.jsonCid, BATCH_ROWS),
-  field.list(z.boolean().nullable(), BATCH_ROWS),
-)
+import type { Job, JobContext, Step } from './jobs.ts'
 
 /** The pause between two questions about a pin. It grows with the wait, so a long list causes few questions. */
 const PAUSE = { shareOfWait: 1 / 4, minMs: 250, maxMs: 120_000 }
@@ -30,20 +20,6 @@ const PAUSE = { shareOfWait: 1 / 4, minMs: 250, maxMs: 120_000 }
 export function needsGateway(pin: Pin): boolean {
   if (pin.bytes !== undefined || visibilityOf(pin) === 'private') return false
   return pin.origins.some((origin) => parseGateway(origin) !== undefined)
-}
-
-/**
- * Responds to the holders that wait for this peer.
- *
- * @returns a function that ends this.
- */
-export function handleWaitingHolders(context: RowContext & { readonly attempts: Attempts }): () => void {
-  const { attempts, consensus, cursor, rpc } = context
-  return rpc.handle(IS_ADVANCING, async (cids, { signal }) => {
-    const { records } = await consensus.find(cids, { signal })
-    const rows = await cursor.findRows(cids, records)
-    return rows.map((row) => (row === undefined ? null : attempts.isAdvancing(row)))
-  })
 }
 
 /** Returns a step that postpones the pins that another holder fetches, and passes the other pins to `step`. */
@@ -77,8 +53,8 @@ async function findWaiting(context: JobContext, batch: readonly Job[], signal: A
     if (holder === undefined || holder === jobs.peerId) return []
 
     const cids = group.map(({ pin }) => pin.cid)
-    const states = await rpc.call(holder, IS_ADVANCING, cids, { signal }).catch(() => [])
-    return group.filter(({ row }, at) => (states[at] === null ? waitedMs(row) < settings.silentMs : states[at]))
+    const { results } = await askStatus(rpc, holder, cids, { isRecordEnough: true, signal })
+    return group.filter(({ row }, at) => results[at] && (results[at].isAdvancing ?? waitedMs(row) < settings.silentMs))
   })
   return new Set((await Promise.all(questions)).flat())
 }

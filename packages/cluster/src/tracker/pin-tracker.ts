@@ -16,7 +16,7 @@ import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { WritePace } from '../monitor/write-pace.ts'
-import type { Changes, PinInfoResponse, CheckRequest } from '../rpc/methods.ts'
+import type { Changes, CopyStatus, CheckRequest } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { ChangedPins } from './changed-pins.ts'
 import { type PinTrackerComponents, type PinTrackerInit, TRACKER_DEFAULTS } from './context.ts'
@@ -24,7 +24,6 @@ import type { Row } from './copy-row.ts'
 import { CopyTable, rowKey } from './copy-table.ts'
 import { countDamage, countQueuedBytes, countRows, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
-import { handleWaitingHolders } from './first-holder.ts'
 import { askForCopies, beganIn, Jobs } from './jobs.ts'
 import { describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
@@ -106,11 +105,9 @@ export class PinTracker implements Startable {
   async start(): Promise<void> {
     if (this.#catchingUp !== null) return
 
-    const { watch, attempts, cursor, reconciler, sources, table } = this.#parts
+    const { watch, attempts, cursor, reconciler, table } = this.#parts
     await table.open()
     this.#unsubscribe.push(
-      sources.handleRequests(),
-      handleWaitingHolders(this.#parts),
       watch.onCheck(() => this.#steps.wake()),
       watch.onChange(() => {
         this.#parts.changed.addAll()
@@ -138,9 +135,9 @@ export class PinTracker implements Startable {
    * The status of these CIDs on this peer. `record` comes from the pinset, and is undefined if the pinset does not have
    * the CID.
    */
-  async statuses(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
+  async statuses(subjects: readonly Subject[]): Promise<readonly CopyStatus[]> {
     const { reconciler, verifier } = this.#parts
-    const responses = await this.#recorded(subjects)
+    const responses = await this.recorded(subjects)
     const { isCompared } = reconciler
 
     // A row is no proof: the node may have lost the pin since, or found damage.
@@ -154,7 +151,7 @@ export class PinTracker implements Startable {
     if (isCompared && losses.length > 0) {
       // A pin may also have been removed meanwhile. `lost` knows the difference.
       await verifier.lost(losses)
-      return await this.#recorded(subjects)
+      return await this.recorded(subjects)
     }
 
     return responses.map((response, at) => {
@@ -175,9 +172,9 @@ export class PinTracker implements Startable {
     subjects: readonly Subject[],
     requests: readonly CheckRequest[],
     signal: AbortSignal,
-  ): Promise<readonly PinInfoResponse[]> {
+  ): Promise<readonly CopyStatus[]> {
     await this.#parts.watch.health()
-    const before = await this.#recorded(subjects)
+    const before = await this.recorded(subjects)
     const checks = requests.map((request, at) => {
       const pin = subjects[at]?.record?.pin
       return pin !== undefined && before[at]?.status === 'pinned' ? { ...request, pin } : undefined
@@ -187,7 +184,7 @@ export class PinTracker implements Startable {
       checks.filter((check) => check !== undefined),
       signal,
     )
-    return (await this.#recorded(subjects)).map((response, at) => {
+    return (await this.recorded(subjects)).map((response, at) => {
       const hasPassed = checks[at] !== undefined && passed.has(checks[at])
       return response.status !== 'pinned' || hasPassed ? response : { ...response, status: 'pinning' }
     })
@@ -272,20 +269,6 @@ export class PinTracker implements Startable {
   get backlog(): number {
     const { cursor, watch } = this.#parts
     return watch.error === null ? cursor.newPins.backlog : 0
-  }
-
-  /**
-   * Those of the CIDs whose content nobody ever had, as far as this peer can tell. See `Search`. None if the IPFS node
-   * does not work.
-   */
-  async neverFound(cids: readonly CID[]): Promise<readonly CID[]> {
-    const { consensus, cursor, watch } = this.#parts
-    if (watch.error !== null) return []
-    const { records } = await consensus.find(cids, { signal: this.#stopped.signal })
-    // A change that the tracker has missed may be an upload.
-    const areKnown = records.map((record) => record === undefined || !cursor.isNew(record))
-    const rows = await cursor.findRows(cids, records)
-    return cids.filter((_, at) => areKnown[at] === true && rows[at]?.search === 'not-found')
   }
 
   /**
@@ -449,8 +432,8 @@ export class PinTracker implements Startable {
     return this.hasFailedWrite ? 'check the disk' : 'restart this peer'
   }
 
-  /** The statuses as the tracker has recorded them. */
-  async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
+  /** The statuses as the tracker has recorded them. Unlike `statuses`, this does not ask the IPFS node. */
+  async recorded(subjects: readonly Subject[]): Promise<readonly CopyStatus[]> {
     const { watch, ipfsConnections, attempts, cursor, jobs, table } = this.#parts
     if (subjects.length === 0) return []
 
@@ -473,7 +456,15 @@ export class PinTracker implements Startable {
       const row = rows[at]
       const attempt = row && beganIn(row) === 'new' ? attempts.running.get(row.key) : undefined
       const isWanted = jobs.firstQueue(record) === 'new'
-      return describePin({ row, attempt, pin: record?.pin, isWanted, isNew: areNew[at] === true }, context)
+      const isNew = areNew[at] === true
+      return {
+        ...describePin({ row, attempt, pin: record?.pin, isWanted, isNew }, context),
+        // Nobody can read the copies of a node that does not work.
+        ...(watch.error === null && row?.mode === 'recursive' && { isComplete: true }),
+        // A change that the tracker has missed may be an upload.
+        ...(watch.error === null && !isNew && row?.search === 'not-found' && { isNeverFound: true }),
+        ...(row && { isAdvancing: attempts.isAdvancing(row) }),
+      }
     })
   }
 

@@ -7,33 +7,18 @@
  *
  * An origin gives no such sign. So each list of origins is asked regularly, but only about a few of its pins.
  */
-import { type PeerId, type Pin, PIN_MANY_LIMITS } from '@pinset/interface'
-import { declareCall, field } from '@pinset/protocol'
+import type { PeerId, Pin } from '@pinset/interface'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
-import * as z from 'zod'
 
-import { SIZES, SMALL_PIN_BYTES, splitList } from '../rpc/methods.ts'
+import { askStat } from '../members/member-copies.ts'
+import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Attempts } from './attempts.ts'
 import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
 import { needsGateway } from './first-holder.ts'
 import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
 import { nothingCame } from './pin-info.ts'
-
-/**
- * The first blocks that the IPFS node of a member has. Each item has the position of a CID in the request, and the
- * estimated size of its DAG. `usedBytes` changes when the node gets more blocks.
- */
-export const HAS_ROOTS = declareCall(
-  'tracker.has-roots',
-  field.list(field.jsonCid, BATCH_ROWS),
-  z.object({
-    ipfsId: field.text({ max: 4096 }),
-    usedBytes: field.int(),
-    found: field.list(z.object({ at: field.int(), bytes: field.int() }), BATCH_ROWS),
-  }),
-)
 
 type SourcesContext = JobContext & { readonly attempts: Attempts }
 
@@ -64,6 +49,8 @@ const MEMBERS_PER_PROBE_PAUSE = 4
 const ORIGIN_PAUSE_FACTOR = 10
 /** Up to this age, a pin with origins has a timer of its own. As a multiple of `retryDelayMs`. */
 const NEW_PIN_FACTOR = 40
+/** A DAG may be much larger than its first block says. */
+const MEASURE_MS = 5_000
 const ORIGINS_PER_ROUND = 64
 /** A round asks an origin about this many of its newest pins, and about as many of the others. */
 const SAMPLE_ROWS = 10
@@ -90,25 +77,6 @@ export class Sources {
 
   constructor(context: SourcesContext) {
     this.#context = context
-  }
-
-  /**
-   * Responds to other members.
-   *
-   * @returns a function that ends this.
-   */
-  handleRequests(): () => void {
-    const { ipfs, rpc, watch } = this.#context
-    return rpc.handle(HAS_ROOTS, async (cids, { signal }) => {
-      const { identity, error } = await watch.health()
-      if (identity === null) throw new Error(error)
-
-      const sizes = cids.length === 0 ? [] : await ipfs.stat(cids, { signal })
-      const found = sizes.flatMap((bytes, at) =>
-        bytes === undefined ? [] : { at, bytes: Math.min(Math.ceil(bytes), UNKNOWN_BYTES) },
-      )
-      return { ipfsId: identity.id, usedBytes: watch.storage?.usedBytes ?? 0, found }
-    })
   }
 
   /**
@@ -226,11 +194,17 @@ export class Sources {
     if (ipfs.policy.isStorageCheap && watch.store !== null) usedBytes.set(jobs.peerId, watch.storage?.usedBytes ?? 0)
 
     const probe = async (peerId: PeerId): Promise<void> => {
-      usedBytes.set(peerId, (await this.#context.rpc.call(peerId, HAS_ROOTS, [], { signal })).usedBytes)
+      const { node } = await askStat(this.#context.rpc, peerId, [], { signal })
+      if (node === undefined) {
+        this.#silent.add(peerId)
+        return
+      }
+
+      usedBytes.set(peerId, node.usedBytes)
       this.#heard(peerId)
     }
 
-    await Promise.all(members.map((peerId) => probe(peerId).catch(() => this.#silent.add(peerId))))
+    await Promise.all(members.map(probe))
     return usedBytes
   }
 
@@ -311,9 +285,9 @@ export class Sources {
     signal: AbortSignal,
   ): Promise<readonly (Source | undefined)[]> {
     const lacking = cids.filter((_, at) => sources[at] === undefined)
-    const sizes = lacking.length === 0 ? [] : await this.#context.ipfs.stat(lacking, { signal })
+    const stats = lacking.length === 0 ? [] : await this.#context.ipfs.stat(lacking, { signal })
 
-    const stored = new Set(lacking.filter((_, at) => sizes[at] !== undefined))
+    const stored = new Set(lacking.filter((_, at) => stats[at]?.has !== 'nothing'))
     return cids.map((cid, at) => sources[at] ?? (stored.has(cid) ? ELSEWHERE : undefined))
   }
 
@@ -360,14 +334,12 @@ export class Sources {
     // `measuredBytes` would be too much for a direct pin.
     const limited = small.filter(({ job }, at) => areLimited[at] === true && job.pin.mode === 'recursive')
     for (const [member, group] of Map.groupBy(limited, (each) => each.member)) {
-      for (const part of splitList(group, PIN_MANY_LIMITS.maxPins)) {
-        const pins = part.map(({ job }) => ({ cid: job.pin.cid, isDirect: false }))
-        const sizes = await rpc.call(member, SIZES, pins, { signal }).catch(() => [])
+      const cids = group.map(({ job }) => job.pin.cid)
+      const { results } = await askStat(rpc, member, cids, { needs: 'size', timeoutMs: MEASURE_MS, signal })
 
-        for (const [at, { job }] of part.entries()) {
-          const bytes = sizes[at] ?? null
-          if (bytes !== null) batched.set(job, bytes)
-        }
+      for (const [at, { job }] of group.entries()) {
+        const bytes = results[at]?.bytes ?? Infinity
+        if (bytes <= SMALL_PIN_BYTES) batched.set(job, bytes)
       }
     }
     return batched
@@ -381,21 +353,26 @@ export class Sources {
   ): Promise<{ readonly sources: readonly (Source | undefined)[]; readonly isCertain: boolean }> {
     const sources: (Source | undefined)[] = cids.map(() => undefined)
     const allFound = Promise.withResolvers<null>()
-    const ask = async (peerId: PeerId): Promise<void> => {
-      const { ipfsId: node, found } = await this.#context.rpc.call(peerId, HAS_ROOTS, cids, { signal })
+    const ask = async (peerId: PeerId): Promise<boolean> => {
+      const { node, results, error } = await askStat(this.#context.rpc, peerId, cids, { signal })
+      if (node === undefined || error !== undefined) {
+        this.#silent.add(peerId)
+        return false
+      }
+
       this.#heard(peerId)
-      this.doubted.delete(node)
-      for (const { at, bytes } of found) {
-        if (at < cids.length) sources[at] ??= { member: peerId, node, bytes }
+      this.doubted.delete(node.id)
+      for (const [at, { has, estimatedBytes: bytes = UNKNOWN_BYTES }] of results.entries()) {
+        if (has !== 'nothing') sources[at] ??= { member: peerId, node: node.id, bytes }
       }
       if (!sources.includes(undefined)) allFound.resolve(null)
+      return true
     }
 
-    const asks = members.map((peerId) => ask(peerId).catch(() => this.#silent.add(peerId)))
-    const failures = await Promise.race([Promise.all(asks), allFound.promise])
+    const responded = await Promise.race([Promise.all(members.map(ask)), allFound.promise])
     signal.throwIfAborted()
 
-    const haveResponded = failures?.every((failure) => failure === undefined) ?? false
+    const haveResponded = responded?.every(Boolean) ?? false
     return { sources: [...sources], isCertain: haveResponded && this.#others().every((each) => members.includes(each)) }
   }
 

@@ -23,7 +23,8 @@ import { bothVersionsOf, cidKey, pinStored } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout } from 'node:timers/promises'
 
-import { splitList, STATUS } from '../rpc/methods.ts'
+import { askStatus } from '../members/member-copies.ts'
+import { splitList } from '../rpc/methods.ts'
 import type { Row } from './copy-row.ts'
 import { BATCH_ROWS, type JobContext } from './jobs.ts'
 import type { AdmittedParts } from './quota-guard.ts'
@@ -162,15 +163,15 @@ export class PinsetRoots implements WantedRoots {
 
     const pinned = new Set<Pin>()
     const ask = async (holder: PeerId): Promise<void> => {
-      for (const page of splitList(pins.filter((pin) => holdersOf(pin).includes(holder)))) {
-        const cids = page.map(({ cid }) => cid)
-        const responses = await this.#context.rpc.call(holder, STATUS, cids, { signal: this.#signal })
-        for (const pin of page.filter((_, at) => responses[at]?.status === 'pinned')) pinned.add(pin)
-      }
+      const held = pins.filter((pin) => holdersOf(pin).includes(holder))
+      const cids = held.map(({ cid }) => cid)
+      const { results, error } = await askStatus(this.#context.rpc, holder, cids, { signal: this.#signal })
+      if (error !== undefined) this.#silent.add(holder)
+      for (const pin of held.filter((_, at) => results[at]?.status === 'pinned')) pinned.add(pin)
     }
 
     const holders = new Set(pins.flatMap(holdersOf).filter((id) => id !== jobs.peerId && !this.#silent.has(id)))
-    await Promise.all([...holders].map((holder) => ask(holder).catch(() => this.#silent.add(holder))))
+    await Promise.all([...holders].map(ask))
     return pinned
   }
 }

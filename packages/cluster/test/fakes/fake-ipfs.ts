@@ -7,6 +7,7 @@ import {
   type AppliedBatch,
   type ApplyOptions,
   type CompleteCopy,
+  type DagStat,
   type Fetched,
   type FetchedPin,
   type FetchOptions,
@@ -139,9 +140,13 @@ export class FakeIpfs implements IpfsConnector {
     })
   }
 
-  async stat(cids: readonly CID[]): Promise<readonly (number | undefined)[]> {
+  async stat(cids: readonly CID[]): Promise<readonly DagStat[]> {
     this.#check()
-    return cids.map((cid) => (this.#isStored({ cid, mode: 'direct' }) ? this.#copy(cid).bytes : undefined))
+    return cids.map((cid) =>
+      this.#isStored({ cid, mode: 'direct' })
+        ? { has: 'root', estimatedBytes: this.#copy(cid).bytes }
+        : { has: 'nothing' },
+    )
   }
 
   async askOrigins(pins: readonly Pick<Pin, 'cid'>[]): Promise<readonly boolean[]> {

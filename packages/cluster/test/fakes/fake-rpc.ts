@@ -1,5 +1,8 @@
 /** Members whose answers are functions. Requests and answers are encoded and decoded, like on the network. */
-import type { AbortOptions, MultiaddrText, PeerId, Rpc, RpcMethod } from '@pinset/interface'
+import type { AbortOptions, DagStat, MultiaddrText, PeerId, Rpc, RpcMethod } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { STAT } from '../../src/rpc/methods.ts'
 
 export class FakeRpc implements Rpc {
   /** Calls in order: `<peer> <method>`. */
@@ -14,6 +17,11 @@ export class FakeRpc implements Rpc {
     respond: (request: Request) => Response | Promise<Response>,
   ): void {
     this.#responses.set(`${peer} ${method.name}`, respond)
+  }
+
+  /** Sets what the IPFS node of a member stores. */
+  respondStat(peer: PeerId, stat: (cid: CID) => DagStat): void {
+    this.respond(peer, STAT, ({ cids }) => ({ node: { id: 'bob', usedBytes: 0 }, dags: cids.map(stat) }))
   }
 
   async call<Request, Response>(

@@ -141,6 +141,27 @@ export type IpfsCopy =
   | { readonly state: 'damaged'; readonly isOwn: boolean }
   | { readonly state: 'missing' }
 
+/** What a node stores of a DAG, with or without a pin. */
+export interface DagStat {
+  /** `root`: it has the first block. If the question needs only the root, the node may have the other blocks too. */
+  readonly has: 'nothing' | 'root' | 'all'
+  /** From the index or from the first block. Nothing proves this number, so it must not admit a pin under a quota. */
+  readonly estimatedBytes?: number | undefined
+  /** The exact size of a complete DAG. Each block counts once, as in `ipfs dag stat`. */
+  readonly bytes?: number | undefined
+}
+
+/** The options of `IpfsCopies.stat`. */
+export interface StatOptions extends AbortOptions {
+  /**
+   * How much the node must find out. It tells more if that costs nothing. For `completeness` and `size`, a Kubo reads
+   * all blocks. The built-in node walks its index only for `size`.
+   *
+   * @default 'root'
+   */
+  readonly needs?: 'root' | 'completeness' | 'size' | undefined
+}
+
 /** The health of the blocks of a node. */
 export interface IpfsStoreHealth {
   /** Changes whenever the node may have lost pins or blocks, for example after a restart. */
@@ -211,13 +232,8 @@ export interface IpfsCopies {
    */
   adopt(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly boolean[]>
 
-  /**
-   * An estimate of the bytes of each DAG, from the index or from its first block. Nothing proves this number. Asks no
-   * other node.
-   *
-   * @returns undefined if the node lacks the first block. Infinity if the size is not known.
-   */
-  stat(cids: readonly CID[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
+  /** What the node stores of each DAG. Asks no other node. */
+  stat(cids: readonly CID[], options?: StatOptions): Promise<readonly DagStat[]>
   /**
    * Connects to the origins, and asks them whether they have the first blocks. Takes at most two seconds; a slower dial
    * goes on for the next call.

@@ -159,7 +159,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   /** Nobody else can make pins on this node. */
   readonly adopt: IpfsConnector['adopt'] = async (pins) => pins.map(() => false)
 
-  readonly stat: IpfsConnector['stat'] = (cids, options) => this.#call('stat', { cids }, options)
+  readonly stat: IpfsConnector['stat'] = (cids, options) => this.#call('stat', { cids, needs: options?.needs }, options)
 
   readonly askOrigins: IpfsConnector['askOrigins'] = (pins, options) =>
     this.#call('askOrigins', { pins: pins.map(({ cid, origins }) => ({ cid, origins })) }, options)

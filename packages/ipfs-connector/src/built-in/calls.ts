@@ -6,6 +6,7 @@ import type {
   AccessChanges,
   BlockList,
   CompleteCopy,
+  DagStat,
   ExpectedSize,
   Fetched,
   ImportStats,
@@ -22,6 +23,7 @@ import type {
   PinProgress,
   PinsetPosition,
   Provenance,
+  StatOptions,
   VerifyOptions,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -84,7 +86,7 @@ export interface NodeCalls {
   ): readonly (Fetched | undefined)[]
   /** One page. `after` is 0, or the position from the page before. An empty page is the last one. */
   ownPins(request: Owned<{ readonly after: number }>): Cids & { readonly position: number }
-  stat(request: Cids): readonly (number | undefined)[]
+  stat(request: Cids & Pick<StatOptions, 'needs'>): readonly DagStat[]
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
   sizes(request: Pins & { readonly maxBytes?: number | undefined }): readonly (number | undefined)[]
   storedBytes(request: Pins): readonly number[]

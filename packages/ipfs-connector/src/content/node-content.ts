@@ -198,10 +198,10 @@ export abstract class NodeContent {
   }
 }
 
-/** The size of a DAG, as its first block declares it. Infinity if the block is neither a file nor a directory. */
-export async function readDeclaredBytes(cid: CID, block: Uint8Array): Promise<number> {
+/** The size of a DAG, as its first block declares it. Undefined if the block is neither a file nor a directory. */
+export async function readDeclaredBytes(cid: CID, block: Uint8Array): Promise<number | undefined> {
   return await readNode(async () => block, cid).then(
     ({ dagBytes }) => dagBytes,
-    () => Infinity,
+    () => undefined,
   )
 }

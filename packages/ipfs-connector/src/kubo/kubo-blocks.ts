@@ -3,15 +3,31 @@
  *
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
-import { type Block, checkHash, CidSet, isBlockOf, RAW, storedLinks, writeBlockStream } from '@pinset/dag'
-import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
+import {
+  type Block,
+  checkHash,
+  CidSet,
+  findEmptyBlock,
+  isBlockOf,
+  RAW,
+  storedLinks,
+  writeBlockStream,
+} from '@pinset/dag'
+import {
+  type DagStat,
+  type HasOptions,
+  messageOf,
+  type PinMode,
+  type StatOptions,
+  type WantedPin,
+} from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
-import type { SourceOptions } from '../content/node-content.ts'
+import { readDeclaredBytes, type SourceOptions } from '../content/node-content.ts'
 import { supplyEmptyBlock } from './kubo-empty-blocks.ts'
 import { KuboError, type RpcClient } from './rpc-client.ts'
 
@@ -98,6 +114,22 @@ export class KuboBlocks {
         throw err
       }
     })
+  }
+
+  /** See `IpfsCopies.stat`. */
+  async stat(cid: CID, { needs = 'root', signal }: StatOptions): Promise<DagStat> {
+    // An upload asks about many large leaves, so their bytes stay in Kubo.
+    if (cid.code === RAW && findEmptyBlock(cid) === undefined) {
+      const call = { query: { arg: cid.toString(), offline: true }, signal }
+      const found = await this.#rpc.value<{ readonly Size: number }>('block/stat', call).catch(missingIfRefused)
+      return found === 'missing' ? { has: 'nothing' } : { has: 'all', estimatedBytes: found.Size, bytes: found.Size }
+    }
+
+    const block = await this.read(cid, signal).catch(missingIfRefused)
+    if (typeof block === 'string') return { has: 'nothing' }
+
+    const bytes = needs === 'root' ? undefined : await this.size(cid, 'recursive', signal)
+    return { has: bytes === undefined ? 'root' : 'all', estimatedBytes: await readDeclaredBytes(cid, block), bytes }
   }
 
   /**
@@ -243,6 +275,12 @@ function findFault(err: unknown): 'incomplete' | 'unusable' | undefined {
   if (!(err instanceof KuboError)) return undefined
   if (IS_MISSING.test(err.message) || IS_CORRUPT.test(err.message)) return 'incomplete'
   return IS_TEMPORARY.test(err.message.slice(-MAX_MATCHED_CHARACTERS)) ? undefined : 'unusable'
+}
+
+/** One block that Kubo cannot read must not fail the question about the others. */
+function missingIfRefused(err: unknown): 'missing' {
+  if (err instanceof KuboError) return 'missing'
+  throw err
 }
 
 function canHash(cid: CID): boolean {

@@ -42,7 +42,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
 
 import type { ConnectorInit } from '../connector-init.ts'
-import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
+import { type BlockSource, NodeContent } from '../content/node-content.ts'
 import { addContent } from '../content/uploads.ts'
 import { limitText, NoResponseError, NOT_FOUND, stopped } from '../errors.ts'
 import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
@@ -224,14 +224,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly adopt: IpfsConnector['adopt'] = (pins, options = {}) =>
     this.#checkPinNames(options).then(() => this.#parts.pins.adopt(pins, options))
 
-  readonly stat: IpfsConnector['stat'] = (cids, options) =>
-    pLimit(PARALLEL_CALLS).map(cids, async (cid) => {
-      const block = await this.#parts.blocks.read(cid, options?.signal).catch((err: unknown) => {
-        if (err instanceof KuboError) return 'missing'
-        throw err
-      })
-      return typeof block === 'string' ? undefined : await readDeclaredBytes(cid, block)
-    })
+  readonly stat: IpfsConnector['stat'] = (cids, options = {}) =>
+    pLimit(PARALLEL_CALLS).map(cids, (cid) => this.#parts.blocks.stat(cid, options))
 
   readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
     pLimit(PARALLEL_CALLS).map(pins, ({ cid, mode }) => this.#parts.blocks.size(cid, mode, options?.signal))
@@ -391,8 +385,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   /** Undefined if the size is not known. Never rejects. */
   async #declaredBytes(cid: CID, signal: AbortSignal | undefined): Promise<number | undefined> {
-    const [bytes] = await this.stat([cid], { signal }).catch(() => [])
-    return bytes === Infinity ? undefined : bytes
+    const [stat] = await this.stat([cid], { signal }).catch(() => [])
+    return stat?.estimatedBytes
   }
 
   async #storage({ signal }: AbortOptions = {}): Promise<IpfsStorage> {

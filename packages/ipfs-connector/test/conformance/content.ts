@@ -205,13 +205,24 @@ export function describeContent(kind: NodeKind): void {
       const { cid, dagBytes } = must(added.find(({ path }) => path === 'album/one.jpg'))
       const list = parent(leaf())
       await store(ipfs, list)
-      expect(await ipfs.stat([cid, MISSING, list.cid])).toEqual([dagBytes, undefined, Infinity])
+      const cids = [cid, MISSING, list.cid]
+      const others = [{ has: 'nothing' }, { has: 'root' }]
+      expect((await ipfs.stat(cids)).map(({ estimatedBytes }) => estimatedBytes)).toEqual([
+        dagBytes,
+        undefined,
+        undefined,
+      ])
+      expect(await ipfs.stat(cids, { needs: 'completeness' })).toMatchObject([{ has: 'all' }, ...others])
+      expect(await ipfs.stat(cids, { needs: 'size' })).toEqual([
+        { has: 'all', estimatedBytes: dagBytes, bytes: dagBytes },
+        ...others,
+      ])
     })
 
     it('checks the content that it stores, skips what was checked lately, and keeps its rate', async () => {
       const pin = { cid: await addFile(bytesOf(600_000, 9)), mode: 'recursive', name: '' } as const
       const { bytes } = await fetchPin(ipfs, pin.cid, pin)
-      expect(bytes).toBe((await ipfs.stat([pin.cid]))[0])
+      expect(bytes).toBe((await ipfs.stat([pin.cid]))[0]?.estimatedBytes)
       const options = { sinceMs: Date.now(), repairTimeoutMs: 1, maxBytesPerSecond: 3_000_000 }
       const startMs = performance.now()
       expect(await ipfs.verify(pin, options)).toMatchObject({

@@ -41,7 +41,7 @@ export async function expectAllResults(ipfs: IpfsConnector, unusable: CID): Prom
   const cids = [first.cid, unusable, last.cid]
   const pins = cids.map((cid) => pinOf({ cid }))
   const [copy, complete] = [{ bytes: 100 }, { state: 'complete' }]
-  expect((await ipfs.stat(cids)).toSpliced(1, 1)).toEqual([100, 100])
+  expect((await ipfs.stat(cids)).toSpliced(1, 1).map(({ estimatedBytes }) => estimatedBytes)).toEqual([100, 100])
   expect(await ipfs.has(cids)).toEqual([true, false, true])
   expect(await ipfs.has(cids, { blocks: true })).toEqual([true, expect.any(Boolean), true])
   expect(await ipfs.sizes(pins)).toEqual([100, undefined, 100])

@@ -1,5 +1,5 @@
 /** The calls about pins. Most of them read only the index, so one call answers for many CIDs. */
-import type { AccessChanges, CompleteCopy, IpfsCopy } from '@pinset/interface'
+import type { AccessChanges, CompleteCopy, DagStat, IpfsCopy, StatOptions } from '@pinset/interface'
 import {
   type CallProgress,
   type CallRequest,
@@ -105,9 +105,9 @@ function describeProgress(node: IpfsNode, fetches: readonly NodePin[], progress:
   return () => {
     const { blocks, bytes, session } = progress
     if (single?.mode === 'recursive' && totalBytes === undefined) {
-      estimate(node, single.cid).then(
-        (found) => {
-          totalBytes = found
+      statDag(node, single.cid).then(
+        ({ has, estimatedBytes = Infinity }) => {
+          if (has !== 'nothing') totalBytes = estimatedBytes
         },
         () => {},
       )
@@ -130,12 +130,15 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
       return wanted.map((pin) => findCopy(node, pin, owner))
     },
     ownPins: ({ owner, after }) => pins.table.page(owner, after, PAGE_PINS),
-    async stat({ cids }) {
+    async stat({ cids, needs }, call) {
+      if (needs === 'size') call.report()
       // Members ask about the same missing blocks again and again, so these must cost little.
       const stored = cids.filter((cid) => store.size(cid) !== undefined)
-      const sizes = await pLimit(PARALLEL_READS).map(stored, (cid) => estimate(node, cid))
-      const byCid = new Map(stored.map((cid, at) => [cid, sizes[at]]))
-      return cids.map((cid) => byCid.get(cid))
+      const stats = await pLimit(PARALLEL_READS).map(stored, (cid) =>
+        statDag(node, cid, { needs, signal: call.signal }),
+      )
+      const byCid = new Map(stored.map((cid, at) => [cid, stats[at]]))
+      return cids.map((cid) => byCid.get(cid) ?? { has: 'nothing' })
     },
     askOrigins: ({ pins: wanted }, { signal }) => pins.askOrigins(wanted, signal),
     async sizes({ pins: wanted, maxBytes }, call) {
@@ -183,11 +186,19 @@ async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call
 }
 
 /** See `IpfsCopies.stat`. */
-async function estimate({ store }: IpfsNode, cid: CID): Promise<number | undefined> {
+async function statDag({ store }: IpfsNode, cid: CID, { needs, signal }: StatOptions = {}): Promise<DagStat> {
   const row = store.index.find(cid)
-  if (row?.pending === 0) return row.dagBytes
-  const block = await store.get(cid)
-  return block && (await readDeclaredBytes(cid, block))
+  if (row?.pending !== 0) {
+    const block = await store.get(cid)
+    return block ? { has: 'root', estimatedBytes: await readDeclaredBytes(cid, block) } : { has: 'nothing' }
+  }
+
+  const estimatedBytes = row.dagBytes
+  if (estimatedBytes === row.length) return { has: 'all', estimatedBytes, bytes: row.length }
+  if (needs !== 'size') return { has: 'all', estimatedBytes }
+
+  const bytes = await dagSize(store, { cid, isRecursive: true }, { signal })
+  return { has: bytes === undefined ? 'root' : 'all', estimatedBytes, bytes }
 }
 
 function findOwn({ pins }: IpfsNode, cid: CID, owner: string): Pin | undefined {

@@ -20,7 +20,7 @@ const COMPLETE_ROOT = 'SELECT length, dagBytes FROM blocks WHERE multihash = ? A
 export async function dagSize(
   store: Store,
   pin: Omit<Pin, 'owner'>,
-  { maxBytes = Infinity, signal }: { readonly maxBytes?: number | undefined; readonly signal: AbortSignal },
+  { maxBytes = Infinity, signal }: { readonly maxBytes?: number | undefined; readonly signal: AbortSignal | undefined },
 ): Promise<number | undefined> {
   const { db, index } = store
   const { multihash, code } = pin.cid
@@ -42,7 +42,7 @@ export async function dagSize(
 export async function storedBytes(
   { db, index }: Store,
   { cid, isRecursive }: Omit<Pin, 'owner'>,
-  signal: AbortSignal,
+  signal: AbortSignal | undefined,
 ): Promise<number> {
   const root = index.find(cid)
   if (root === undefined) return 0

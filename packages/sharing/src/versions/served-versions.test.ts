@@ -38,8 +38,10 @@ class Website {
       peerId: idOf('a'),
       members: status().members.map((each) => ({ ...each, reachable: !this.unreachable.has(each.name) })),
     })
-    const call = (peerId: PeerId, _method: unknown, cids: readonly CID[]): Promise<unknown> =>
-      this.#complete(peerId.slice(-1), cids)
+    const call = async (peerId: PeerId, _method: unknown, { cids }: { cids: readonly CID[] }): Promise<unknown> => {
+      const complete = await this.#complete(peerId.slice(-1), cids)
+      return cids.map((cid) => ({ isComplete: complete.includes(cid) }))
+    }
     const tracker = { complete: (cids: readonly CID[]) => this.#complete('a', cids) }
     this.#served = new ServedVersions(withReports({ consensus, tracker, rpc: { call: call as Rpc['call'] } }))
     void this.#served.start()

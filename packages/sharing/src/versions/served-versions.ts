@@ -3,12 +3,11 @@
  *
  * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
  */
-import { COMPLETE, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
+import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
 import type { DomainStatus } from '@pinset/endpoints'
 import type { Consensus, ListedRequest, OwnedName, PeerId, Pin, PinsetChange, Rpc, Startable } from '@pinset/interface'
-import { cidKey, countNodes, inBatches, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
-import type { CID } from 'multiformats/cid'
 
 import { nameCommand } from './name-command.ts'
 
@@ -222,11 +221,9 @@ export class ServedVersions implements Startable {
     const asked = [...new Set(parts.flatMap(holdersOf))].filter((peerId) => peerId !== self && !silent.has(peerId))
 
     const ask = async (peerId: PeerId): Promise<void> => {
-      const found: CID[] = []
-      for await (const page of inBatches(cids, MAX_CIDS_PER_REQUEST)) {
-        found.push(...(await rpc.call(peerId, COMPLETE, page, { signal })))
-      }
-      copies.set(peerId, new Set(found.map(cidKey)))
+      const { results, error } = await askStatus(rpc, peerId, cids, { isRecordEnough: true, signal })
+      if (error !== undefined) throw error
+      copies.set(peerId, new Set(cids.filter((_, at) => results[at]?.isComplete).map(cidKey)))
     }
     await Promise.all(asked.map((peerId) => ask(peerId).catch(() => silent.add(peerId))))
 
