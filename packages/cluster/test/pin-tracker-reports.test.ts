@@ -66,6 +66,21 @@ describe('PinTracker: reports', () => {
     expect(verify).toHaveBeenCalledOnce()
   })
 
+  it('reads a copy again for a release if its last check is in doubt', async () => {
+    const pin = pinOf('a')
+    await startTracker()
+    await consensus.put(pin)
+    await becomes(pin, 'pinned')
+    const copy = { state: 'complete', isOwn: true, bytes: 1, checkedMs: Date.now(), isInDoubt: true } as const
+    vi.spyOn(ipfs, 'copies').mockResolvedValue([copy])
+    const verify = vi.spyOn(ipfs, 'verify')
+
+    const [record] = (await consensus.find([pin.cid])).records
+    const request = { cid: pin.cid, releaseId: 1, maxAgeMs: 600_000, bases: [] }
+    await tracker.check([{ cid: pin.cid, record }], [request], new AbortController().signal)
+    expect(verify).toHaveBeenCalledOnce()
+  })
+
   it('does not take the result of a check for a pin whose mode has changed meanwhile', async () => {
     await startTracker()
     await consensus.put(pinOf('a'))

@@ -141,10 +141,9 @@ export class Jobs {
   }
 
   /** The pin of a job, as the IPFS node needs it. */
-  toMake({ row: { mode, bytes, checkedMs }, pin }: Job): PinToMake {
-    const verified = mode === pin.mode ? { bytes, checkedMs } : undefined
+  toMake({ pin }: Job): PinToMake {
     const mayWeaken = this.hasCaughtUp && !this.#context.consensus.isDiverged()
-    return { cid: pin.cid, mode: pin.mode, name: pin.name, verified, mayWeaken }
+    return { cid: pin.cid, mode: pin.mode, name: pin.name, mayWeaken }
   }
 
   // ---- results ----

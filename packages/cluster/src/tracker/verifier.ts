@@ -91,7 +91,7 @@ export class Verifier {
       const sinceMs = askedMs - check.maxAgeMs
       if (copy.state !== 'complete') {
         losses.push({ cid: check.cid, state: copy.state })
-      } else if (isCheckedSince(copy, sinceMs) || this.#passed.get(checkKey(check)) === true) {
+      } else if ((!copy.isInDoubt && isCheckedSince(copy, sinceMs)) || this.#passed.get(checkKey(check)) === true) {
         passed.add(check)
       } else {
         running.set(

@@ -11,10 +11,8 @@ import type { AccessChanges } from './ipfs-access.ts'
 /** The fields of a pin that an IPFS node needs. */
 export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>
 
-/** A pin to make, and what this peer knows about its copy. */
+/** A pin to make. */
 export interface PinToMake extends WantedPin {
-  /** The result of an earlier check in this mode. If a Kubo still has the pin, its blocks are not read again. */
-  readonly verified?: CompleteCopy | undefined
   /**
    * Turn a recursive pin of this cluster into a direct one. Without this, it stays recursive. The first block is
    * protected meanwhile.
@@ -135,9 +133,12 @@ export interface NodePolicy {
  *
  * `isOwn`: this cluster has made or adopted the pin. Other pins belong to people who use the same Kubo, and are never
  * removed.
+ *
+ * `isInDoubt`: since its check, a Kubo may have restarted, or found damage in a shared block. No release may rest on
+ * it.
  */
 export type IpfsCopy =
-  | ({ readonly state: 'complete'; readonly isOwn: boolean } & CompleteCopy)
+  | ({ readonly state: 'complete'; readonly isOwn: boolean; readonly isInDoubt?: true } & CompleteCopy)
   | { readonly state: 'damaged'; readonly isOwn: boolean }
   | { readonly state: 'missing' }
 

@@ -5,50 +5,29 @@
  * - An entry counts only for one cluster and one Kubo, and only while the pin has no name.
  * - If the list is lost, the pins stay on the Kubo.
  */
-import { type AbortOptions, CorruptError } from '@pinset/interface'
+import type { AbortOptions } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { createHash } from 'node:crypto'
 
-import { stopped } from '../errors.ts'
+import { type ListDirectory, StoredList } from './stored-list.ts'
 
-/** The directory for the list. This is a part of `KeyValueEnvironment` of `@pinset/storage`. */
-export interface ListDirectory {
-  list(name: string): Promise<readonly string[] | null>
-  open(name: string, options: { readonly create: boolean }): Promise<ListStore>
-  remove(name: string): Promise<void>
-}
-
-interface ListStore {
-  getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>
-  range(range: AbortOptions & { gt: Uint8Array; lt: Uint8Array }): AsyncIterable<readonly { key: Uint8Array }[]>
-  batch(operations: readonly Operation[], options: { readonly sync: boolean }): Promise<void>
-  close(): Promise<void>
-}
-
-type Operation = { kind: 'put'; key: Uint8Array; value: Uint8Array } | { kind: 'delete'; key: Uint8Array }
-
-const NAME = 'adopted'
 const PREFIX_BYTES = 12
 /** Not empty: see findings/classic-level-empty-values-keep-memory.sh. */
 const NO_VALUE = Uint8Array.of(0)
 
 export class AdoptedPins {
-  readonly #directory: ListDirectory | undefined
+  readonly #list: StoredList
   readonly #scope: (options: AbortOptions) => Promise<string>
-  /** Resolves with undefined until the first adoption. Most peers never need this database. */
-  #store: Promise<ListStore | undefined> | undefined
-  #isClosed = false
 
   /** @param scope - names the cluster and the Kubo. */
   constructor(directory: ListDirectory | undefined, scope: (options: AbortOptions) => Promise<string>) {
-    this.#directory = directory
+    this.#list = new StoredList(directory, 'adopted')
     this.#scope = scope
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true
-    await (await this.#store?.catch(() => undefined))?.close()
+    await this.#list.close()
   }
 
   /** Records these pins as adopted, and resolves when the list is synced. */
@@ -56,7 +35,7 @@ export class AdoptedPins {
     if (cids.length === 0) return
 
     const keys = await this.#keys(cids, options)
-    const store = await this.#open({ create: true })
+    const store = await this.#list.open({ create: true })
     if (store === undefined) throw new Error('this connector has no directory for adopted pins')
 
     const puts = keys.map((key) => ({ kind: 'put' as const, key, value: NO_VALUE }))
@@ -65,7 +44,7 @@ export class AdoptedPins {
 
   /** For each CID, whether its pin is adopted. Forgets the pins that were removed or got a name. */
   async has(cids: readonly CID[], areUnnamed: readonly boolean[], options: AbortOptions): Promise<readonly boolean[]> {
-    const store = await this.#open({ create: false })
+    const store = await this.#list.open({ create: false })
     const entries = (await store?.getMany(await this.#keys(cids, options))) ?? []
     await this.forget(cids.filter((_, at) => entries[at] !== undefined && areUnnamed[at] !== true))
     return cids.map((_, at) => entries[at] !== undefined && areUnnamed[at] === true)
@@ -73,7 +52,7 @@ export class AdoptedPins {
 
   /** Call this after the pins were removed. A later pin of these CIDs belongs to the user who makes it. */
   async forget(cids: readonly CID[]): Promise<void> {
-    const store = cids.length === 0 ? undefined : await this.#open({ create: false })
+    const store = cids.length === 0 ? undefined : await this.#list.open({ create: false })
     if (store === undefined) return
     const deletes = (await this.#keys(cids, {})).map((key) => ({ kind: 'delete' as const, key }))
     await store.batch(deletes, { sync: false })
@@ -81,26 +60,13 @@ export class AdoptedPins {
 
   /** All entries for the Kubo, in pages. */
   async *pages({ signal }: AbortOptions): AsyncGenerator<readonly CID[]> {
-    const store = await this.#open({ create: false })
+    const store = await this.#list.open({ create: false })
     if (store === undefined) return
 
     const gt = await this.#prefix({ signal })
     for await (const chunk of store.range({ gt, lt: Buffer.concat([gt, Uint8Array.of(0xff)]), signal })) {
       yield chunk.map(({ key }) => cidFromBytes(key.subarray(PREFIX_BYTES)))
     }
-  }
-
-  /** One attempt runs at a time. After a failure, the next call tries again. */
-  async #open({ create }: { readonly create: boolean }): Promise<ListStore | undefined> {
-    const directory = this.#directory
-    if (this.#isClosed) throw stopped()
-    if (directory === undefined) return undefined
-
-    const openIfPresent = async (): Promise<ListStore | undefined> =>
-      (await directory.list(NAME)) === null ? undefined : await openOrReplace(directory)
-    this.#store = this.#store?.catch(openIfPresent) ?? openIfPresent()
-    if (create) this.#store = this.#store.then((store) => store ?? openOrReplace(directory))
-    return await this.#store
   }
 
   async #keys(cids: readonly CID[], options: AbortOptions): Promise<Uint8Array[]> {
@@ -111,16 +77,5 @@ export class AdoptedPins {
   async #prefix(options: AbortOptions): Promise<Uint8Array> {
     const scope = await this.#scope(options)
     return createHash('sha256').update(scope).digest().subarray(0, PREFIX_BYTES)
-  }
-}
-
-async function openOrReplace(directory: ListDirectory): Promise<ListStore> {
-  try {
-    return await directory.open(NAME, { create: false })
-  } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === 'ERR_DATABASE_MISSING'
-    if (!(isMissing || error instanceof CorruptError)) throw error
-    await directory.remove(NAME)
-    return await directory.open(NAME, { create: true })
   }
 }

@@ -45,25 +45,27 @@ import type { ConnectorInit } from '../connector-init.ts'
 import { type BlockSource, NodeContent } from '../content/node-content.ts'
 import { addContent } from '../content/uploads.ts'
 import { limitText, NoResponseError, NOT_FOUND, stopped } from '../errors.ts'
-import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
+import { AdoptedPins } from './adopted-pins.ts'
 import { KuboBlockChecks } from './kubo-block-checks.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
 import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
-import { covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
+import { CIDS_PER_LOOKUP, covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
 import { importToKubo } from './kubo-uploads.ts'
 import { protectWanted } from './kubo-wanted.ts'
 import { KuboError, RpcClient } from './rpc-client.ts'
 import { StorageLimit } from './storage-limit.ts'
+import type { ListDirectory } from './stored-list.ts'
+import { VerifiedCopies } from './verified-copies.ts'
 
 export interface KuboConnectorInit extends ConnectorInit {
   /** `http://HOST:PORT`, or the path of a Unix socket. */
   readonly api: string
   /** `bearer:TOKEN`, `TOKEN` or `basic:NAME:PASSWORD`, as in Kubo's `API.Authorizations`. */
   readonly authSecret?: string | undefined
-  /** Keeps the list of adopted pins. Without it, `adopt` fails. */
+  /** Keeps the lists of adopted pins and of verified copies. Without it, `adopt` fails. */
   readonly directory?: ListDirectory
   readonly logger: Logger
   /** Called when Kubo has sent a damaged block of this pin. */
@@ -117,7 +119,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const blocks = new KuboBlocks(rpc)
     const pins = new KuboPins(rpc, { adopted: this.#adopted, clusterId, stallMs })
     const leases = new KuboLeases({ pins, logger }, abandonedMs)
-    this.#parts = { rpc, blocks, pins, leases, logger, stallMs }
+    const verified = new VerifiedCopies(directory, logger)
+    this.#parts = { rpc, blocks, pins, leases, verified, logger, stallMs }
     this.#copies = new KuboCopies(this.#parts)
     this.#checks = new KuboBlockChecks(blocks, this.#copies)
     this.#swarm = new KuboSwarm(rpc, this.gateways)
@@ -128,6 +131,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     this.#names.stop(stopped())
     this.#rpc.close()
     this.#parts.leases.stop()
+    await this.#parts.verified.close()
     await this.#adopted.close()
   }
 
@@ -145,6 +149,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
     if (ID !== this.#nodeId) this.#copies.reset()
     this.#nodeId = ID
+    this.#parts.verified.nodeId = ID
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
 
     const addresses = (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address))
@@ -224,11 +229,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly adopt: IpfsConnector['adopt'] = (pins, options = {}) =>
     this.#checkPinNames(options).then(() => this.#parts.pins.adopt(pins, options))
 
-  readonly stat: IpfsConnector['stat'] = (cids, options = {}) =>
-    pLimit(PARALLEL_CALLS).map(cids, (cid) => this.#parts.blocks.stat(cid, options))
-
-  readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
-    pLimit(PARALLEL_CALLS).map(pins, ({ cid, mode }) => this.#parts.blocks.size(cid, mode, options?.signal))
+  readonly stat: IpfsConnector['stat'] = (cids, options = {}) => this.#copies.stat(cids, options)
+  readonly sizes: IpfsConnector['sizes'] = (pins, options = {}) => this.#copies.sizes(pins, options)
 
   readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
     pLimit(PARALLEL_CALLS).map(pins, async (pin) => {
@@ -252,16 +254,27 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
 
-    return await pLimit(PARALLEL_FETCHES).map(pins, (pin, at) =>
-      this.#fetchOne(pin, { ...options, onProgress: (progress) => report(at, progress) }, signal).catch(
-        (err: unknown) => {
-          if (err instanceof NoResponseError || err instanceof StoppedError) failed.abort(err)
-          signal.throwIfAborted()
-          const isTyped = err instanceof NoSpaceError || err instanceof NotArrivedError || err instanceof IpfsError
-          return isTyped ? err : new IpfsError(messageOf(err), { cause: err })
-        },
-      ),
-    )
+    // A lookup is valid only briefly, so each part gets its lookup when its first pin begins.
+    const lookups = new Map<number, Promise<unknown>>()
+    const lookUp = async (at: number): Promise<void> => {
+      const start = at - (at % CIDS_PER_LOOKUP)
+      if (!lookups.has(start)) {
+        lookups.set(start, this.#copies.find(pins.slice(start, start + CIDS_PER_LOOKUP), { signal }))
+      }
+      await lookups.get(start)
+    }
+
+    return await pLimit(PARALLEL_FETCHES).map(pins, async (pin, at) => {
+      try {
+        await lookUp(at)
+        return await this.#fetchOne(pin, { ...options, onProgress: (progress) => report(at, progress) }, signal)
+      } catch (err) {
+        if (err instanceof NoResponseError || err instanceof StoppedError) failed.abort(err)
+        signal.throwIfAborted()
+        const isTyped = err instanceof NoSpaceError || err instanceof NotArrivedError || err instanceof IpfsError
+        return isTyped ? err : new IpfsError(messageOf(err), { cause: err })
+      }
+    })
   }
 
   // ---- content ----
@@ -369,7 +382,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
     return (at, progress) => {
       // Ask for the size when the second block arrives. Pins that are complete at once do not need it.
-      if (single !== undefined && sum.blocks > 0) {
+      if (single !== undefined && sum.blocks > 0 && progress.blocks > 1) {
         void this.#declaredBytes(single.cid, signal).then((bytes) => {
           totalBytes = bytes
         })

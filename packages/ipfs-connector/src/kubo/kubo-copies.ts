@@ -2,12 +2,13 @@
  * The copies on a Kubo. Its pins say nothing about its blocks, so a copy is complete only after this peer has read and
  * hashed it.
  */
-import { findEmptyBlock, IDENTITY } from '@pinset/dag'
+import { findEmptyBlock, IDENTITY, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
   type AppliedBatch,
   type ApplyOptions,
   type CompleteCopy,
+  type DagStat,
   type FetchedPin,
   type IpfsCopies,
   type IpfsCopy,
@@ -18,27 +19,40 @@ import {
   type Logger,
   MAX_DAMAGED_LISTED,
   type PinToMake,
+  type StatOptions,
   type VerifyOptions,
   type WantedPin,
 } from '@pinset/interface'
 import { bothVersionsOf } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
+import { raceSignal } from 'race-signal'
 
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { covers, type KuboPinOptions, type KuboPins } from './kubo-pins.ts'
 import { type KuboUploadsComponents, protectBlock } from './kubo-uploads.ts'
 import { CheckedDags, type VerificationInit, verifyOnKubo } from './kubo-verification.ts'
 import { KuboError } from './rpc-client.ts'
+import type { VerifiedCopies } from './verified-copies.ts'
 
 export interface KuboCopiesComponents extends KuboUploadsComponents {
   readonly blocks: KuboBlocks
+  readonly verified: VerifiedCopies
   readonly logger: Logger
 }
 
 /** Undefined: the copy is damaged. */
 type Checked = CompleteCopy | undefined
 
+/** The pin that Kubo has for a CID, and the last check of its copy in the wanted mode. */
+interface Found {
+  readonly present?: IpfsPin | undefined
+  readonly verified?: Checked
+}
+
+/** All members ask about a new pin within this time. */
+const STAT_SHARED_MS = 10_000
 const REPAIR_MS = 10_000
 const MAX_CANARIES = 16
 /** What `pinStored` reads of one DAG, unless it is thorough. */
@@ -49,6 +63,7 @@ export class KuboCopies {
   readonly #blocks: KuboBlocks
   readonly #pins: KuboPins
   readonly #checked = new CheckedDags()
+  readonly #stats = new LRUCache<string, Promise<DagStat>>({ max: 4096, ttl: STAT_SHARED_MS })
   /** Pins with known damage, by CID. */
   readonly #damaged = new Map<string, CID>()
   /** The latest damaged blocks, so that retries do not count them again. */
@@ -67,7 +82,7 @@ export class KuboCopies {
     this.#pins = components.pins
   }
 
-  /** Call this when the repository may be another one. */
+  /** Call this when the repository may be another one. Earlier checks are in doubt afterwards. */
   reset(): void {
     this.#instance += 1
     this.#components.leases.postponeRemovals()
@@ -78,18 +93,21 @@ export class KuboCopies {
   }
 
   /**
-   * Fetches, pins and verifies one pin of `NodeBatch.fetches`.
+   * Fetches, pins and verifies one pin of `NodeBatch.fetches`. Call `find` first.
    *
    * @throws {NotArrivedError} when no block comes for `stallMs`.
    * @throws {IpfsError} when Kubo refuses the pin, or a damaged block cannot be repaired.
    */
   async fetch(pin: FetchedPin, options: KuboPinOptions): Promise<CompleteCopy> {
-    const { cid, verified } = pin
+    const { cid, mode } = pin
     const { onProgress, signal } = options
-    if (pin.mayWeaken === true) await this.#weaken(pin, (await this.#pins.find([cid], options))[0], signal)
+    if (pin.mayWeaken === true && mode === 'direct') {
+      await this.#weaken(pin, (await this.#pins.find([cid], options))[0], signal)
+    }
 
     const wasPinned = await this.#pins.pin(pin, options)
-    if (wasPinned && verified !== undefined && !this.#damaged.has(cid.toString())) return verified
+    const [entry] = wasPinned ? await this.#components.verified.get([cid]) : []
+    if (entry?.mode === mode && !this.#damaged.has(cid.toString())) return entry.copy
 
     const { copy, lost } = await this.#verify(pin, { sinceMs: 0, repairTimeoutMs: REPAIR_MS, signal, onProgress })
     if (copy === undefined) throw new IpfsError(`No other IPFS node has sent block ${String(lost[0])}.`)
@@ -98,10 +116,10 @@ export class KuboCopies {
 
   /** See `NodeBatch.pins`. Stored content needs no space, so the storage limit does not apply. */
   async pinStored(pins: readonly PinToMake[], options: ApplyOptions = {}): Promise<readonly Checked[]> {
-    const found = await this.#find(pins, options)
+    const found = await this.find(pins, options)
     const { isThorough = false, signal } = options
     return await pLimit(PARALLEL_CALLS).map(pins, (pin, at) =>
-      this.#pinStored(pin, found[at], options).catch(async (err: unknown) => {
+      this.#pinStored(pin, found[at] ?? {}, options).catch(async (err: unknown) => {
         // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
         if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return undefined
         throw err
@@ -113,6 +131,7 @@ export class KuboCopies {
     const keys = new Set(cids.map(String))
     for (const key of keys) this.#damaged.delete(key)
     this.#canaries = this.#canaries.filter(({ cid }) => !keys.has(cid.toString()))
+    await this.#components.verified.forget(cids)
     return await this.#pins.unpin(cids, options)
   }
 
@@ -143,6 +162,7 @@ export class KuboCopies {
 
     this.#checked.clear()
     if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
+    await this.#components.verified.forget([pin])
   }
 
   /** Counts a corrupt block whose pins are not known. */
@@ -161,33 +181,85 @@ export class KuboCopies {
     }
 
     const damagedPins = [...this.#damaged.values()]
+    await this.#components.verified.settled()
     return { instance: `kubo-${this.#instance}`, damagedPins, damagedBlocks: this.#damagedBlocks }
   }
 
   async copies(pins: readonly WantedPin[], options: AbortOptions = {}): Promise<readonly IpfsCopy[]> {
-    const found = await this.#find(pins, options)
-    return await pLimit(PARALLEL_CALLS).map(pins, async (pin, at) =>
-      covers(found[at], pin.mode) ? toCopy(await this.#known(pin, options), found[at]) : { state: 'missing' as const },
+    const found = await this.find(pins, options)
+    return await pLimit(PARALLEL_CALLS).map(pins, async (pin, at) => {
+      const { present, verified } = found[at] ?? {}
+      if (!covers(present, pin.mode)) return { state: 'missing' as const }
+
+      const copy = toCopy(await this.#known(pin, options), present)
+      const isOnlyListed = copy.state === 'complete' && copy.checkedMs === 0 && verified !== undefined
+      return isOnlyListed ? { ...copy, ...verified, isInDoubt: true as const } : copy
+    })
+  }
+
+  /** See `IpfsCopies.stat`. One call finds the missing roots of a batch, and members share the calls for the others. */
+  async stat(cids: readonly CID[], options: StatOptions): Promise<readonly DagStat[]> {
+    const { needs = 'root', signal } = options
+    if (cids.length === 1) return [await this.#blocks.stat(cids[0] as CID, options)]
+
+    const stored = new Set(await this.#blocks.withoutMissing(cids, signal))
+    return await pLimit(PARALLEL_CALLS).map(cids, async (cid): Promise<DagStat> => {
+      if (!stored.has(cid) && findEmptyBlock(cid) === undefined) return { has: 'nothing' }
+
+      signal?.throwIfAborted()
+      return await (needs === 'root' ? raceSignal(this.#statRoot(cid), signal) : this.#blocks.stat(cid, options))
+    })
+  }
+
+  /** See `IpfsCopies.sizes`. A check counts shared blocks twice, so it gives only the size of a single block. */
+  async sizes(pins: readonly Omit<WantedPin, 'name'>[], { signal }: AbortOptions): ReturnType<IpfsCopies['sizes']> {
+    const entries = await this.#components.verified.get(pins.map(({ cid }) => cid))
+    return await pLimit(PARALLEL_CALLS).map(pins, async ({ cid, mode }, at) =>
+      cid.code === RAW && entries[at] ? entries[at].copy.bytes : await this.#blocks.size(cid, mode, signal),
     )
   }
 
   async verify(pin: WantedPin, options: VerifyOptions): ReturnType<IpfsCopies['verify']> {
-    const [present] = await this.#find([pin], options)
+    const [{ present } = {}] = await this.find([pin], options)
     if (!covers(present, pin.mode)) return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
 
     const { copy, ...verification } = await this.#verify(pin, options)
     return { ...verification, copy: toCopy(copy, present) }
   }
 
-  async #find(pins: readonly WantedPin[], options: AbortOptions): Promise<readonly (IpfsPin | undefined)[]> {
+  /** Looks up the pins of a batch. Forgets the checks of lost pins, because Kubo may have deleted their blocks. */
+  async find(pins: readonly WantedPin[], options: AbortOptions): Promise<readonly Found[]> {
+    const { verified } = this.#components
     const cids = pins.map(({ cid }) => cid)
-    return await this.#pins.find(cids, options)
+    const entries = await verified.get(cids)
+    const found = await this.#pins.find(cids, options)
+
+    await verified.forget(cids.filter((_, at) => entries[at] && !covers(found[at], entries[at].mode)))
+    return pins.map(({ mode }, at) => ({
+      present: found[at],
+      verified: entries[at]?.mode === mode ? entries[at].copy : undefined,
+    }))
   }
 
-  async #pinStored(pin: PinToMake, present: IpfsPin | undefined, options: ApplyOptions): Promise<Checked> {
+  /** The call has no signal, because others may wait for it. */
+  #statRoot(cid: CID): Promise<DagStat> {
+    const key = cid.toString()
+    const shared = this.#stats.get(key)
+    if (shared !== undefined) return shared
+
+    const stat = this.#blocks.stat(cid, {})
+    this.#stats.set(key, stat)
+    stat.then(
+      ({ has }) => has === 'nothing' && this.#stats.delete(key),
+      () => this.#stats.delete(key),
+    )
+    return stat
+  }
+
+  async #pinStored(pin: PinToMake, { present, verified }: Found, options: ApplyOptions): Promise<Checked> {
     const { isThorough = false, signal } = options
     const budget = isThorough ? undefined : QUICK_CHECK
-    const { cid, mode, name, verified } = pin
+    const { cid, mode, name } = pin
     const isWeakened = pin.mayWeaken === true && (await this.#weaken(pin, present, signal))
     const isPinned = !isWeakened && covers(present, mode)
     if (isPinned && this.#damaged.has(cid.toString())) return undefined
@@ -203,7 +275,7 @@ export class KuboCopies {
     if (copy === undefined) return undefined
 
     if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
-    this.#offerCanary(cid, copy.bytes)
+    await this.#remember(pin, copy)
     return copy
   }
 
@@ -237,6 +309,7 @@ export class KuboCopies {
     const first = await this.#blocks.read(cid, signal)
     if (typeof first === 'string') {
       this.#foundDamage(cid, cid)
+      await this.#components.verified.settled()
       return undefined
     }
     this.#offerCanary(cid, first.byteLength)
@@ -249,16 +322,25 @@ export class KuboCopies {
   ): Promise<IpfsVerification & { readonly copy: Checked }> {
     const onDamage = (block: CID): void => this.#foundDamage(cid, block)
     const result = await verifyOnKubo(this.#blocks, this.#checked, { cid, mode }, { ...options, onDamage })
+    await this.#components.verified.settled()
     if (result.copy === undefined) return result
     // Only a full check can show that known damage is gone.
     if (options.bases?.length) return this.#damaged.has(cid.toString()) ? { ...result, copy: undefined } : result
 
     if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
-    this.#offerCanary(cid, result.copy.bytes)
+    await this.#remember({ cid, mode }, result.copy)
     return result
   }
 
+  async #remember({ cid, mode }: Omit<WantedPin, 'name'>, copy: CompleteCopy): Promise<void> {
+    this.#offerCanary(cid, copy.bytes)
+    if (!this.#damaged.has(cid.toString())) await this.#components.verified.set(cid, { mode, copy })
+  }
+
+  /** Wait for `VerifiedCopies.settled` before the tracker hears of it. Otherwise a crash could end the repair. */
   #foundDamage(pin: CID, block: CID): void {
+    void this.#components.verified.forget([pin])
+
     const cid = block.toString()
     // Other DAGs may share the block. A retry keeps the results, or it would read the whole pin again.
     if (!this.#damaged.has(pin.toString()) || !this.#reported.has(cid)) this.#checked.clear()

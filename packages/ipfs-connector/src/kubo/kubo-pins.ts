@@ -21,6 +21,7 @@ import {
   type WantedPin,
 } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
@@ -73,7 +74,14 @@ export interface KuboPinOptions extends AbortOptions {
 }
 
 const MODES = ['recursive', 'direct'] as const
-const CIDS_PER_CALL = 32
+export const CIDS_PER_LOOKUP = 32
+/** For this time after `find` has found no pin, `pin` does not look again. */
+const LOOKUP_VALID_MS = 2_000
+/** A longer list of direct pins costs more than the calls that it saves. */
+const MAX_LISTED_PINS = 100
+const LIST_MS = 1_000
+/** The pause after a list that was too long or too slow. */
+const LIST_PAUSE_MS = 600_000
 const PAGE_PINS = 256
 /** `pin/update` sends nothing before it has ended. */
 const UPDATE_MS = 10_000
@@ -90,6 +98,9 @@ export class KuboPins {
   readonly #removals = new Map<string, Promise<unknown>>()
   /** As in `performance.now()`. */
   #nextSupplyMs = 0
+  #nextListMs = 0
+  /** The CIDs for which `find` has found no pin, and when it began to look. */
+  readonly #unpinned = new LRUCache<string, number>({ max: 4096 })
 
   constructor(rpc: RpcClient, init: KuboPinsInit) {
     this.#rpc = rpc
@@ -99,7 +110,9 @@ export class KuboPins {
   /** See `IpfsConnector.findPins`. Waits for the running removals of these CIDs. */
   async find(cids: readonly CID[], options: LookUpOptions): Promise<readonly (IpfsPin | undefined)[]> {
     await this.#removed(cids, options)
+    const startMs = performance.now()
     const pins = await this.lookUp(cids, options)
+    for (const [at, cid] of cids.entries()) this.#unpinned.set(cid.toString(), pins[at] ? undefined : startMs)
 
     const areUnnamed = pins.map((pin) => pin?.name === '')
     const areAdopted = await this.#init.adopted.has(cids, areUnnamed, options)
@@ -108,7 +121,7 @@ export class KuboPins {
   }
 
   /**
-   * Pins a CID, but does not check its blocks.
+   * Pins a CID, but does not check its blocks. Call `find` for the whole batch first.
    *
    * @returns true if the node had the pin already.
    * @throws {NotArrivedError} when no block comes for `stallMs`.
@@ -118,7 +131,9 @@ export class KuboPins {
     const { cid, mode, oldVersion = null } = pin
     const ownName = this.#ownName(pin.name)
     await this.#removed([cid], options)
-    const [present] = await this.lookUp([cid], options)
+    const isUnpinned = performance.now() - (this.#unpinned.get(cid.toString()) ?? -Infinity) < LOOKUP_VALID_MS
+    this.#unpinned.delete(cid.toString())
+    const [present] = isUnpinned ? [] : await this.lookUp([cid], options)
     if (covers(present, mode)) return true
 
     const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
@@ -126,6 +141,8 @@ export class KuboPins {
       const wanted = { cid, mode, name: present?.name ?? ownName }
       await repeatWithEmptyBlocks(this.#rpc, () => this.#add(wanted, options), options.signal)
     }
+    // Another batch may have looked during the download.
+    this.#unpinned.delete(cid.toString())
     return false
   }
 
@@ -269,10 +286,15 @@ export class KuboPins {
   /** Returns the pin of each CID, or undefined if it has none. Unlike `find`, this waits for no removal. */
   async lookUp(cids: readonly CID[], options: LookUpOptions): Promise<readonly (NamedPin | undefined)[]> {
     const responses = cids.map((cid): Lookup => ({ arg: cid.toString() }))
-    const parts = Array.from({ length: Math.ceil(cids.length / CIDS_PER_CALL) }, (_, part) =>
-      responses.slice(part * CIDS_PER_CALL, (part + 1) * CIDS_PER_CALL),
+    const parts = Array.from({ length: Math.ceil(cids.length / CIDS_PER_LOOKUP) }, (_, part) =>
+      responses.slice(part * CIDS_PER_LOOKUP, (part + 1) * CIDS_PER_LOOKUP),
     )
-    for (const mode of MODES) await Promise.all(parts.map((part) => this.#lookUpPart(mode, part, options)))
+    await Promise.all(parts.map((part) => this.#lookUpPart('recursive', part, options)))
+
+    const open = responses.filter(({ pin }) => pin === undefined)
+    if (open.length < 2 || (await this.#mayHaveDirectPin(open, options))) {
+      await Promise.all(parts.map((part) => this.#lookUpPart('direct', part, options)))
+    }
 
     const refused = responses.filter(({ isRefused }) => isRefused && options.findsRefused)
     for (const mode of refused.length > 0 ? MODES : []) {
@@ -286,13 +308,28 @@ export class KuboPins {
     return responses.map(({ pin }) => pin)
   }
 
+  /** Most Kubos have few direct pins. Then their list replaces a call for each CID. */
+  async #mayHaveDirectPin(lookups: readonly Lookup[], options: AbortOptions): Promise<boolean> {
+    if (performance.now() < this.#nextListMs) return true
+
+    // A proxy may cut a stream unnoticed, but not a single JSON value.
+    const call = { query: { type: 'direct' }, idleTimeoutMs: LIST_MS, signal: options.signal }
+    const list = await this.#rpc.value<{ readonly Keys?: object }>('pin/ls', call).catch(() => undefined)
+    options.signal?.throwIfAborted()
+
+    const direct = new Set(Object.keys(list?.Keys ?? {}))
+    if (list === undefined || direct.size > MAX_LISTED_PINS) this.#nextListMs = performance.now() + LIST_PAUSE_MS
+    return list === undefined || lookups.some(({ arg }) => direct.has(arg))
+  }
+
   /**
    * The node lists the pins in the order of the request. At the first CID that is not pinned, it stops with an error.
    */
   async #lookUpPart(mode: PinMode, responses: readonly Lookup[], options: AbortOptions): Promise<void> {
     let open = responses.filter(({ pin }) => pin === undefined)
+    let limit = open.length
     while (open.length > 0) {
-      const args = open.map(({ arg }) => arg)
+      const args = open.slice(0, limit).map(({ arg }) => arg)
       let count = 0
       try {
         for await (const { Name = '' } of this.#pinList(mode, options, args)) {
@@ -303,15 +340,18 @@ export class KuboPins {
         // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused
         // it.
         if (count === 0) throw this.#rpc.incomplete('pin/ls')
+        limit = open.length
       } catch (err) {
         // A CID on a denylist fails the request before its first pin.
         const isRefused = IS_REFUSED.test(messageOf(err))
-        if (isRefused && open.length > 1) {
+        if (isRefused && args.length > 1) {
           for (const each of open) await this.#lookUpPart(mode, [each], options)
           return
         }
         if (isRefused) (open[0] as Lookup).isRefused = true
         else if (!/is not pinned/.test(messageOf(err))) throw err
+        // In a batch of new pins, the node would resolve all remaining CIDs for each call.
+        if (count === 0) limit = 1
         count += 1
       }
       open = open.slice(count)

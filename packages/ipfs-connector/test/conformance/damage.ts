@@ -43,7 +43,7 @@ export function describeDamage(kind: NodeKind): void {
       expect(await ipfs.copies([pin])).toEqual([{ state: 'damaged', isOwn: true }])
       expect(await damagedPins()).toContain(pin.cid.toString())
       expect(await ipfs.has([pin.cid])).toEqual([false])
-      expect(await pinStored(ipfs, [{ ...pin, verified: { bytes: 1, checkedMs: 1 } }])).toEqual([undefined])
+      expect(await pinStored(ipfs, [pin])).toEqual([undefined])
       expect(await ipfs.sizes([pin])).toEqual([undefined])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, sound, rotten)).toEqual([true, false])

@@ -96,7 +96,7 @@ async function connectTo(daemon: Daemon): Promise<NodeUnderTest> {
   }
 }
 
-function flipBit(directory: string, bytes: Uint8Array): void {
+export function flipBit(directory: string, bytes: Uint8Array): void {
   for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
     const stored = /\.(?:data|car)$/u.test(name) ? readFileSync(join(directory, name)) : Buffer.of()
     const at = stored.indexOf(bytes)

@@ -1,11 +1,12 @@
-/** A Kubo behind a proxy that counts its calls. The proxy runs in this process, so its CPU time counts for no system. */
+/** A Kubo behind a proxy that counts its calls. The proxy runs in this process, so no benchmark counts its CPU. */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { pipeline } from 'node:stream'
 
-import { TestKubo } from '../../test/kubo/test-kubo.ts'
+import { TestKubo } from './test-kubo.ts'
 
 export interface CountedKubo {
+  readonly kubo: TestKubo
   readonly url: string
   readonly pid: number | undefined
   /** By the name of the call, such as `pin/add`. */
@@ -28,5 +29,5 @@ export async function startCountedKubo(stack: AsyncDisposableStack): Promise<Cou
   stack.defer(() => void proxy.close())
   await once(proxy.listen(0, '127.0.0.1'), 'listening')
 
-  return { url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, pid: kubo.pid, calls }
+  return { kubo, url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, pid: kubo.pid, calls }
 }

@@ -1,0 +1,97 @@
+/**
+ * The pins of a Kubo whose blocks this peer has hashed. With this list, a restart does not read all content again.
+ *
+ * A lost entry only costs another check, so new entries are not synced. But an old entry could hide damage, so each
+ * removal is synced, and a list that has failed to remove an entry is not used until the next start.
+ */
+import type { CompleteCopy, Logger, PinMode } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
+
+import { type ListDirectory, StoredList } from './stored-list.ts'
+
+export interface VerifiedCopy {
+  readonly mode: PinMode
+  readonly copy: CompleteCopy
+}
+
+/** The id of the Kubo, the mode, `bytes` and `checkedMs`. Any other text counts as no entry. */
+const ENTRY = /^(\S+) (recursive|direct) (\d+) (\d+)$/u
+
+/** Calls take effect in their order, and never reject. */
+export class VerifiedCopies {
+  /** Entries count only for this Kubo. */
+  nodeId: string | undefined
+  readonly #list: StoredList
+  readonly #logger: Logger
+  readonly #inOrder = pLimit(1)
+  #isTrusted = true
+  #hasWarned = false
+
+  constructor(directory: ListDirectory | undefined, logger: Logger) {
+    this.#list = new StoredList(directory, 'verified')
+    this.#logger = logger
+  }
+
+  async close(): Promise<void> {
+    this.#hasWarned = true
+    await this.#run(() => this.#list.close())
+  }
+
+  async get(cids: readonly CID[]): Promise<readonly (VerifiedCopy | undefined)[]> {
+    const values = await this.#run(async () => {
+      const store = this.#isTrusted ? await this.#list.open({ create: false }) : undefined
+      return await store?.getMany(cids.map(({ bytes }) => bytes))
+    })
+
+    return cids.map((_, at) => {
+      const [, nodeId, mode, bytes, checkedMs] = ENTRY.exec(Buffer.from(values?.[at] ?? []).toString()) ?? []
+      if (nodeId === undefined || nodeId !== this.nodeId) return undefined
+      return { mode: mode as PinMode, copy: { bytes: Number(bytes), checkedMs: Number(checkedMs) } }
+    })
+  }
+
+  async set(cid: CID, { mode, copy }: VerifiedCopy): Promise<void> {
+    if (this.nodeId === undefined) return
+
+    const value = Buffer.from(`${this.nodeId} ${mode} ${copy.bytes} ${copy.checkedMs}`)
+    await this.#run(async () => {
+      const store = await this.#list.open({ create: true })
+      await store?.batch([{ kind: 'put', key: cid.bytes, value }], { sync: false })
+    })
+  }
+
+  /** Resolves when the earlier calls have ended. */
+  async settled(): Promise<void> {
+    await this.#inOrder(() => {})
+  }
+
+  async forget(cids: readonly CID[]): Promise<void> {
+    if (cids.length === 0) return
+
+    await this.#run(async () => {
+      try {
+        const store = await this.#list.open({ create: false })
+        const keys = cids.map(({ bytes }) => bytes)
+        const values = (await store?.getMany(keys)) ?? []
+        const deletes = keys.flatMap((key, at) => (values[at] === undefined ? [] : { kind: 'delete' as const, key }))
+        if (deletes.length > 0) await store?.batch(deletes, { sync: true })
+      } catch (err) {
+        this.#isTrusted = false
+        throw err
+      }
+    })
+  }
+
+  async #run<Result>(step: () => Promise<Result>): Promise<Result | undefined> {
+    try {
+      return await this.#inOrder(step)
+    } catch (err) {
+      if (!this.#hasWarned) {
+        this.#logger.warn('Cannot record which copies were checked; check the disk, and restart this peer', { err })
+      }
+      this.#hasWarned = true
+      return undefined
+    }
+  }
+}
