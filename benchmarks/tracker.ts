@@ -223,7 +223,7 @@ function report(row: Row, peers: readonly TestPeer[], cpuSeconds: readonly numbe
   say(`  ${row.title}: µs of each peer and node, the leader first: ${parts.map(Math.round).join(' ')}`)
 
   for (const { calls } of peers.flatMap((peer) => kubos.get(peer) ?? [])) {
-    const total = calls.values().reduce((sum, each) => sum + each, 0)
+    const total = [...calls.values()].reduce((sum, each) => sum + each, 0)
     const texts = Array.from(calls, ([name, each]) => `${name} ${figureText(each / pins)}`)
     say(`    ${figureText(total / pins)} calls of Kubo for each pin: ${texts.join(', ')}`)
   }

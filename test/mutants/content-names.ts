@@ -5,6 +5,7 @@ const machine = 'packages/consensus/src/machine'
 const versions = 'packages/cluster/src/versions'
 const lists = 'packages/cluster/src/pins/listed-names.ts'
 const file = 'test/rules/name-settings.test.ts'
+const writers = 'packages/cluster/test/write-version.test.ts'
 
 export const nameMutants: readonly Mutant[] = [
   {
@@ -118,5 +119,45 @@ export const nameMutants: readonly Mutant[] = [
     replace: 'false &&',
     harm: 'The retention of one name removes the versions of another.',
     test: { file, name: 'name that is in use' },
+  },
+  {
+    id: 'content-names-follows-other-options',
+    file: `${machine}/version-counter.ts`,
+    find: 'newest.similarSince <= since',
+    replace: 'true',
+    harm: 'A version lacks the options that another writer has just chosen.',
+    test: { file: writers, name: 'inherit what' },
+  },
+  {
+    id: 'content-names-follows-the-same-content',
+    file: `${machine}/version-counter.ts`,
+    find: '?? 0) > since) return false',
+    replace: '?? 0) > Infinity) return false',
+    harm: 'Two equal uploads push two old versions out of the retention.',
+    test: { file: writers, name: 'one version of the same' },
+  },
+  {
+    id: 'content-names-follows-with-old-settings',
+    file: `${machine}/name-table.ts`,
+    find: 'return haveSameSettings(name.settings, this.settingsOf(name)) &&',
+    replace: 'return',
+    harm: 'A first retention covers versions that its writer has not counted.',
+    test: { file: writers, name: 'count the versions' },
+  },
+  {
+    id: 'content-names-empty-version-follows-content',
+    file: `${versions}/write-version.ts`,
+    find: '!needsEmptyNewest &&',
+    replace: '',
+    harm: 'An empty version replaces content that has just arrived.',
+    test: { file: writers, name: 'no empty version' },
+  },
+  {
+    id: 'content-names-pin-trusts-an-old-state',
+    file: `${versions}/write-version.ts`,
+    find: '{ ...options, ifModifiedIndex, isAttempt: true }',
+    replace: '{ ...options, isAttempt: true }',
+    harm: 'A peer that is behind lowers the number of copies.',
+    test: { file: writers, name: 'keeps the copies' },
   },
 ]

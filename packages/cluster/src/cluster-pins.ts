@@ -134,6 +134,7 @@ function createWrites(
 
   const versions: VersionComponents = {
     ...components,
+    retentions: new Map(),
     async record(given, options) {
       if (isReservedOwner(given.owner)) await checkReservedOwners(consensus, [given], options)
       const checked = validatePinRequest(given, options.keepsExpiry === true ? 0 : undefined)

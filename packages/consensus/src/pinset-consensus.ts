@@ -7,6 +7,7 @@ import {
   type ConsensusEvents,
   type FoundPins,
   type LeaderTask,
+  type OwnedName,
   type PinChange,
   type PinDefaults,
   type PinManyOptions,
@@ -40,6 +41,7 @@ import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
 import { type Extension, type ExtensionHost, findReferences, toExtensionRequest } from './machine/extension.ts'
 import { HOLD_EXTENSION, isEpochOnHold } from './machine/hold-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
+import { SETTINGS, settingsKey } from './machine/name-table.ts'
 import { recordOfRow } from './machine/pin-row.ts'
 import { type PinReport, PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
@@ -191,6 +193,11 @@ export class PinsetConsensus
     // An old "public" could publish content, so the leader has to confirm it.
     const { values } = await this.get(DEFAULTS, [''], { consistency: 'linearizable', signal })
     return values[0]?.visibility
+  }
+
+  async hasSettings(name: OwnedName, { signal }: AbortOptions = {}): Promise<boolean> {
+    const { values } = await this.get(SETTINGS, [settingsKey(name)], { signal })
+    return values[0] !== undefined
   }
 
   async unapplied(): Promise<UnappliedEntries> {

@@ -20,6 +20,7 @@ import { bytesKey, cidFromBytes, cidPrefixToBytes, cidText, parseCid } from '@pi
 import type { CID } from 'multiformats/cid'
 
 import { ALLOCATIONS, ownerPrefix } from './machine/allocation-table.ts'
+import { LISTED_NAMES, nameRowKey, NAMES, rowsToNewest } from './machine/name-changes.ts'
 import { SETTINGS, settingsKey } from './machine/name-table.ts'
 import { decodeUsage, OWNERS } from './machine/owner-table.ts'
 import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf, undecidedRangeOf } from './machine/pin-index.ts'
@@ -142,6 +143,18 @@ export class SnapshotView implements PinsetView {
     const rows = names.map((name) => ({ table: SETTINGS.name, key: settingsKey(name) }))
     const values = await this.#snapshot.getMany(rows)
     return rows.map(({ key }, at) => values[at] && SETTINGS.decode(values[at], key).settings)
+  }
+
+  async isNumbered(request: IndexedRequest): Promise<boolean> {
+    this.#checkOpen()
+    const [key, listsKey] = [nameRowKey(request), new Uint8Array(0)]
+    const [row, lists] = await this.#snapshot.getMany([
+      { table: NAMES.name, key },
+      { table: LISTED_NAMES.name, key: listsKey },
+    ])
+
+    const newest = rowsToNewest(request, row && NAMES.decode(row, key), lists && LISTED_NAMES.decode(lists, listsKey))
+    return newest?.createdMs === request.createdMs && newest.cid.equals(request.cid)
   }
 
   async usage(owner: string): Promise<OwnerUsage> {

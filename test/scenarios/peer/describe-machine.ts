@@ -90,7 +90,7 @@ export function describeRow({ table, key, value }: Row): string {
       return `owner ${JSON.stringify(owner)} pins=${pins} bytes=${bytes}`
     }
     case 'name':
-      return `name ${Buffer.from(key).toString('hex')} modified=${NAMES.decode(value, key)}`
+      return `name ${Buffer.from(key).toString('hex')} modified=${NAMES.decode(value, key).modifiedIndex}`
     case 'origin': {
       const { lowWater, offsets } = ORIGINS.decode(value, key)
       const serials = describeNumbers(offsets.map((offset) => lowWater + offset))

@@ -75,6 +75,7 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
       return view.requests({ ...select, owner }, reading)
     },
     find: async (cids) => (await view.find(cids)).map((record) => ownedBy(record, owner)),
+    isNumbered: async (newest) => await view.isNumbered({ ...newest, owner: checkOwner(owned, newest.owner) }),
     settings: async (names) =>
       await view.settings(names.map((each) => ({ name: each.name, owner: checkOwner(owned, each.owner) }))),
     usage: async (asked) => await view.usage(checkOwner(owned, asked)),

@@ -224,7 +224,7 @@ export class ListWriter<Request extends ListedPin> {
 
     await using view = await this.#components.consensus.state({ signal })
     for (const line of lines) {
-      const { found } = await findNewest(view, { owner: line.owner ?? '', name: line.name }, { signal })
+      const found = await findNewest(view, { owner: line.owner ?? '', name: line.name }, { signal })
       if (found === undefined || found.request.cid.equals(line.cid)) continue
 
       dated.set(line, { ...line, createdMs: Math.max(this.#startMs, found.request.createdMs + 1) })

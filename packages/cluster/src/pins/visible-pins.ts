@@ -27,6 +27,7 @@ export function withoutShards(view: PinsetView): PinsetView {
     find: (cids) => view.find(cids),
     requests: (select, options) => withoutShardOwner(view.requests(select, options)),
     settings: (names) => view.settings(names),
+    isNumbered: (newest) => view.isNumbered(newest),
     usage: (owner) => view.usage(owner),
     allocations: (owner) => view.allocations(owner),
     usages: (options) => withoutShardOwner(view.usages(options)),

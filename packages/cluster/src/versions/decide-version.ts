@@ -184,6 +184,7 @@ function replaceInPlace(next: PinRequest): Placed {
   return { request: { ...next, inheritedVisibility: undefined }, isNew: false }
 }
 
+/** The state machine raises the date and the number if other versions arrive first. */
 function append({ name, newest, number, isPlain }: ReadName, next: PinRequest): Placed {
   // The clock of the leader may be behind the date of the newest version.
   const createdMs = newest && newest.createdMs + 1

@@ -33,6 +33,7 @@ interface NextVersion {
 }
 
 /**
+ * @returns true if the version passes only because the newest version is empty too.
  * @throws {RefusedError} when the next version is empty, unless the newest version is known to be empty too.
  * @throws {IpfsError} when an upload cannot be read. Errors of `options.getBlock` pass too.
  */
@@ -40,10 +41,10 @@ export async function checkNotEmpty(
   components: Components,
   { name, cid, newest }: NextVersion,
   options: VersionWriteOptions,
-): Promise<void> {
-  if (options.allowEmpty === true || cid.equals(newest)) return
-  if (!(await isNextEmpty(components, cid, options))) return
-  if (await isKnownToBeEmpty(components, newest, options.signal)) return
+): Promise<boolean> {
+  if (options.allowEmpty === true || cid.equals(newest)) return false
+  if (!(await isNextEmpty(components, cid, options))) return false
+  if (await isKnownToBeEmpty(components, newest, options.signal)) return true
 
   throw new RefusedError(
     `the new version of ${name} is empty, so it was not added; check its source, whose disk may not be mounted. If it should be empty, upload it with \`pinset add --allow-empty\` or the option allow-empty`,
@@ -113,7 +114,7 @@ export async function checkListNotEmpty(
 ): Promise<void> {
   for (const owned of names.filter(({ settings }) => settings?.visibility === 'public')) {
     await using view = await components.consensus.state({ signal })
-    const newest = (await findNewest(view, owned, { signal })).found?.request
+    const newest = (await findNewest(view, owned, { signal }))?.request
     if (newest === undefined) continue
 
     const newer = pins.filter(

@@ -73,8 +73,9 @@ export async function readName(view: PinsetView, wanted: Wanted, { signal }: Abo
   const read = { kind, given, owner, name, revision: view.revision, settings, isPlain, record, same, updated }
   if (name === '') return { ...read, newest: same, number: 0 }
 
-  const needsNumber = !isPlain && kind !== 'change'
-  const { found, number } = await (needsNumber ? numberNewest : findNewest)(view, read, { signal })
+  const found = await findNewest(view, read, { signal })
+  const needsNumber = found !== undefined && !isPlain && kind !== 'change'
+  const number = needsNumber ? await readNumber(view, found.request, { signal }) : 0
   return { ...read, newest: found?.request, newestPin: found?.record.pin, number }
 }
 
@@ -115,24 +116,24 @@ export function chooseUpdated(
   return findOwn((name) => name === given.name) ?? findOwn((name) => name !== '') ?? findOwn(() => true)
 }
 
-interface Newest {
-  readonly found: FoundRequest | undefined
-  readonly number: number
-}
-
 /** Reads one version, because clients of IPFS Cluster may give the same name to millions of pins. */
-export async function findNewest(view: PinsetView, { owner, name }: OwnedName, options: AbortOptions): Promise<Newest> {
+export async function findNewest(
+  view: PinsetView,
+  { owner, name }: OwnedName,
+  options: AbortOptions,
+): Promise<FoundRequest | undefined> {
   const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), 1))
-  return { found: (await findRequests(view, entries))[0], number: 0 }
+  return (await findRequests(view, entries))[0]
 }
 
-async function numberNewest(view: PinsetView, name: OwnedName, options: AbortOptions): Promise<Newest> {
-  let found: FoundRequest | undefined
+/** Counts only after a change such as an import, whose versions come in any order and may have no numbers. */
+async function readNumber(view: PinsetView, newest: StoredRequest, options: AbortOptions): Promise<number> {
+  if (await view.isNumbered(newest)) return newest.version
+
   const stored: number[] = []
-  for await (const each of versionsIn(view, name, options)) {
-    found ??= each
-    stored.push(each.request.version)
-    if (stored.length >= VERSIONS_TO_COUNT && each.request.version !== 0) break
+  for await (const { request } of versionsIn(view, newest, options)) {
+    stored.push(request.version)
+    if (stored.length >= VERSIONS_TO_COUNT && request.version !== 0) break
   }
-  return { found, number: versionNumbers(stored)[0] ?? 0 }
+  return versionNumbers(stored)[0] ?? 0
 }

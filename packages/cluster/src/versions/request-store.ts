@@ -23,11 +23,12 @@ interface RecordOptions extends PinWriteOptions {
 }
 
 export interface VersionComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
+  readonly consensus: Pick<Consensus, 'find' | 'hasSettings' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
   readonly content: { openStored(root: CID, options: AbortOptions): Promise<DagReader> }
-  readonly privateContent: { isOnNoMember(cid: CID): boolean }
   /** Checks the options of a request, and writes it to the log. */
   readonly record: (request: PinRequest, options: RecordOptions) => Promise<Committed<PinOutcome>>
+  /** By `nameKey`: the last retention that runs or waits on this peer. */
+  readonly retentions: Map<string, Promise<void>>
   readonly logger: Logger
 }
 

@@ -10,6 +10,7 @@ import {
   type OwnedName,
   type PinOptions,
   type PinsetView,
+  type ReadOptions,
   RefusedError,
   type StoredRequest,
   type VersionWriteOptions,
@@ -22,8 +23,10 @@ import {
   isWeaker,
   keepsLess,
   listRequests,
+  nameKey,
   versionsIn,
 } from '@pinset/model'
+import { raceSignal } from 'race-signal'
 
 import type { ReadName } from './read-name.ts'
 import { setSuccessor, type VersionComponents } from './request-store.ts'
@@ -32,19 +35,33 @@ const MAX_CONCURRENT_WRITES = 32
 /** A version whose successor is further back gets a new one. */
 const MAX_SUCCESSORS = 10_000
 
-type Options = Pick<WriteOptions, 'actor' | 'signal'>
+/** `minRevision` is that of the write before. It saves a linearizable read. */
+type Options = Pick<WriteOptions, 'actor' | 'signal'> & Pick<ReadOptions, 'minRevision'>
 
-/** Applies the `keep` of a name. Never rejects: after a failure, the next version prunes again. */
+/**
+ * Applies the `keep` of a name. Never rejects: after a failure, the next version prunes again. The writers of one name
+ * take turns, because otherwise each would mark the same old versions.
+ */
 export async function applyRetention(
   components: VersionComponents,
   { owner, name }: OwnedName,
   options: Options,
 ): Promise<void> {
-  try {
-    for await (const _ of prune(components, { owner, name }, options));
-  } catch (error) {
-    components.logger.warn('Old versions stay until the next version is added', { name, reason: messageOf(error) })
+  const { logger, retentions } = components
+  const pruneAfter = async (earlier: Promise<void> | undefined): Promise<void> => {
+    try {
+      if (earlier !== undefined) await raceSignal(earlier, options.signal)
+      for await (const _ of prune(components, { owner, name }, options));
+    } catch (error) {
+      logger.warn('Old versions stay until the next version is added', { name, reason: messageOf(error) })
+    }
   }
+
+  const key = nameKey({ owner, name })
+  const own = pruneAfter(retentions.get(key))
+  retentions.set(key, own)
+  await own
+  if (retentions.get(key) === own) retentions.delete(key)
 }
 
 /** See `ClusterVersions.prune`. Without `keep`, the setting of the name counts. */
@@ -53,8 +70,9 @@ export async function* prune(
   { owner, name, keep, dryRun = false }: OwnedName & { readonly keep?: number; readonly dryRun?: boolean | undefined },
   options: Options = {},
 ): AsyncGenerator<ListedRequest> {
-  const { signal } = options
-  await using view = await consensus.state({ consistency: 'linearizable', signal })
+  const { minRevision, signal } = options
+  const consistency = minRevision === undefined ? 'linearizable' : 'local'
+  await using view = await consensus.state({ consistency, minRevision, signal })
   const [settings] = await view.settings([{ owner, name }])
   const staying = keep ?? (settings?.keep || Infinity)
   const causedByKeep = keep === undefined ? staying : undefined

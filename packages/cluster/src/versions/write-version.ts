@@ -1,10 +1,12 @@
 /**
  * Writes one version: reads the name, decides, and writes only if the name has not changed meanwhile. The state machine
- * demands this condition for each new version of a name with settings, also from lists and renames.
+ * demands this condition for each new version of a name with settings, also from lists and renames. It lets a version
+ * follow similar ones that have arrived meanwhile, and gives it the next number.
  */
 import {
   type ClusterPins,
   type Committed,
+  InvalidRequestError,
   type NameSettings,
   type PinOutcome,
   type PinRequest,
@@ -32,8 +34,8 @@ type Options = VersionWriteOptions &
   Pick<ReadOptions, 'minRevision'>
 
 /**
- * See `ClusterPins.pin`. Most pins are for a new CID, and their name has no settings. So the first attempt reads
- * nothing, and the state machine reports a conflict if there is something to decide.
+ * See `ClusterPins.pin`. The first attempt asks no other peer before its write. The state machine reports a conflict if
+ * this peer was behind.
  */
 export async function pinByCid(
   components: VersionComponents,
@@ -43,32 +45,82 @@ export async function pinByCid(
   const options =
     idempotencyKey === undefined ? asked : { ...asked, original: original ?? { ...given, ifModifiedIndex } }
 
-  let minRevision: number | undefined
-  const isPlain = !choosesSettings(given) && given.pinUpdate === null && !ifModifiedIndex
-  const needsNoRead = given.name === '' && hasFactors(given)
-  const triesAtOnce = needsNoRead || components.privateContent.isOnNoMember(given.cid)
-  // For a known CID, the attempt would only waste a log entry.
-  if (isPlain && (triesAtOnce || !(await isKnown(components, given, options)))) {
-    const attempt = { ...options, isAttempt: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
-    try {
-      const first = await components.record(given, attempt)
-      if (first.outcome.kind !== 'conflict') return first
-      minRevision = first.revision
-    } catch (error) {
-      // The cluster may have too few peers for its default, but enough for the copies of this name or CID.
-      if (!(error instanceof RefusedError) || hasFactors(given)) throw error
-    }
-  }
+  const first = await attemptPin(components, given, options)
+  if (first !== undefined && first.outcome.kind !== 'conflict') return first as Committed<PinOutcome>
 
-  const wanted = { kind: 'pin', given: { ...given, ifNewest: undefined } } as const
+  const second = await writeVersion(components, async () => toWanted(given), {
+    ...options,
+    minRevision: first?.revision,
+  })
   // Only `ifNewest` leads to another outcome.
-  return (await writeVersion(components, async () => wanted, { ...options, minRevision })) as Committed<PinOutcome>
+  return second as Committed<PinOutcome>
 }
 
-/** False is no proof that the CID is new, because this peer may be behind. */
-async function isKnown({ consensus }: VersionComponents, { cid }: PinRequest, { signal }: Options): Promise<boolean> {
+function toWanted(given: PinRequest): Wanted {
+  return { kind: 'pin', given: { ...given, ifNewest: undefined } }
+}
+
+/**
+ * Most pins are for a new CID, and their name has no settings. They need no decision.
+ *
+ * @returns undefined if the pin needs a linearizable read.
+ */
+async function attemptPin(
+  components: VersionComponents,
+  given: PinRequest,
+  options: Options,
+): Promise<Committed<PinOutcome | VersionOutcome> | undefined> {
+  const { ifModifiedIndex } = options
+  if (given.pinUpdate !== null || ifModifiedIndex) return undefined
+
+  const needsNoRead = given.name === '' && hasFactors(given)
+  if (choosesSettings(given) || (!needsNoRead && (await isKnown(components, given, options)))) {
+    return await pinFromOwnState(components, given, options)
+  }
+
+  try {
+    const attempt = { ...options, isAttempt: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
+    return await components.record(given, attempt)
+  } catch (error) {
+    // The cluster may have too few peers for its default, but enough for the copies of this name or CID.
+    if (!(error instanceof RefusedError) || hasFactors(given)) throw error
+    return undefined
+  }
+}
+
+/**
+ * Decides from the state of this peer, on the condition that the pin and the name are still the same.
+ *
+ * @returns undefined if these conditions would not cover the decision, or if it is a refusal.
+ */
+async function pinFromOwnState(
+  components: VersionComponents,
+  given: PinRequest,
+  options: Options,
+): Promise<Committed<VersionOutcome> | undefined> {
+  if (options.ifModifiedIndex !== undefined || options.replaces?.length) return undefined
+
+  await using view = await components.consensus.state({ signal: options.signal })
+  const read = await readName(view, toWanted(given), options)
+  const publishes = given.visibility === 'public' || read.settings?.visibility === 'public'
+  // A list may have brought a newer version, and no condition shows this for a name without settings.
+  const dependsOnLists = read.name !== '' && read.settings === undefined && read.same !== undefined
+  if (publishes || dependsOnLists) return undefined
+
+  try {
+    const ifModifiedIndex = read.record?.modifiedIndex ?? 0
+    return await attemptVersion(components, view, read, { ...options, ifModifiedIndex, isAttempt: true })
+  } catch (error) {
+    if (error instanceof RefusedError || error instanceof InvalidRequestError) return undefined
+    throw error
+  }
+}
+
+/** Whether the CID is pinned, or the name has settings. False is no proof, because this peer may be behind. */
+async function isKnown({ consensus }: VersionComponents, given: PinRequest, { signal }: Options): Promise<boolean> {
+  const { cid, owner = '', name } = given
   const { records } = await consensus.find([cid], { signal })
-  return records[0] !== undefined
+  return records[0] !== undefined || (name !== '' && (await consensus.hasSettings({ owner, name }, { signal })))
 }
 
 /**
@@ -94,25 +146,41 @@ export async function writeVersion(
     const unmet = findUnmetCondition(read, options)
     if (unmet !== undefined && options.idempotencyKey === undefined) return { outcome: unmet, revision: view.revision }
 
-    const decision = decide(read, options)
-    await checkNotRenaming(view, read, options)
-    await checkFirstRetention(view, read, options)
-
     const isAttempt = options.isAttempt === true || unmet === undefined
-    const conditions = { ...(await conditionsOf(view, read, decision, options)), isAttempt }
-    await view.close()
-
-    const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
-    const isRepetition = options.idempotencyKey !== undefined && revision <= read.revision
-    if (outcome.kind === 'pinned') {
-      if (!isRepetition) await removeReplaced(components, decision, outcome.request, options)
-      const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
-      return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
-    }
-
-    if (outcome.kind !== 'conflict' || unmet !== undefined || isRepetition) return { outcome, revision }
-    minRevision = revision
+    const written = await attemptVersion(components, view, read, { ...options, isAttempt })
+    const isFinal = unmet !== undefined || isRepetition(written.revision, read, options)
+    if (written.outcome.kind !== 'conflict' || isFinal) return written
+    minRevision = written.revision
   }
+}
+
+/** Decides and writes once. Closes the view before the write. */
+async function attemptVersion(
+  components: VersionComponents,
+  view: PinsetView,
+  read: ReadName,
+  options: Options,
+): Promise<Committed<VersionOutcome>> {
+  const decision = decide(read, options)
+  await checkNotRenaming(view, read, options)
+  await checkFirstRetention(view, read, options)
+
+  const conditions = await conditionsOf(view, read, decision, options)
+  await view.close()
+
+  const { outcome, revision } = await commit(components, read, decision, { ...options, ...conditions })
+  if (outcome.kind !== 'pinned') return { outcome, revision }
+
+  if (!isRepetition(revision, read, options)) {
+    await removeReplaced(components, decision, outcome.request, { ...options, minRevision: revision })
+  }
+  const added = { version: outcome.request.version, isAdded: decision.isNew, wasPinned: read.record !== undefined }
+  return { outcome: { ...outcome, ...added, settings: decision.settings }, revision }
+}
+
+/** Whether the outcome at this revision is that of an earlier call with the same key. */
+function isRepetition(revision: number, read: ReadName, { idempotencyKey }: Options): boolean {
+  return idempotencyKey !== undefined && revision <= read.revision
 }
 
 /** The outcome if a condition of the caller does not hold. */
@@ -157,24 +225,34 @@ async function commit(
     if (options.onlyAdds === true) throw new RefusedError('this token can only add; use a token with the scope "pin"')
     checkSuccessor(old, request)
   }
-  await checkSameContent(components, read, settings, options)
+  const needsEmptyNewest = await checkSameContent(components, read, settings, options)
+  const allowsNewerVersions = !needsEmptyNewest && !dependsOnOneVersion(read)
 
   const earlier = options.isUpload === true ? (read.newestPin?.allocations ?? []) : []
   const holders = [...new Set([...(request.holders ?? []), ...earlier])]
   const keepsExpiry = read.kind === 'change' && request.expireAtMs === read.same?.expireAtMs
-  return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry })
+  return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry, allowsNewerVersions })
 }
 
-/** Refuses a version that probably belongs to something else. Retention would remove the real versions. */
+/** Whether the decision could change after a similar version with other content. */
+function dependsOnOneVersion({ kind, given, same, updated }: ReadName): boolean {
+  return kind === 'rollback' || [given.ifNewest, same, updated].some((each) => each !== undefined)
+}
+
+/**
+ * Refuses a version that probably belongs to something else. Retention would remove the real versions.
+ *
+ * @returns see `checkNotEmpty`.
+ */
 async function checkSameContent(
   components: VersionComponents,
   read: ReadName,
   next: NameSettings | undefined,
   options: Options,
-): Promise<void> {
+): Promise<boolean> {
   const { kind, given, name, settings, newest } = read
   // Only new content can replace the newest version by mistake.
-  if (newest === undefined || kind === 'rollback' || given.createdMs) return
+  if (newest === undefined || kind === 'rollback' || given.createdMs) return false
 
   const source = settings?.source ?? ''
   if (source !== '' && given.source && given.source !== source && given.isNewSource !== true) {
@@ -185,10 +263,11 @@ async function checkSameContent(
 
   // Clients of IPFS Cluster and Kubo cannot allow an empty version. They choose none of these settings.
   const isGuarded = next !== undefined && (next.source !== '' || next.keep > 0 || next.visibility === 'public')
-  if (!isGuarded) return
+  if (!isGuarded) return false
 
-  await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
+  const needsEmptyNewest = await checkNotEmpty(components, { name, cid: given.cid, newest: newest.cid }, options)
   await checkNotShrunken(components, read, options)
+  return needsEmptyNewest
 }
 
 /**
@@ -200,7 +279,7 @@ async function removeReplaced(
   components: VersionComponents,
   { moved, prunes, settings }: Decision,
   written: StoredRequest,
-  { actor, replaces = [], signal }: Options,
+  { actor, minRevision, replaces = [], signal }: Options,
 ): Promise<void> {
   for (const old of replaces) {
     await setSuccessor(components.consensus, requestIdOf(old), requestIdOf(written), { actor, signal })
@@ -211,5 +290,5 @@ async function removeReplaced(
     await components.consensus.logUnpin(moved.cid, { ...removal, actor, signal }).catch(() => {})
   }
 
-  if (prunes && settings?.keep) await applyRetention(components, written, { actor, signal })
+  if (prunes && settings?.keep) await applyRetention(components, written, { actor, minRevision, signal })
 }

@@ -27,6 +27,7 @@ export const commandCodec = createCodec(
     ifModifiedIndex: logField.index.nullable(),
     ifNameUnchangedSince: logField.index.nullable(),
     names: field.list(decidedName, PIN_MANY_LIMITS.maxPins),
+    allowsNewerVersions: optional(z.boolean()),
     actor,
     isNew: z.boolean(),
     isUpload: z.boolean(),
@@ -47,8 +48,8 @@ export function toCommand(request: PinsetRequest, options: PinWriteOptions & Pin
   }
   if (request.kind.endsWith('-many') || request.kind === 'rename') checkMany(listCids(request))
 
-  const { names = [], original, isAttempt = false, holder } = options
-  const conditions = { ifModifiedIndex, ifNameUnchangedSince, names }
+  const { names = [], allowsNewerVersions, original, isAttempt = false, holder } = options
+  const conditions = { ifModifiedIndex, ifNameUnchangedSince, names, allowsNewerVersions }
   const isOnePin = request.kind === 'pin' || (request.kind === 'pin-many' && request.pins.length === 1)
   const shards = isOnePin ? options.shards?.map(shardToRequest) : undefined
   if (shards !== undefined) checkMany([...listCids(request), ...shards.map(({ cid }) => cid)])

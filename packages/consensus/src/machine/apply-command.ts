@@ -88,7 +88,7 @@ function changeOne(
     if (modifiedIndex !== ifModifiedIndex) return { kind: 'conflict', modifiedIndex }
   }
 
-  return request.kind === 'pin' ? pins.put(request.pin) : pins.remove(request.removal)
+  return request.kind === 'pin' ? pins.put(pins.names.number(request.pin)) : pins.remove(request.removal)
 }
 
 /**

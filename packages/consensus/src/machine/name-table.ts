@@ -10,8 +10,16 @@ import { hash } from 'node:crypto'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
 import { decidedName, type LoggedRequest, nameSettings } from '../codec/pin-codec.ts'
-import { hasListChanged, hashName, readNameIndex, recordListChange, recordNameChange } from './name-changes.ts'
+import {
+  hasListChanged,
+  hashName,
+  type NewestVersion,
+  readNameIndex,
+  recordListChange,
+  recordNameChange,
+} from './name-changes.ts'
 import { countSettings, hasSettings } from './owner-table.ts'
+import type { VersionCounter } from './version-counter.ts'
 
 const MAX_KEY_BYTES = 1024
 
@@ -34,14 +42,16 @@ export function settingsKey(name: OwnedName): Uint8Array {
 export class NameWriter {
   readonly #command: PinsetCommand
   readonly #context: ApplyContext
-  /** Those of the command's names that nobody has changed since they were read. */
+  readonly #counter: VersionCounter
+  /** Those of the command's names for which the decision of the writer is still right. */
   readonly #current: readonly DecidedName[]
   /** The hashes of the names without settings that a list has changed. */
   readonly #listed: number[] = []
 
-  constructor(command: PinsetCommand, context: ApplyContext) {
+  constructor(command: PinsetCommand, context: ApplyContext, counter: VersionCounter) {
     this.#command = command
     this.#context = context
+    this.#counter = counter
     this.#current = command.names.filter((name) => this.#isCurrent(name))
   }
 
@@ -73,12 +83,36 @@ export class NameWriter {
     return decided !== undefined && !haveSameSettings(decided.settings, this.settingsOf(name))
   }
 
+  /** Gives a new version its number and its date. Other requests stay as they are. */
+  number(given: LoggedRequest): LoggedRequest {
+    return this.#isNextVersion(given) ? this.#counter.number(given) : given
+  }
+
+  /** Call this after a request was written. */
+  recordPut(request: StoredRequest, replaced: StoredRequest | undefined): void {
+    let newest: NewestVersion | undefined
+    if (this.#isNextVersion(request)) {
+      newest = this.#counter.afterAppend(request, this.#command.ifNameUnchangedSince ?? 0)
+    } else if (this.#isSingleVersion(request) && request.version === replaced?.version) {
+      newest = this.#counter.afterChange(request, { isRemoved: false })
+    }
+
+    if (newest !== undefined && this.changesSettings(request)) newest = { ...newest, similarSince: this.#context.index }
+    this.record(request, replaced === undefined ? 1 : 0, newest)
+  }
+
+  recordRemoval(request: StoredRequest): void {
+    const newest = this.#isSingleVersion(request) ? this.#counter.afterChange(request, { isRemoved: true }) : undefined
+    this.record(request, -1, newest)
+  }
+
   /**
-   * Call this for each changed request. The name gets the settings that the command has for it.
+   * Records a change of the versions. The name gets the settings that the command has for it.
    *
    * @param added - the number of new versions. Negative for removed ones.
+   * @param newest - undefined: the next writer must count the versions.
    */
-  record(changed: OwnedName, added: number): void {
+  record(changed: OwnedName, added: number, newest?: NewestVersion): void {
     const { owner, name } = changed
     if (name === '') return
 
@@ -87,7 +121,7 @@ export class NameWriter {
     const decided = findName(this.#current, changed)
     const known = row ?? decided
     if (known === undefined && this.#command.request.kind.endsWith('-many')) this.#listed.push(hashName(changed))
-    else recordNameChange(this.#context, changed)
+    else recordNameChange(this.#context, changed, newest)
     if (known === undefined) return
 
     const { settings } = decided ?? known
@@ -104,6 +138,23 @@ export class NameWriter {
     if (this.#listed.length > 0) recordListChange(this.#context, this.#listed)
   }
 
+  #isSingleVersion({ name }: OwnedName): boolean {
+    return name !== '' && !this.#command.request.kind.endsWith('-many')
+  }
+
+  #isNextVersion(request: OwnedName & Pick<StoredRequest, 'version'>): boolean {
+    const { allowsNewerVersions, isNew } = this.#command
+    const asksForNumber = allowsNewerVersions !== undefined && request.version !== 0
+    return isNew && asksForNumber && this.#isSingleVersion(request)
+  }
+
+  /** See `NameConditions.allowsNewerVersions`. */
+  #canFollowNewest(name: DecidedName, since: number): boolean {
+    const { request, allowsNewerVersions = false } = this.#command
+    if (!allowsNewerVersions || request.kind !== 'pin' || !this.#isNextVersion(request.pin)) return false
+    return haveSameSettings(name.settings, this.settingsOf(name)) && this.#counter.canFollowNewest(request.pin, since)
+  }
+
   #row(name: OwnedName): SettingsRow | undefined {
     const { rows } = this.#context
     return hasSettings(rows, name.owner) ? rows.get(SETTINGS, settingsKey(name)) : undefined
@@ -116,7 +167,8 @@ export class NameWriter {
 
   #isCurrent(name: DecidedName): boolean {
     const since = this.#command.ifNameUnchangedSince
-    if (since === null || this.#hasChanged(name)) return false
+    if (since === null) return false
+    if (this.#hasChanged(name)) return this.#canFollowNewest(name, since)
 
     // The first settings must not cover versions that their writer has not seen.
     const getsRow = name.settings !== undefined && this.#row(name) === undefined

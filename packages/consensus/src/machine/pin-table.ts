@@ -39,6 +39,7 @@ import { isUndecided, withDecision, withoutRequests, withRequest, withShards, wi
 import { REFUSALS, refused } from './refusals.ts'
 import { chooseShards, lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
 import { countPin, notePrivateRemoval, noteShardChange } from './totals.ts'
+import { VersionCounter } from './version-counter.ts'
 
 /** A record has changed, but not its requests or allocations. */
 export type PinReport = PinChange & { readonly kind: 'report'; readonly revision: number }
@@ -99,10 +100,10 @@ export class PinWriter {
   readonly #createdMs = new Map<string, number>()
 
   constructor(command: PinsetCommand, context: ApplyContext, onChange: (change: PinsetChange | PinReport) => void) {
-    this.names = new NameWriter(command, context)
     this.#command = command
     this.#context = context
     this.#onChange = onChange
+    this.names = new NameWriter(command, context, new VersionCounter(context, (cid) => this.get(cid)))
   }
 
   get(cid: CID): PinRow | undefined {
@@ -146,7 +147,7 @@ export class PinWriter {
 
     this.#writeShards(shardChanges)
     this.#write(given.cid, next, before, after, [request.owner])
-    this.names.record(request, replaced === undefined ? 1 : 0)
+    this.names.recordPut(request, replaced)
     return pinned(after, request, true)
   }
 
@@ -168,7 +169,7 @@ export class PinWriter {
     this.#writeShards(this.#planShards(before, after))
     this.#write(removal.cid, next, before, after, [...new Set(removed.map(({ owner }) => owner))])
     for (const request of removed) {
-      this.names.record(request, -1)
+      this.names.recordRemoval(request)
       this.removed.push({ ...request, bytes: request.mode === before.pin.mode ? row.bytes : undefined })
     }
     return { kind: 'unpinned', pin: mergeRequests(removed, before.pin) }

@@ -49,6 +49,12 @@ export interface NameConditions {
   readonly ifNameUnchangedSince?: number | undefined
   /** The names that were read at `ifNameUnchangedSince`. A write into any other name with settings is a conflict. */
   readonly names?: readonly DecidedName[] | undefined
+  /**
+   * With either value, the state machine numbers a new version, unless its number is 0. True: newer versions with other
+   * content are no conflict, if they have changed neither the settings, nor the options that a version inherits, nor
+   * the size in whole megabytes.
+   */
+  readonly allowsNewerVersions?: boolean | undefined
 }
 
 /** The reason with which `logPins` refuses a request that `NameConditions` does not allow. */

@@ -163,6 +163,8 @@ export interface PinsetView extends AsyncDisposable {
   requests(select: RequestSelection, options?: AbortOptions): AsyncIterable<IndexedRequest>
   /** The settings of these names, in order. Undefined: the name has none. */
   settings(names: readonly OwnedName[]): Promise<readonly (NameSettings | undefined)[]>
+  /** Whether this newest version of a name certainly stores its true number. If not, count the older versions. */
+  isNumbered(newest: IndexedRequest): Promise<boolean>
   /** The usage and the quota of an owner. An unknown owner uses nothing and has no quota. */
   usage(owner: string): Promise<OwnerUsage>
   /** The pins of this owner, summed by their allocations, in no particular order. Reads only counters. */
@@ -219,6 +221,9 @@ export interface Consensus extends Replication {
    * @throws the same errors as `state`.
    */
   defaultVisibility(options?: AbortOptions): Promise<Visibility | undefined>
+
+  /** Whether a name has settings, as far as this peer knows. This is cheaper than a view. */
+  hasSettings(name: OwnedName, options?: AbortOptions): Promise<boolean>
 
   /**
    * Records a pin request. Resolves when it is applied on this peer.
