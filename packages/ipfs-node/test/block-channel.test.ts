@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
 import { CorruptError, NotAdmittedError, silentLogger } from '@pinset/interface'
-import { multiaddrToEndpoint } from '@pinset/libp2p'
+import { KEY_IDENTITY_BYTES, multiaddrToEndpoint } from '@pinset/libp2p'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
@@ -11,7 +11,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { packedBlocks } from '../../../test/pack-files.ts'
 import { hasTools } from '../../../test/tools.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
-import { BlockChannel, TICKET_BYTES } from '../src/dag-transfer/block-channel.ts'
+import { BlockChannel } from '../src/dag-transfer/block-channel.ts'
 import { PROTOCOL } from '../src/dag-transfer/messages.ts'
 import type { IpfsNode } from '../src/node.ts'
 import { joinNodes, nodeAddress, nodeId, openTestNode, putBlocks, rawBlock, toPin } from './open-nodes.ts'
@@ -41,8 +41,8 @@ async function openPair(): Promise<Pair> {
 
 async function getTicket({ client, server }: Pair): Promise<{ ticket: Uint8Array; key: Uint8Array }> {
   const stream = await client.libp2p.dialProtocol(server.libp2p.peerId, PROTOCOL)
-  const bytes = (await byteStream(stream).read({ bytes: TICKET_BYTES + 32 })).subarray()
-  return { ticket: bytes.subarray(0, TICKET_BYTES), key: bytes.subarray(TICKET_BYTES) }
+  const bytes = (await byteStream(stream).read({ bytes: KEY_IDENTITY_BYTES + 32 })).subarray()
+  return { ticket: bytes.subarray(0, KEY_IDENTITY_BYTES), key: bytes.subarray(KEY_IDENTITY_BYTES) }
 }
 
 /** @throws when the handshake fails. */
@@ -125,7 +125,7 @@ describe('the client of a channel', () => {
 
   it('refuses a server with another key, and uses Bitswap', async () => {
     const pair = await openPair()
-    changeSecrets(pair, (bytes) => bytes.fill(0, TICKET_BYTES))
+    changeSecrets(pair, (bytes) => bytes.fill(0, KEY_IDENTITY_BYTES))
     await expectToFetch(pair)
     expect(await pair.warning.client).toBeInstanceOf(NotAdmittedError)
   })

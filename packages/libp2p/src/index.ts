@@ -8,6 +8,13 @@ export {
   type TransportFactory,
 } from './create-node.ts'
 export { type Endpoint, multiaddrToEndpoint } from './endpoint.ts'
+export {
+  connectWithKey,
+  type Handshake,
+  HANDSHAKE_KEY_BYTES,
+  HandshakeKeys,
+  KEY_IDENTITY_BYTES,
+} from './key-handshake.ts'
 export { textToMultiaddr, textToPeerId } from './parsers.ts'
 export { privateKeyOf } from './patches/private-key.ts'
 export { withReadBuffer } from './patches/read-buffer.ts'

@@ -8,11 +8,11 @@ import {
   PeerUnreachableError,
   StoppedError,
 } from '@pinset/interface'
+import { connectWithKey, KEY_IDENTITY_BYTES } from '@pinset/libp2p'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
-import * as tls from 'node:tls'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { CREATE_KEY } from '../src/bulk/secure-tunnels.ts'
@@ -240,15 +240,15 @@ describe('bulk calls', { timeout: 60_000 }, () => {
   it('refuse a wrong key, a used key, and the key of another member', async () => {
     const { home, server } = await pair()
     const keyOf = (peer: LabPeer) => peer.transport.call(server.id, CREATE_KEY, null)
-    const accepts = async (key: tls.PSKCallbackNegotation): Promise<boolean> => {
+    const accepts = async (key: Uint8Array): Promise<boolean> => {
       const { socket } = await home.transport.tunnels.connectToPeer(server.id)
-      const secured = tls.connect({ socket, pskCallback: () => key }).on('error', () => {})
-      return await once(secured, 'data').then(Boolean, () => false)
+      const secured = await connectWithKey({ socket }, key, AbortSignal.timeout(WAIT.timeout)).catch(() => undefined)
+      return secured !== undefined && (await secured.some(() => true).catch(() => false))
     }
 
     const key = await keyOf(home)
     expect([await accepts(key), await accepts(key)]).toEqual([true, false])
-    expect(await accepts({ ...(await keyOf(home)), psk: randomBytes(32) })).toBe(false)
+    expect(await accepts((await keyOf(home)).fill(0, KEY_IDENTITY_BYTES))).toBe(false)
     expect(await accepts(await keyOf(server))).toBe(false)
   })
 

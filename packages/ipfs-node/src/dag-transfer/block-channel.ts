@@ -3,28 +3,30 @@
  * the CPU time of noise and yamux, and reads each block straight into the buffer from which the store writes it.
  *
  * 1. The client opens a libp2p stream. So both nodes know each other's id.
- * 2. The server sends a random ticket and a random key on this stream. Both work only once.
- * 3. The client connects to the server's port with TLS 1.3. The key is the pre-shared key, and the ticket is its identity.
- *    Neither side accepts a certificate or an older session.
+ * 2. The server sends a key of `HandshakeKeys` on this stream.
+ * 3. The client connects to the server's port with this key.
  *
  * The channel lives as long as the stream. dag_transfer.proto describes its frames.
  */
 import type { Stream } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
 import { MAX_BLOCK_BYTES } from '@pinset/dag'
-import { CorruptError, NotAdmittedError, toError } from '@pinset/interface'
-import type { Endpoint, SharedProtocol } from '@pinset/libp2p'
+import { CorruptError, toError } from '@pinset/interface'
+import {
+  connectWithKey,
+  type Endpoint,
+  type Handshake,
+  HANDSHAKE_KEY_BYTES,
+  HandshakeKeys,
+  type SharedProtocol,
+} from '@pinset/libp2p'
 import { allocate, release } from '@pinset/resources'
-import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
-import * as tls from 'node:tls'
 
 import { MAX_LIST_BYTES } from './messages.ts'
 
 /** The first byte of a TLS handshake. */
 export const CHANNEL_PREFIX = Uint8Array.of(0x16)
-export const TICKET_BYTES = 16
-const KEY_BYTES = 32
 const HEADER_BYTES = 8
 /** Longer than a tunnel may need to open, and than `DagClient` waits. */
 const HANDSHAKE_MS = 20_000
@@ -37,45 +39,17 @@ export interface Frame {
   readonly body: Uint8Array
 }
 
-interface Expected {
-  readonly key: Uint8Array
-  /** Called before the other side has proven that it knows the key. */
-  readonly onSocket: (socket: tls.TLSSocket) => void
-}
-
-/** Gives each TLS connection to the channel whose ticket it names. */
+/** Gives each TLS connection to the channel whose key it names. */
 export class ChannelListener implements SharedProtocol {
   readonly prefix = CHANNEL_PREFIX
   readonly headerBytes = 0
   readonly timeoutMs = HANDSHAKE_MS
-  readonly #expected = new Map<string, Expected>()
-
-  /** The ticket is valid for one connection, until the signal is aborted. */
-  expect(ticket: string, expected: Expected, signal: AbortSignal): void {
-    signal.throwIfAborted()
-    this.#expected.set(ticket, expected)
-    signal.addEventListener('abort', () => this.#expected.delete(ticket))
-  }
+  readonly keys = new HandshakeKeys<(handshake: Handshake<unknown>) => void>(HANDSHAKE_MS)
 
   async onConnection(socket: Socket): Promise<void> {
-    if (this.#expected.size === 0) {
-      socket.destroy()
-      return
-    }
-
-    let expected: Expected | undefined
-    const pskCallback = (secured: tls.TLSSocket, ticket: string): Uint8Array | null => {
-      if (expected !== undefined) return null
-      expected = this.#expected.get(ticket)
-      this.#expected.delete(ticket)
-      expected?.onSocket(secured)
-      return expected?.key ?? null
-    }
-
-    socket.unshift(CHANNEL_PREFIX)
-    const options = { isServer: true, secureContext: createContext(), pskCallback }
-    const secured = new tls.TLSSocket(socket.setNoDelay(), options).on('error', () => {}) // 'close' follows
-    await new Promise((resolve) => secured.once('secure', resolve).once('close', resolve))
+    socket.setNoDelay().unshift(CHANNEL_PREFIX)
+    const handshake = await this.keys.accept(socket)
+    handshake?.holder(handshake)
   }
 }
 
@@ -86,8 +60,7 @@ export class BlockChannel {
   readonly #stream: Stream
   readonly #closed = new AbortController()
   readonly #handshakeTimer = setTimeout(() => this.close(new Error('the handshake takes too long')), HANDSHAKE_MS)
-  #socket: tls.TLSSocket | undefined
-  #isSecured = false
+  #socket: Socket | undefined
   readonly #frames: Frame[] = []
   /** Ends the wait for the handshake, for a frame, or for the end. */
   #wake = (): void => {}
@@ -112,41 +85,32 @@ export class BlockChannel {
    */
   async dial({ host, port }: Endpoint): Promise<void> {
     const { signal } = this.#closed
-    const received = await byteStream(this.#stream).read({ bytes: TICKET_BYTES + KEY_BYTES, signal })
+    const key = await byteStream(this.#stream).read({ bytes: HANDSHAKE_KEY_BYTES, signal })
     signal.throwIfAborted()
 
-    const identity = Buffer.from(received.subarray(0, TICKET_BYTES)).toString('hex')
-    const options = {
-      secureContext: createContext(),
-      pskCallback: () => ({ identity, psk: received.subarray(TICKET_BYTES) }),
-      // Node.js calls this only if the server has ignored the key.
-      checkServerIdentity: () => new Error('it has sent a certificate'),
-      rejectUnauthorized: true,
-      onread: { buffer: () => this.#target, callback: (bytes: number) => this.#filled(bytes) },
+    const onread = { buffer: () => this.#target, callback: (bytes: number) => this.#filled(bytes) }
+    try {
+      this.#own(await connectWithKey({ host, port, onread }, key.subarray(), signal))
+    } catch (err) {
+      this.close(err)
     }
-
-    const socket = tls.connect({ host, port, ...options }).setNoDelay()
-    socket.once('connect', () => this.#watchHandshake(socket, 'secureConnect'))
-    this.#own(socket)
-    await this.#until(() => this.#isSecured || undefined)
+    signal.throwIfAborted()
   }
 
   /**
    * Opens the channel as the server, and resolves after the handshake.
    *
-   * @throws {NotAdmittedError} when the connection with the ticket does not know the key.
+   * @throws {NotAdmittedError} when a connection names the key, but does not know it.
    */
   async accept(listener: ChannelListener): Promise<void> {
-    const [ticket, key] = [randomBytes(TICKET_BYTES), randomBytes(KEY_BYTES)]
-    const onSocket = (socket: tls.TLSSocket): void => {
-      this.#watchHandshake(socket, 'secure')
+    const onHandshake = (handshake: Handshake<unknown>): void => {
+      if (handshake.kind === 'failed') this.close(handshake.error)
       // An accepted socket has no `onread`, but it gets only small requests.
-      this.#own(socket.on('data', (chunk: Buffer) => this.#copy(chunk)))
+      else this.#own(handshake.socket.on('data', (chunk: Buffer) => this.#copy(chunk)))
     }
 
-    listener.expect(ticket.toString('hex'), { key, onSocket }, this.#closed.signal)
-    this.#stream.send(Buffer.concat([ticket, key]))
-    await this.#until(() => this.#isSecured || undefined)
+    this.#stream.send(listener.keys.issue(onHandshake, this.#closed.signal))
+    await this.#until(() => this.#socket)
   }
 
   /**
@@ -172,7 +136,7 @@ export class BlockChannel {
     if (body !== undefined) await body.fill(frame.subarray(HEADER_BYTES + message.length))
 
     this.#closed.signal.throwIfAborted()
-    await new Promise((resolve) => (this.#socket as tls.TLSSocket).write(frame, resolve))
+    await new Promise((resolve) => (this.#socket as Socket).write(frame, resolve))
     release(frame)
   }
 
@@ -185,24 +149,15 @@ export class BlockChannel {
     this.#wake()
   }
 
-  #own(socket: tls.TLSSocket): void {
+  #own(socket: Socket): void {
     const onEnd = (): void => this.close(new Error('the other node has closed the channel'))
     this.#socket = socket.on('end', onEnd).on('close', onEnd)
     socket.on('error', (err) => this.close(err))
-  }
 
-  #watchHandshake(socket: tls.TLSSocket, secureEvent: string): void {
-    const onError = (cause: NodeJS.ErrnoException): void => {
-      if (cause.code !== 'ECONNRESET' && cause.code !== 'EPIPE') {
-        this.close(new NotAdmittedError('the other side does not know the key of the channel', { cause }))
-      }
-    }
-    socket.prependListener('error', onError).once(secureEvent, () => {
-      socket.off('error', onError)
-      clearTimeout(this.#handshakeTimer)
-      this.#isSecured = true
-      this.#wake()
-    })
+    // The member may have been removed during the handshake.
+    if (this.#closed.signal.aborted) socket.destroy()
+    clearTimeout(this.#handshakeTimer)
+    this.#wake()
   }
 
   #copy(chunk: Buffer): void {
@@ -239,11 +194,6 @@ export class BlockChannel {
       })
     }
   }
-}
-
-/** Trusts no certificate. Each connection gets a new context, so it cannot resume an earlier session. */
-function createContext(): tls.SecureContext {
-  return tls.createSecureContext({ minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256', ca: [] })
 }
 
 /** Yields the buffers that the next bytes have to fill. */
