@@ -1,5 +1,9 @@
-/** Reads parts of files, with few system calls and a limited number of threads. A file is open only during a read. */
-import { open } from 'node:fs/promises'
+import { toError } from '@pinset/interface'
+/**
+ * Reads parts of files, with few system calls and a limited number of threads. All reads of one turn of the event loop
+ * share one open file. It stays open no longer, so a later read notices that the file was deleted or replaced.
+ */
+import { type FileHandle, open } from 'node:fs/promises'
 import pLimit, { type LimitFunction } from 'p-limit'
 
 export interface FileRange {
@@ -17,7 +21,7 @@ const MAX_JOINED_BYTES = (2 << 20) + (16 << 10)
 /** One system call fills at most 1,024 buffers, and a read needs two. */
 const MAX_JOINED_READS = 512
 /** Receives the bytes between two ranges, which nobody uses. Reading this many is cheaper than a second read. */
-const GAP = Buffer.allocUnsafeSlow(16 << 10)
+const GAP = Buffer.allocUnsafeSlow(128 << 10)
 
 export class RangeReader {
   readonly #limit: LimitFunction
@@ -43,43 +47,61 @@ export class RangeReader {
   }
 
   #startReads(): void {
-    const reads = this.#reads.sort((a, b) => (a.path === b.path ? a.start - b.start : a.path < b.path ? -1 : 1))
+    const reads = this.#reads.sort((a, b) => a.start - b.start)
     this.#reads = []
 
-    let joined: Read[] = []
-    for (const read of reads) {
-      if (joined.length > 0 && !canJoin(joined, read)) {
-        void this.#readJoined(joined)
-        joined = []
-      }
-      joined.push(read)
-    }
-    void this.#readJoined(joined)
+    for (const [path, ofFile] of Map.groupBy(reads, (read) => read.path)) void this.#limit(readFile, path, ofFile)
+  }
+}
+
+/** Settles the reads after the file is closed, because their callers may delete it next. */
+async function readFile(path: string, reads: readonly Read[]): Promise<void> {
+  const results: (Uint8Array | Error)[] = []
+  try {
+    await using file = await open(path)
+    for (const joined of joinReads(reads)) results.push(...(await readJoined(file, joined)))
+  } catch (err) {
+    for (const { reject } of reads) reject(err)
+    return
   }
 
-  async #readJoined(reads: readonly Read[]): Promise<void> {
-    const first = reads[0] as Read
-    const buffers = reads.flatMap(({ start, buffer }, at) =>
-      at === 0 ? [buffer] : [GAP.subarray(0, start - endOf(reads[at - 1] as Read)), buffer],
-    )
-
-    try {
-      const { bytesRead } = await this.#limit(async () => {
-        await using file = await open(first.path)
-        return await file.readv(buffers, first.start)
-      })
-      for (const { start, buffer, resolve } of reads) {
-        resolve(buffer.subarray(0, Math.max(0, first.start + bytesRead - start)))
-      }
-    } catch (err) {
-      // One bad sector must not hide the other ranges.
-      if (reads.length === 1) {
-        first.reject(err)
-      } else {
-        for (const read of reads) void this.#readJoined([read])
-      }
-    }
+  for (const [at, { resolve, reject }] of reads.entries()) {
+    const result = results[at]
+    if (result instanceof Uint8Array) resolve(result)
+    else reject(result)
   }
+}
+
+function* joinReads(reads: readonly Read[]): Generator<readonly Read[]> {
+  let joined: Read[] = []
+  for (const read of reads) {
+    if (joined.length > 0 && !canJoin(joined, read)) {
+      yield joined
+      joined = []
+    }
+    joined.push(read)
+  }
+  yield joined
+}
+
+async function readJoined(file: FileHandle, reads: readonly Read[]): Promise<readonly (Uint8Array | Error)[]> {
+  const first = reads[0] as Read
+  const buffers = reads.flatMap(({ start, buffer }, at) =>
+    at === 0 ? [buffer] : [GAP.subarray(0, start - endOf(reads[at - 1] as Read)), buffer],
+  )
+
+  try {
+    const { bytesRead } = await file.readv(buffers, first.start)
+    if (reads.length === 1) return [first.buffer.subarray(0, bytesRead)]
+    if (first.start + bytesRead === endOf(reads.at(-1) as Read)) return reads.map(({ buffer }) => buffer)
+  } catch (err) {
+    if (reads.length === 1) return [toError(err)]
+  }
+
+  // A bad sector fails the call or cuts it short. It must not hide the other ranges.
+  const singles: (Uint8Array | Error)[] = []
+  for (const read of reads) singles.push(...(await readJoined(file, [read])))
+  return singles
 }
 
 function endOf({ start, length }: FileRange): number {
@@ -89,6 +111,6 @@ function endOf({ start, length }: FileRange): number {
 function canJoin(joined: readonly Read[], read: Read): boolean {
   const [first, last] = [joined[0] as Read, joined.at(-1) as Read]
   const gapBytes = read.start - endOf(last)
-  const isNear = read.path === last.path && gapBytes >= 0 && gapBytes <= GAP.length
+  const isNear = gapBytes >= 0 && gapBytes <= GAP.length
   return isNear && joined.length < MAX_JOINED_READS && endOf(read) - first.start <= MAX_JOINED_BYTES
 }
