@@ -3,7 +3,7 @@ import type { Block } from '@pinset/dag'
 import { multiaddrToEndpoint } from '@pinset/libp2p'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
@@ -82,6 +82,12 @@ async function pin(node: IpfsNode, root: Block, sources: readonly IpfsNode[] = [
   ])
 }
 
+/** A guess uses only the channel, and not Bitswap. */
+async function guess(node: IpfsNode, roots: readonly Block[], source: IpfsNode, guessedBytes: number): Promise<void> {
+  const pins = roots.map((root) => toPin(root))
+  await node.pins.addMany(pins, { signal: AbortSignal.timeout(15_000), sources: [nodeId(source)], guessedBytes })
+}
+
 const cidsOf = (node: IpfsNode): string[] =>
   packedBlocks(node.directory)
     .flatMap(({ cid, isSound }) => (isSound ? cid.toString() : []))
@@ -134,6 +140,31 @@ describe('the transfer of a DAG', () => {
     await pin(node, await add(source, tree(101)))
     expect(cidsOf(node)).toEqual(cidsOf(source))
     expect(tunnels.channelBytes - first).toBeLessThan(10_000)
+  })
+
+  it('brings raw blocks of any size without a manifest, and stores no damaged one', async () => {
+    const { nodes } = await members(2)
+    const [node, source] = nodes
+    // The small blocks need more than one response.
+    const blocks = [...Array<number>(100).fill(2_000), BLOCK_BYTES].map((size, n) => rawBlock(bytesOf(size, n)))
+    await putBlocks(source, blocks)
+    rot(must(packedBlocks(source.directory)[1]))
+    const manifest = vi.spyOn(source.store.index, 'manifest')
+
+    await guess(node, [rawBlock(bytesOf(10, 1)), ...blocks], source, 1e6)
+    expect(cidsOf(node)).toEqual(cidsOf(source))
+    expect(packedBlocks(node.directory)).toHaveLength(100)
+    expect(manifest).not.toHaveBeenCalled()
+  })
+
+  it('takes no more raw blocks from a guessed source than it may', async () => {
+    const { nodes } = await members(2)
+    const [node, source] = nodes
+    const blocks = [1, 2, 3].map((seed) => rawBlock(bytesOf(2_000, seed)))
+    await putBlocks(source, blocks)
+
+    await guess(node, blocks, source, 5_000)
+    expect(cidsOf(node)).toHaveLength(2)
   })
 
   it('continues on a channel when the source is back after a lost connection', async () => {

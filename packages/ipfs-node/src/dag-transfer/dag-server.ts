@@ -12,7 +12,7 @@ import { cidOfRow } from '../blockstore/block-index.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Location } from '../blockstore/pack-files.ts'
 import { BlockChannel, type ChannelListener } from './block-channel.ts'
-import { BLOCKS, MANIFEST, MAX_CIDS, REQUEST, type Request } from './messages.ts'
+import { BLOCKS, MANIFEST, MAX_CIDS, REQUEST, type Request, SMALL_BLOCK_BYTES } from './messages.ts'
 
 /** The server remembers at least this many sent blocks, and at most twice as many. */
 const REMEMBERED_BLOCKS = 16_384
@@ -45,7 +45,10 @@ export class DagServer {
       while (isMember(peer)) {
         const request = REQUEST.decode((await channel.read()).message)
         if (!isMember(peer)) break
-        await (request.wantsBlocks ? this.#sendBlocks(channel, request, peer) : channel.write(this.#manifest(request)))
+
+        if (!request.wantsBlocks) await channel.write(this.#manifest(request))
+        else if (request.maxBytes > 0) await this.#sendSmall(channel, request)
+        else await this.#sendBlocks(channel, request, peer)
       }
       throw new Error('the other node is not a member')
     } catch (err) {
@@ -86,7 +89,34 @@ export class DagServer {
 
     const message = { sizes, referrals: [...referrals].map(([member, positions]) => ({ member, positions })), pending }
     const locations = rows.filter((row) => row !== undefined)
-    await channel.write(BLOCKS.encode(message), { bytes, fill: (body) => this.#readInto(body, locations) })
+    await channel.write(BLOCKS.encode({ ...message, unsentSizes: [] }), {
+      bytes,
+      fill: (body) => this.#readInto(body, locations),
+    })
+  }
+
+  /** Sends the small blocks that fit, and the sizes of the others. */
+  async #sendSmall(channel: BlockChannel, { cids, maxBytes }: Request): Promise<void> {
+    const { index } = this.#components.store
+    const limitBytes = Math.min(maxBytes, MAX_BLOCK_BYTES)
+    const locations: Location[] = []
+    const sizes: number[] = []
+    const unsentSizes: number[] = []
+
+    let bytes = 0
+    for (const { multihash } of cids) {
+      const row = index.location(multihash.bytes)
+      const isSent = row !== undefined && row.length <= Math.min(SMALL_BLOCK_BYTES, limitBytes - bytes)
+      sizes.push(isSent ? row.length : 0)
+      unsentSizes.push(isSent ? 0 : (row?.length ?? 0))
+      if (!isSent) continue
+
+      locations.push(row)
+      bytes += row.length
+    }
+
+    const message = BLOCKS.encode({ sizes, unsentSizes, referrals: [], pending: [] })
+    await channel.write(message, { bytes, fill: (body) => this.#readInto(body, locations) })
   }
 
   /** A block that cannot be read is sent as zeros, so the receiver finds that its hash is wrong. */

@@ -3,6 +3,7 @@
  *
  * Each round asks the source for a manifest of the blocks below the missing ones, and then for those that are not
  * stored. So 4,096 blocks need few round trips, however deep they are, and a new version costs only its changes.
+ * Raw roots have no links, so they need no manifest.
  *
  * The source refers blocks that it has sent before to their receiver. So receivers fetch different parts and swap them.
  * If a receiver fails or is slow, the source sends these blocks again.
@@ -19,7 +20,7 @@ import { raceSignal } from 'race-signal'
 import type { Transfer } from '../blockstore/block-store.ts'
 import { ChannelError, DagClient } from './dag-client.ts'
 import { DagServer, type DagServerComponents, logChannelEnd } from './dag-server.ts'
-import { BLOCKS, type Listed, MANIFEST, MAX_CIDS, PROTOCOL } from './messages.ts'
+import { BLOCKS, type Listed, MANIFEST, MAX_CIDS, PROTOCOL, SMALL_BLOCK_BYTES } from './messages.ts'
 import type { Release } from './request-window.ts'
 
 /** The length of the first manifest. The next ones are longer if most of their blocks are new. */
@@ -60,6 +61,8 @@ export interface PullOptions {
 /** `budget` has what is left of `guessedBytes`. */
 type RoundOptions = PullOptions & { readonly budget: { bytes: number } }
 
+type RequestOptions = PullOptions & { readonly acceptsReferrals: boolean; readonly maxBytes?: number }
+
 type Outcome = 'ended' | 'interrupted'
 
 /** The blocks of a request that have not come. */
@@ -67,6 +70,8 @@ interface Rest {
   readonly referred: Map<string, Listed[]>
   readonly pending: Listed[]
   readonly failed: Listed[]
+  /** They have exceeded `maxBytes`, or are not small. */
+  readonly unsent: Listed[]
 }
 
 export class DagTransfer {
@@ -145,13 +150,16 @@ export class DagTransfer {
     const ended = new AbortController()
     const signal = AbortSignal.any([options.signal, ended.signal])
     setMaxListeners(0, signal)
-    const budget = { bytes: options.guessedBytes ?? Infinity }
+    const rounds = { ...options, budget: { bytes: options.guessedBytes ?? Infinity }, signal }
+    const areRaw = roots.every(({ code }) => code === RAW)
     try {
       for (let fetched = roots.length; ;) {
         const limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH))
         const absent = this.#absent(roots, limit / 2, options)
         if (absent.length === 0) return 'complete'
-        const round = this.#round(absent, options.isDirect === true ? 0 : limit, source, { ...options, budget, signal })
+        const round = areRaw
+          ? this.#rawRound(absent, source, rounds)
+          : this.#round(absent, options.isDirect === true ? 0 : limit, source, rounds)
         fetched = await raceSignal(round, signal)
         if (fetched === 0) return 'ended'
       }
@@ -182,7 +190,7 @@ export class DagTransfer {
   /** Fetches one manifest and its new blocks. Returns their number, or 0 if no absent block has come. */
   async #round(absent: readonly CID[], limit: number, source: DagClient, options: RoundOptions): Promise<number> {
     const { store } = this.#components
-    const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
+    const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false, maxBytes: 0 }
     const listed = await source.request(request, ({ message }) => MANIFEST.decode(message))
 
     // `#fetch` looks each block up again.
@@ -191,8 +199,36 @@ export class DagTransfer {
     // If everything is new, a long manifest saves the pause between two rounds.
     if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(absent, MAX_CIDS, source, options)
 
-    options.budget.bytes -= bytesOf(wanted)
-    if (options.budget.bytes < 0) return 0
+    await this.#fetchListed(wanted, source, options)
+    return absent.some((cid) => store.size(cid) !== undefined) ? wanted.length : 0
+  }
+
+  /** Like `#round`, but the first response has the small blocks, and the sizes of the others. */
+  async #rawRound(absent: readonly CID[], source: DagClient, options: RoundOptions): Promise<number> {
+    const { budget, signal } = options
+    const maxBytes = Math.floor(
+      Math.min(absent.length * SMALL_BLOCK_BYTES, BATCH_BYTES, source.window.bytes, budget.bytes),
+    )
+    if (maxBytes <= 0) return 0
+
+    const onBlock = (bytes: number): void => {
+      budget.bytes -= bytes
+      source.window.answered(bytes)
+      options.onBlock(bytes)
+    }
+    const unsized = absent.map((cid) => ({ cid, size: 0 }))
+    const release = await source.window.acquire(maxBytes, signal)
+    const request = { ...options, acceptsReferrals: false, maxBytes, onBlock }
+    const { unsent } = await this.#request(unsized, source, request).finally(release)
+
+    await this.#fetchListed(unsent, source, options)
+    return absent.some((cid) => this.#components.store.size(cid) !== undefined) ? absent.length : 0
+  }
+
+  /** Fetches these blocks, or none if they exceed the budget. Afterwards, all blocks of the transfer are stored. */
+  async #fetchListed(listed: readonly Listed[], source: DagClient, options: RoundOptions): Promise<void> {
+    options.budget.bytes -= bytesOf(listed)
+    const wanted = options.budget.bytes < 0 ? [] : listed
 
     const fetches: Promise<void>[] = []
     const failure = Promise.withResolvers<void>()
@@ -207,7 +243,6 @@ export class DagTransfer {
     await Promise.race([failure.promise, start()])
 
     await options.transfer.flush()
-    return absent.some((cid) => store.size(cid) !== undefined) ? wanted.length : 0
   }
 
   /** Fetches a batch from the source, or from the members to which it refers. */
@@ -283,13 +318,13 @@ export class DagTransfer {
   async #request(
     wanted: readonly Listed[],
     client: DagClient,
-    { acceptsReferrals, transfer, onBlock }: PullOptions & { readonly acceptsReferrals: boolean },
+    { acceptsReferrals, maxBytes = 0, transfer, onBlock }: RequestOptions,
   ): Promise<Rest> {
-    const rest: Rest = { referred: new Map(), pending: [], failed: [] }
+    const rest: Rest = { referred: new Map(), pending: [], failed: [], unsent: [] }
     if (wanted.length === 0) return rest
 
-    const request = { wantsBlocks: true, cids: wanted.map(({ cid }) => cid), limit: 0, acceptsReferrals }
-    const { body, sizes, referrals, pending } = await client.request(request, (frame) => ({
+    const request = { wantsBlocks: true, cids: wanted.map(({ cid }) => cid), limit: 0, acceptsReferrals, maxBytes }
+    const { body, sizes, referrals, pending, unsentSizes } = await client.request(request, (frame) => ({
       ...BLOCKS.decode(frame.message),
       body: frame.body,
     }))
@@ -310,6 +345,8 @@ export class DagTransfer {
       if (list !== rest.pending) client.window.answered(block.size)
       if (list !== undefined) {
         list.push(block)
+      } else if (unsentSizes[position]) {
+        rest.unsent.push({ cid: block.cid, size: unsentSizes[position] })
       } else if (isBlockOf(block.cid, bytes)) {
         await transfer.put(block.cid, bytes)
         onBlock(bytes.byteLength)

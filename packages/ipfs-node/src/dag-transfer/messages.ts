@@ -6,6 +6,8 @@ import type { CID } from 'multiformats/cid'
 export const PROTOCOL = '/pinset/dag/1.0.0'
 export const MAX_CIDS = 4096
 export const MAX_LIST_BYTES = 1 << 20
+/** A raw block up to this size comes without a manifest, and without a referral to another member. */
+export const SMALL_BLOCK_BYTES = 4096
 
 /** A block in a manifest. */
 export interface Listed {
@@ -19,10 +21,11 @@ export const REQUEST = createPlainCodec(
   'a request for a DAG',
   skipUnknownFields(pb.DagRequest),
   {
-    decode: ({ wantsBlocks, cids, limit, acceptsReferrals }) => ({
+    decode: ({ wantsBlocks, cids, limit, acceptsReferrals, maxBytes }) => ({
       wantsBlocks,
       limit,
       acceptsReferrals,
+      maxBytes,
       cids: toCids(cids),
     }),
     encode: (request) => ({ ...request, cids: request.cids.map(({ bytes }) => bytes) }),
@@ -41,7 +44,7 @@ export const MANIFEST = createPlainCodec(
 )
 
 export const BLOCKS = createPlainCodec('blocks of a DAG', skipUnknownFields(pb.DagBlocks), {
-  decode: ({ sizes, referrals, pending }) => ({ sizes, referrals, pending }),
+  decode: ({ sizes, referrals, pending, unsentSizes }) => ({ sizes, referrals, pending, unsentSizes }),
   encode: (response) => response,
 })
 
