@@ -39,6 +39,29 @@ interface Page {
 
 const PAGE_PINS = 2048
 
+/**
+ * The feed for a consumer that stores no position, such as a cache. The listeners run on Raft's thread, so they must be
+ * quick.
+ *
+ * @param listeners.onChanges - gets at least one change. A change without `before` is a new pin.
+ * @param listeners.onReset - any pin may have changed, as after a snapshot or a rollback.
+ * @returns a function that ends the subscription.
+ */
+export function followChanges(
+  { events }: Pick<Consensus, 'events'>,
+  listeners: { onChanges(changes: readonly PinChange[]): void; onReset(): void },
+): () => void {
+  const endChanges = events.on('record:apply', ({ changes }) => {
+    if (changes.length > 0) listeners.onChanges(changes)
+  })
+  const endResets = events.on('snapshot:install', () => listeners.onReset())
+
+  return () => {
+    endChanges()
+    endResets()
+  }
+}
+
 /** A cursor in the changes of the pinset. Each consumer that stores a position has one. */
 export class ChangeFeed {
   readonly #consensus: FeedSource

@@ -4,6 +4,8 @@ import { requestIdOf } from '@pinset/model'
 import type { ReplicaComponents } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
+import { followChanges } from './change-feed.ts'
+
 const INTERVAL_MS = 1000
 /** Unpins that are under way at the same time. */
 const MAX_PINS = 256
@@ -26,10 +28,8 @@ export function expiry(
   return async ({ signal }) => {
     let wasWaiting = false
     let removed = 0
-    const subscribe = (): (() => void)[] => [
-      events.on('pin:apply', () => worker.wake()),
-      events.on('snapshot:install', () => worker.wake()),
-    ]
+    const wake = (): void => worker.wake()
+    const subscribe = (): (() => void)[] => [followChanges({ events }, { onChanges: wake, onReset: wake })]
     const minRestMs = (): number => (removed === 0 ? INTERVAL_MS : 0)
 
     const init = { task: 'remove expired pins', clock, logger, logLevel: 'warn', subscribe, minRestMs } as const

@@ -3,7 +3,7 @@
  *
  * @module `@pinset/consensus/internal`
  */
-export { ChangeFeed, type FeedItem, type FeedSource } from './change-feed.ts'
+export { ChangeFeed, type FeedItem, type FeedSource, followChanges } from './change-feed.ts'
 export { OPERATION_VERSION } from './codec/limits.ts'
 export { createPinsetMachine } from './machine/machine.ts'
 export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'

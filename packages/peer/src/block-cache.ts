@@ -1,12 +1,15 @@
+import { followChanges } from '@pinset/consensus/internal'
 import type { Consensus } from '@pinset/interface'
 
 /**
  * Empties the block cache at each change of the pinset that may remove content or a right. That is every change except
- * a new pin.
+ * a new pin and the report of a copy.
  */
-export function forgetBlocksAtRemovals({ events }: Pick<Consensus, 'events'>, ipfs: { forgetBlocks(): void }): void {
-  events.on('snapshot:install', () => ipfs.forgetBlocks())
-  events.on('pin:apply', ({ changes }) => {
-    if (changes.some((change) => change.kind !== 'pin' || !change.isNew)) ipfs.forgetBlocks()
+export function forgetBlocksAtRemovals(consensus: Pick<Consensus, 'events'>, ipfs: { forgetBlocks(): void }): void {
+  followChanges(consensus, {
+    onChanges(changes) {
+      if (changes.some(({ before, isReport }) => before !== undefined && isReport !== true)) ipfs.forgetBlocks()
+    },
+    onReset: () => ipfs.forgetBlocks(),
   })
 }

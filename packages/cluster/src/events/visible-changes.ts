@@ -16,7 +16,7 @@ export function toVisibleChanges(changes: readonly PinsetChange[]): readonly Pin
   })
 }
 
-export function wasShard({ before }: PinsetChange): boolean {
+function wasShard({ before }: PinsetChange): boolean {
   return before !== undefined && isShard(before)
 }
 

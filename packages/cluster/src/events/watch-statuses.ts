@@ -2,6 +2,7 @@
  * Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing
  * while nobody reads.
  */
+import { followChanges } from '@pinset/consensus/internal'
 import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
 import { cidKey, isShard, rootsOfShard } from '@pinset/model'
 import { Worker } from '@pinset/resources'
@@ -9,7 +10,6 @@ import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { CHANGES, type PinInfoResponse } from '../rpc/methods.ts'
-import { wasShard } from './visible-changes.ts'
 
 /** Members report the removal of a shard when the pinset no longer says that it was one. */
 const MAX_REMOVED_SHARDS = 4096
@@ -33,10 +33,14 @@ export function watchStatuses({ consensus, rpc, logger }: WatchComponents, optio
   const { pauseMs, report, signal } = options
   const watched = new Map<PeerId, Worker>()
   const removedShards = new LRUCache<string, true>({ max: MAX_REMOVED_SHARDS })
-  const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
-    for (const change of changes) {
-      if (change.kind === 'unpin' && wasShard(change)) removedShards.set(cidKey(change.cid), true)
-    }
+  const unsubscribe = followChanges(consensus, {
+    onChanges(changes) {
+      for (const { cid, record, before } of changes) {
+        if (record === undefined && before !== undefined && isShard(before)) removedShards.set(cidKey(cid), true)
+      }
+    },
+    // A reset does not name the removed shards, so readers may see their last status.
+    onReset() {},
   })
   signal.addEventListener('abort', unsubscribe)
 

@@ -5,7 +5,16 @@
  * A removal takes effect only if the successor still exists. So two requests never replace each other. The state
  * machine also refuses it if the name keeps more versions by now: see `PinRequest.causedByKeep`.
  */
-import type { Consensus, IndexedRequest, LeaderTask, Logger, PinRequestId, StoredRequest } from '@pinset/interface'
+import { followChanges } from '@pinset/consensus/internal'
+import type {
+  Consensus,
+  IndexedRequest,
+  LeaderTask,
+  Logger,
+  PinChange,
+  PinRequestId,
+  StoredRequest,
+} from '@pinset/interface'
 import { type FoundRequest, isRemovalOutdated, requestIdOf, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -39,13 +48,14 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
   return async ({ signal: leading }) => {
     let seen: Seen = new Map()
     let rounds = 0
-    const subscribe = (): (() => void)[] => [
-      consensus.events.on('pin:apply', ({ changes }) => {
-        if (!changes.some((each) => each.kind === 'pin' && each.requests?.some(({ successor }) => successor))) return
-        rounds = 0
-        worker.wake()
-      }),
-    ]
+    const wake = (): void => {
+      rounds = 0
+      worker.wake()
+    }
+    const onChanges = (changes: readonly PinChange[]): void => {
+      if (changes.some(({ record }) => record?.requests.some(({ successor }) => successor))) wake()
+    }
+    const subscribe = (): (() => void)[] => [followChanges(consensus, { onChanges, onReset: wake })]
 
     const worker = new Worker({ task: 'remove old versions', logger, subscribe }, async () => {
       // With any other signal than that of the leadership, a write would be forwarded to the next leader.

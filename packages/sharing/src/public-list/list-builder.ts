@@ -8,14 +8,15 @@
  * The list has the shards of a pin instead of its root, so that small volunteers can take parts.
  */
 import { readDenylist } from '@pinset/cluster'
+import { followChanges } from '@pinset/consensus/internal'
 import { LIST_NAME } from '@pinset/endpoints'
 import {
   type Denylist,
   MAX_CIDS_ASKED,
   messageOf,
   type Pin,
+  type PinChange,
   type PinRecord,
-  type PinsetChange,
   type Startable,
 } from '@pinset/interface'
 import {
@@ -73,10 +74,7 @@ export class ListBuilder implements Startable {
 
     const { consensus, logger, peerId } = peer
     const subscribe = (): (() => void)[] => [
-      consensus.events.on('record:apply', ({ changes }) =>
-        changes.filter(({ isReport }) => isReport).forEach(({ cid }) => this.#note(cid)),
-      ),
-      consensus.events.on('pin:apply', ({ changes }) => this.#noteChanges(changes)),
+      followChanges(consensus, { onChanges: (changes) => this.#noteChanges(changes), onReset: () => this.#noteAll() }),
       consensus.events.on('leader:change', () => this.#noteAll()),
     ]
 
@@ -103,7 +101,7 @@ export class ListBuilder implements Startable {
     return index.equals(this.#version?.index)
   }
 
-  #noteChanges(changes: readonly PinsetChange[]): void {
+  #noteChanges(changes: readonly PinChange[]): void {
     if (this.#changed === 'all') return
 
     for (const change of changes) {
@@ -113,8 +111,8 @@ export class ListBuilder implements Startable {
   }
 
   /** Whether somebody has removed the list. Then it is built again. */
-  #endsList(change: PinsetChange): boolean {
-    return change.kind === 'unpin' && this.hasBuilt(change.cid)
+  #endsList(change: PinChange): boolean {
+    return change.record === undefined && this.hasBuilt(change.cid)
   }
 
   #note(cid: CID): void {
@@ -227,13 +225,13 @@ export class ListBuilder implements Startable {
 }
 
 /** The CIDs whose entries this change may affect. */
-function listChanged(change: PinsetChange): readonly CID[] {
-  const { before } = change
-  if (change.kind !== 'pin') return withShards(before?.pin ?? change)
+function listChanged({ cid, record, before, isReport }: PinChange): readonly CID[] {
+  if (record === undefined) return withShards(before?.pin ?? { cid })
+  if (isReport === true && rootsOfShard(record).length > 0) return [cid]
 
-  const bytes = publicBytes(change)
-  const hasNewShards = bytes !== null && before?.pin.shards?.length !== change.pin.shards?.length
-  return hasNewShards || publicBytes(before) !== bytes ? withShards(change.pin) : []
+  const bytes = publicBytes(record)
+  const hasNewShards = bytes !== null && before?.pin.shards?.length !== record.pin.shards?.length
+  return hasNewShards || publicBytes(before) !== bytes ? withShards(record.pin) : []
 }
 
 function withShards({ cid, shards = [] }: Pick<Pin, 'cid' | 'shards'>): readonly CID[] {

@@ -4,8 +4,9 @@
  * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
  */
 import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
+import { followChanges } from '@pinset/consensus/internal'
 import type { DomainStatus } from '@pinset/endpoints'
-import type { Consensus, ListedRequest, OwnedName, PeerId, Pin, PinsetChange, Rpc, Startable } from '@pinset/interface'
+import type { Consensus, ListedRequest, OwnedName, PeerId, Pin, PinChange, Rpc, Startable } from '@pinset/interface'
 import { cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
@@ -77,11 +78,12 @@ export class ServedVersions implements Startable {
   /** Call this before the first `choose`. */
   async start(): Promise<void> {
     const { consensus } = this.#components
-    const { events } = consensus
     this.#started = consensus.ready({ signal: AbortSignal.timeout(CATCH_UP_WAIT_MS) }).catch(() => {})
     this.#ends = [
-      events.on('pin:apply', ({ changes }) => this.#forgetChanged(changes)),
-      events.on('snapshot:install', () => this.#names.forEach(forget)),
+      followChanges(consensus, {
+        onChanges: (changes) => this.#forgetChanged(changes),
+        onReset: () => this.#names.forEach(forget),
+      }),
     ]
   }
 
@@ -128,11 +130,11 @@ export class ServedVersions implements Startable {
     return this.#names.memo(nameKey(name)).changes
   }
 
-  #forgetChanged(changes: readonly PinsetChange[]): void {
+  #forgetChanged(changes: readonly PinChange[]): void {
     if (this.#names.size === 0) return
 
-    for (const change of changes) {
-      for (const requests of [change.before?.requests, change.kind === 'pin' ? change.requests : undefined]) {
+    for (const { before, record } of changes) {
+      for (const requests of [before?.requests, record?.requests]) {
         for (const request of requests ?? []) {
           if (request.name !== '') forget(this.#names.peek(nameKey(request)))
         }
