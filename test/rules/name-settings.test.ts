@@ -4,7 +4,7 @@ import { cidOf } from '@pinset/dag'
 import { randomUUID } from 'node:crypto'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { startPeer, type UserName } from '../peers/index.ts'
+import { startCluster, startPeer, type UserName } from '../peers/index.ts'
 
 const peer = await startPeer()
 afterAll(peer.stop)
@@ -379,6 +379,20 @@ describe('an import', () => {
     expect(await Array.fromAsync(target.admin.requests({ limit: 1 }))).toMatchObject([
       { version: 602, keep: 999, source: 'nas:/a', replicationFactorMax: 1, visibility: 'private' },
     ])
+  })
+})
+
+describe('concurrent uploads to three peers', () => {
+  it('get distinct numbers, and leave the newest versions @long', async () => {
+    await using cluster = await startCluster(3)
+    const [first] = cluster.peers
+    await first.add('alice', 'name=busy&keep=3', { id: 'first' })
+
+    const writers = Array.from({ length: 6 }, () => cluster.peers).flat()
+    await Promise.all(writers.map((each, at) => each.add('alice', 'name=busy', { id: `${at}` })))
+
+    const numbers = () => Array.fromAsync(first.client('alice').requests({ name: 'busy' }), ({ version }) => version)
+    await expect.poll(numbers, PATIENT).toEqual([19, 18, 17])
   })
 })
 
