@@ -149,10 +149,10 @@ export class NameWriter {
   }
 
   /** See `NameConditions.allowsNewerVersions`. */
-  #canFollowNewest(name: DecidedName, since: number): boolean {
+  #canAppend(name: DecidedName, since: number): boolean {
     const { request, allowsNewerVersions = false } = this.#command
     if (!allowsNewerVersions || request.kind !== 'pin' || !this.#isNextVersion(request.pin)) return false
-    return haveSameSettings(name.settings, this.settingsOf(name)) && this.#counter.canFollowNewest(request.pin, since)
+    return haveSameSettings(name.settings, this.settingsOf(name)) && this.#counter.canAppend(request.pin, since)
   }
 
   #row(name: OwnedName): SettingsRow | undefined {
@@ -168,7 +168,7 @@ export class NameWriter {
   #isCurrent(name: DecidedName): boolean {
     const since = this.#command.ifNameUnchangedSince
     if (since === null) return false
-    if (this.#hasChanged(name)) return this.#canFollowNewest(name, since)
+    if (this.#hasChanged(name)) return this.#canAppend(name, since)
 
     // The first settings must not cover versions that their writer has not seen.
     const getsRow = name.settings !== undefined && this.#row(name) === undefined

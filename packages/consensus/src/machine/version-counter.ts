@@ -26,7 +26,7 @@ export class VersionCounter {
   }
 
   /** Whether a writer that has read the name at the revision `since` would still decide on this new version. */
-  canFollowNewest(given: LoggedRequest, since: number): boolean {
+  canAppend(given: LoggedRequest, since: number): boolean {
     // The same content twice is one version.
     if ((this.#findPin(given.cid)?.modifiedIndex ?? 0) > since) return false
 
