@@ -43,7 +43,7 @@ const LONG = [
 /** The long files that only the mode `rest` runs. `!(…)` names the files that stay in the mode `long`. */
 const REST = [
   'test/simulator/**/*.test.ts',
-  'test/end-to-end/**/!(dashboard|faults|incomplete-pins|lasting-faults|local-accounts|lost-data|membership|pages|parsers|privacy|restore|snapshots|sound-log|undecided-pins).test.ts',
+  'test/end-to-end/**/!(dashboard|faults|incomplete-pins|lasting-faults|local-accounts|lost-data|membership|pages|parsers|privacy|restore|snapshots|sound-log).test.ts',
   'test/machines/!(three-machines).test.ts',
 ]
 

@@ -1,7 +1,7 @@
 /** Makes the fixtures of this release with a real peer: `npm run fixtures`. See test/releases/README.md. */
 import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus/internal'
 import { salvageBackup, VERSION } from '@pinset/peer'
-import { restoreBackup } from '@pinset/replica/internal'
+import { initDirectoryVersion, restoreBackup } from '@pinset/replica/internal'
 import { LevelEnvironment } from '@pinset/storage'
 import { randomUUID } from 'node:crypto'
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
@@ -82,6 +82,7 @@ async function createDirectory({ directory, configure }: TestPeer): Promise<void
   const name = 'fixture'
   await configure({ name, ...LOOPBACK_SETTINGS })
   await writeKeyFiles(directory)
+  await initDirectoryVersion(directory, OPERATION_VERSION)
 
   await using empty = await startPeer({ tokens: {} })
   const founder = { peerId: PEER_ID, name, site: '', supportedVersion: OPERATION_VERSION }

@@ -62,8 +62,12 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
   ) => json<Value>(a.fetch(path, { method: 'POST', ...(body && { body }) }))
   const proxy = <Value>(call: string, body?: FormData) =>
     json<Value>(fetch(`${a.runFile.ipfsProxy}/api/v0/${call}`, { method: 'POST', ...(body && { body }) }))
-  const visibilityOf = async (cid: string): Promise<string> =>
-    (await json<{ visibility?: string }>(a.fetch(`/allocations/${cid}`))).visibility ?? 'public'
+  /** Waits for the report of a pin without a visibility. */
+  const visibilityOf = (cid: string): Promise<string> =>
+    until('the pin has its report', async () => {
+      const pin = await json<{ visibility?: string; foreign?: boolean }>(a.fetch(`/allocations/${cid}`))
+      return pin.foreign === true ? 'public' : pin.visibility
+    })
   const kuboGets = (cid: string): Promise<boolean> =>
     kubo.call(`block/stat?arg=${cid}&${TRY}`).then(
       () => true,
@@ -207,10 +211,6 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
   })
 
   it('stays private if another peer pins it in a stream of pins, right after its upload', async () => {
-    await secret((await post('/add', formOf('any private pin'))).cid)
-    for (const { access } of await Promise.all([a, b, c].map((peer) => connectIpfsNode(peer)))) {
-      await until('the uploads are long ago', async () => (await access.listBlocks('')).isComplete, { pauseMs: 200 })
-    }
     let pins = 0
     const ended = new AbortController()
     const stream = Array.from({ length: 4 }, async () => {
@@ -226,7 +226,8 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
         body: formOf('in a stream'),
       })
       const { Hash: root } = await json<{ Hash: string }>(added)
-      expect(await post(`/pins/${root}`)).toMatchObject({ visibility: 'private' })
+      await post(`/pins/${root}`)
+      expect(await visibilityOf(root)).toBe('private')
       await secret(root, b)
     } finally {
       ended.abort()
@@ -234,7 +235,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     }
   })
 
-  it('is not looked for outside while its only holder is down', async () => {
+  it('gives outsiders at most a pinned inner CID while its only holder is down', async () => {
     const query = `replication=1&user-allocations=${b.runFile.peerId}`
     const { cid } = await json<{ cid: string }>(b.fetch(`/add?${query}`, { method: 'POST', body: formOf('alone') }))
     const [, inner, other = ''] = await secret(cid, b)
@@ -242,17 +243,20 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     await b.kill()
     await cluster.leader([a, c])
     const reading = new AbortController()
-    const reads = [cid, inner].map((each) => a.fetch(`/ipfs/${each}`, { signal: reading.signal }).catch(() => {}))
-    expect(await post(`/pins/${other}`)).toMatchObject({ visibility: 'undecided' })
+    const read = a.fetch(`/ipfs/${cid}`, { signal: reading.signal }).catch(() => {})
+    await post(`/pins/${inner}?visibility=private`)
+    secrets.delete(hashOf(other))
+    await post(`/pins/${other}`)
     const { Hash: song } = JSON.parse(await kubo.call('add', formOf('song'))) as { Hash: string }
     await post(`/pins/${song}`)
+    await pinned(song, 2)
     for (const seed of ['third', 'fourth', 'fifth']) await expectToBeHeard(seed, [a, c])
     reading.abort()
-    await Promise.all(reads)
+    await read
     await b.start()
     await pinned(other)
     await until('the inner block is private', async () => (await visibilityOf(other)) === 'private')
-    await pinned(song)
+    expect(await kuboGets(other)).toBe(false)
   })
 
   it('does not reach a removed member, whose node stays connected and asks for it', async () => {

@@ -153,7 +153,7 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     expect((await asking.statuses(cid))[peerId]).toBe('cluster_error')
     expect(await read(`${pinningService}/pins?cid=${cid}`)).toContain('"status":"pinned"')
 
-    // The machine may have the only copy of a private pin. So an unknown CID may be a part of it.
+    // The machine may have the only copy of a private pin. That must not stop the pin of an unknown CID.
     const only = `replication=1&user-allocations=${peerId}&visibility=private`
     cluster.heal()
     await until('the machine has a status again', async () => (await asking.statuses(cid))[peerId] === 'pinned')
@@ -165,7 +165,7 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     })
     cluster.isolate(off)
     await until('the machine is gone again', async () => gone.test(await read(`${api}/pins/${cid}`)))
-    expect(await read(`${api}/pins/${cidOf('unknown')}`, 'POST')).toContain('"visibility":"undecided"')
+    expect(await read(`${api}/pins/${cidOf('unknown')}`, 'POST')).toContain(`"cid":"${cidOf('unknown')}"`)
   })
 
   type Stream = ReturnType<typeof streamOfPins>

@@ -60,7 +60,7 @@ export async function checkStore(world: World): Promise<void> {
 
   // Bitswap asks this function before it sends a block to an outsider. A node learns of changes a moment later.
   const here = home.peers.length === 1 ? stored : await home.findStored([...stored], [home.peer])
-  const hidden = [...here].filter((content) => model.isHidden(content))
+  const hidden = [...here].filter((content) => !model.isServed(content))
   await world.eventually(() => {
     const sent = hidden.find((content) => home.peer.node.access.isPublic(CID.parse(cidOf(content))))
     assert(sent === undefined, `the IPFS node sends hidden content: ${sent}`)
@@ -78,11 +78,11 @@ async function checkShards({ home, model }: World, content: Content): Promise<vo
     .map(({ copies }) => (copies < 0 ? Infinity : copies))
   const wanted = Math.min(Math.max(...asked), home.peers.length)
   assert((await home.countCopies(content)) >= wanted, `a shard has too few copies: ${content} needs ${wanted}`)
-  if (!model.isHidden(content)) return
+  if (model.isServed(content)) return
 
   const isSent = ownBlocksOf(content).some((cid) => home.peers.some(({ node }) => node.access.isPublic(cid)))
   // A deny rule for a folder does not hide its files inside of another public folder.
-  const isInside = CONTENTS.some((other) => partsOf(other).includes(content) && !model.isHidden(other))
+  const isInside = CONTENTS.some((other) => partsOf(other).includes(content) && model.isServed(other))
   assert(!isSent || isInside, `an IPFS node sends a hidden shard: ${content}`)
 }
 
@@ -112,7 +112,7 @@ async function checkContent(world: World, content: Content): Promise<void> {
   const isServed = async (): Promise<boolean> => (await home.visit(`/ipfs/${cidOf(content)}`)) === content
   if (model.isServed(content)) {
     await world.eventually(async () => assert(await isServed(), `the gateway lacks public content: ${content}`))
-  } else if (model.isHidden(content)) {
+  } else {
     assert(!(await isServed()), `the gateway serves hidden content: ${content}`)
   }
 

@@ -48,8 +48,6 @@ export interface Pin {
   readonly content: Content
   readonly createdMs: number
   readonly visibility: Visibility
-  /** The pin is hidden until the members know whether its content is private. */
-  readonly isUndecided: boolean
   readonly copies: number
   readonly isPartial: boolean
   readonly isSharded: boolean
@@ -116,8 +114,6 @@ export class Model {
   /** This content has had a pin that was no numbered version. */
   readonly oncePlain = new Set<Content>()
   readonly onceSharded = new Set<Content>()
-  /** Public content, also after its removal. Until somebody keeps it privately, a plain pin of it is public. */
-  readonly #madePublic = new Set<Content>()
   #wishes: Wish[] = []
 
   /** The oldest first. */
@@ -171,23 +167,11 @@ export class Model {
 
   /** Whether an outsider gets the first block of this content. */
   isServed(content: Content): boolean {
-    return this.#isOpen(content, (pin) => pin.visibility === 'public')
-  }
-
-  #isOpen(content: Content, isPublic: (pin: Pin) => boolean): boolean {
     const { denied } = this.state
     if (this.isOnHold || denied.has(content)) return false
 
-    const open = this.pins.filter((pin) => isPublic(pin) && !denied.has(pin.content))
+    const open = this.pins.filter((pin) => pin.visibility === 'public' && !denied.has(pin.content))
     return open.some((pin) => partsOf(pin.content).includes(content))
-  }
-
-  /** An undecided pin of content that was public may become public between two checks. */
-  isHidden(content: Content): boolean {
-    return !this.#isOpen(
-      content,
-      (pin) => pin.visibility === 'public' || (pin.isUndecided && this.#madePublic.has(pin.content)),
-    )
   }
 
   /** The content that a published name must serve. Undefined: there is a reason for a problem. */
@@ -310,9 +294,6 @@ export class Model {
     const before = known && { ...known, isSharded: pin.isSharded }
     if (JSON.stringify(before) === JSON.stringify(pin)) return
 
-    const isDecision = JSON.stringify(before) === JSON.stringify({ ...pin, visibility: 'private', isUndecided: true })
-    if (isDecision && (pin.visibility === 'private' || this.#madePublic.has(pin.content))) return
-
     const wish = wishes.find((each) => means(each, pin))
     assert(wish, `a pin has ${before ? 'changed' : 'come'} unasked: ${describe(pin)}`)
     assert(before ?? this.room(pin.name) > 0, `a pin is above the quota: ${describe(pin)}`)
@@ -320,7 +301,7 @@ export class Model {
     if (pin.expiresMs < (before?.expiresMs ?? Infinity)) {
       assert(wish.mayExpire, `a pin has got an expiry unasked: ${describe(pin)}`)
     }
-    if (pin.visibility === 'public' && !this.#madePublic.has(pin.content)) {
+    if (pin.visibility === 'public' && !this.isPublic(pin.content)) {
       assert(wish.mayPublish, `content has become public unasked: ${describe(pin)}`)
       assert(pin.content !== 'secret' || wish.mayPublishSecrets, `a file .env has become public: ${describe(pin)}`)
     }
@@ -364,13 +345,6 @@ export class Model {
       }
     }
 
-    const decided = this.pins.filter((pin) => !pin.isUndecided)
-    for (const content of this.oncePublic) {
-      const isKept = decided.some((pin) => partsOf(pin.content).includes(content))
-      if (this.isPublic(content)) this.#madePublic.add(content)
-      else if (isKept) this.#madePublic.delete(content)
-    }
-
     forgetBefore(this.stored, this.nowMs - REMOVED_STAYS_MS)
     forgetBefore(this.state.removed, this.nowMs - REMOVED_STAYS_MS)
   }
@@ -388,8 +362,8 @@ export function keyOf({ name, content, createdMs }: Pin): string {
   return `${name} ${content} ${createdMs}`
 }
 
-export function describe({ content, name, visibility, isUndecided, isSharded }: Pin): string {
-  return `${content} as ${name} (${isUndecided ? 'undecided' : visibility}${isSharded ? ', sharded' : ''})`
+export function describe({ content, name, visibility, isSharded }: Pin): string {
+  return `${content} as ${name} (${visibility}${isSharded ? ', sharded' : ''})`
 }
 
 function means({ name, content, createdMs }: Wish, pin: Pin): boolean {

@@ -39,6 +39,7 @@ interface RequestLine {
   readonly version: number
   readonly created: string
   readonly visibility?: string
+  readonly foreign?: boolean
   readonly replication_factor_max: number
   readonly partial: boolean
   readonly sharded?: boolean
@@ -223,7 +224,7 @@ function isShardOfVolunteer(owner: string, cid: string): boolean {
 function lineToPin(line: RequestLine): Pin {
   const name = `${line.owner || 'local'}/${line.name}` as const
   const content = findContent(line.cid) ?? assert.fail(`a pin has content that nobody gave: ${line.cid} as ${name}`)
-  const isPublic = (line.visibility ?? 'public') === 'public' && content !== 'absent'
+  const isPublic = (line.visibility === 'public' || line.foreign === true) && content !== 'absent'
   const expiresMs = Date.parse(line.expire_at)
 
   return {
@@ -231,7 +232,6 @@ function lineToPin(line: RequestLine): Pin {
     content,
     createdMs: Date.parse(line.created),
     visibility: isPublic ? 'public' : 'private',
-    isUndecided: line.visibility === 'undecided' && content !== 'absent',
     copies: line.replication_factor_max,
     isPartial: line.partial,
     isSharded: line.sharded === true,

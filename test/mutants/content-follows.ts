@@ -137,7 +137,7 @@ export const followMutants: readonly Mutant[] = [
   {
     id: 'content-follow-copies-no-private-version',
     file: `${follows}/poll-name.ts`,
-    find: 'copyPins(poll, source, [{ ...pin, isNew }])',
+    find: 'copyPins(poll, source, [{ ...pin, isNew, isPublic: false }])',
     replace: 'copyPins(poll, source, [])',
     harm: 'A followed name gets no more content after it was made private.',
     test: { file: rules, name: 'copies private versions' },

@@ -106,8 +106,8 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-last-visibility-wins',
     file: merge,
-    find: 'strongerVisibility(earlier.visibility, later.visibility)',
-    replace: 'later.visibility',
+    find: '...mergeVisibility(requests)',
+    replace: '...mergeVisibility(requests.slice(-1))',
     harm: 'One user takes the public site of another offline.',
   },
   {

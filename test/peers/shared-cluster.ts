@@ -25,7 +25,6 @@ import { afterAll, afterEach, beforeEach, onTestFinished } from 'vitest'
 import { type Api, type ApiInit, createApi } from '../../packages/api/src/index.ts'
 import { Jobs } from '../../packages/cluster/src/tracker/jobs.ts'
 import type { Block } from '../../packages/dag/src/index.ts'
-import { flushAnnouncers } from './announcers.ts'
 import { cidOf, type Files, folderToCar } from './content.ts'
 import { type RawResponse, send } from './http.ts'
 import { hang, override } from './overrides.ts'
@@ -306,7 +305,6 @@ export class SharedCluster {
   async clear(): Promise<void> {
     this.#tokens.clear()
     await clearCluster(this.#real)
-    await flushAnnouncers()
     await until(() => this.#openViews.size === 0).finally(() => this.#openViews.clear())
   }
 

@@ -1,6 +1,6 @@
 /** Builds before the first release had other rows, although they also called their formats version 1. */
 import { initPeer, salvageBackup } from '@pinset/peer'
-import { rm } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
@@ -25,9 +25,11 @@ async function pinWithWrongSums(peer: TestPeer, sums: object): Promise<void> {
 }
 
 describe('a peer with wrong sums @long', { timeout: 90_000 }, () => {
-  it('is refused without version.json, and its backup is not restored', async () => {
+  it('is refused with an earlier version.json or none, and its backup is not restored', async () => {
     await using peer = await startPeer()
     await pinWithWrongSums(peer, { cids: 0 })
+    await writeFile(join(peer.directory, 'version.json'), '{"formats":1,"machine":1}')
+    await expect(peer.start()).rejects.toThrow('pinset state export')
     await rm(join(peer.directory, 'version.json'))
     await expect(peer.start()).rejects.toThrow('pinset state export')
 

@@ -62,6 +62,7 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
       import: () => peer.must(['state', 'import', '--replace', '--yes', '--pins-only', backup]),
       undelete: ({ name }) => peer.must(['undelete', name]),
       'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, ...flags]),
+      'a plain pin': ({ root }) => peer.must(['pin', 'add', root, '--replication', String(layout.copies)]),
       add: ({ name, folder }) => pool.add(name, folder),
       // The leader refuses this for some seconds, until it has new reports of the space.
       'POST /add': ({ name, files }) =>

@@ -51,25 +51,23 @@ describe('a small pin whose peer has the content @long', async () => {
     )
   })
 
-  it.each(['root', 'alice'] as const)(
-    'gets its size and its holder in the first write of a list of %s',
-    async (user) => {
-      using logPins = vi.spyOn(PinsetConsensus.prototype, 'logPins')
-      let lists = 0
+  it.each(['root', 'alice'] as const)('shares its report with the other pins of a list of %s', async (user) => {
+    using logUpdates = vi.spyOn(PinsetConsensus.prototype, 'logUpdates')
+    const texts = Array.from({ length: 600 }, (_, at) => `${user[0]} ${at}`.padEnd(at + 10))
+    const cids = await Promise.all(texts.map(cidOf))
 
-      // On a slow machine, a list does not wait for the holder.
-      await until(async () => {
-        logPins.mockClear()
-        lists += 1
-        await pinList(
-          user,
-          Array.from({ length: 600 }, (_, at) => `${user[0]}${lists} ${at}`.padEnd(at + 10)),
-        )
-        return logPins.mock.calls.every(([, options]) => options?.holder === holder.peerId)
-      })
+    await pinList(user, texts)
 
-      const sizes = logPins.mock.calls.flatMap(([requests]) => requests.map(({ bytes = 0 }) => bytes))
-      expect(sizes.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 600 }, (_, at) => at + 10))
-    },
-  )
+    await until(async () => {
+      const { records } = await other.cluster.find(cids)
+      return records.every((record, at) => record?.pin.bytes === at + 10 && record.pin.visibility === 'private')
+    })
+    expect(logUpdates.mock.calls.length).toBeLessThan(20)
+  })
+
+  it('is written in a list without a read at the leader', async () => {
+    using find = vi.spyOn(PinsetConsensus.prototype, 'find')
+    await other.ask('root', 'POST /pins', { body: 'bafkqac3imvwgy3zao5xxe3de\n' })
+    expect(find.mock.calls.filter(([, options]) => options?.consistency === 'linearizable')).toEqual([])
+  })
 })

@@ -217,14 +217,14 @@ describe('a followed list', () => {
   })
 
   it('removes pins although others fail, but no version before its successor has arrived', async () => {
-    const [denied, absent, undecided] = [inline('denied'), await cidText('nobody has this'), inline('undecided')]
+    const [denied, absent] = [inline('denied'), await cidText('nobody has this')]
     expect(await box.run(['deny', 'add', denied])).toMatchObject({ code: 0 })
     await poll(offerList('mixed', a, { cid: b, name: 'site' }, { cid: c, name: 'album' }))
     await untilComplete(offerList('mixed'))
 
     const versions = [
       { cid: absent, name: 'site' },
-      { cid: undecided, name: 'album', visibility: 'undecided' },
+      { cid: denied, name: 'album' },
     ]
     const follow = offerList('mixed', denied, absent, ...versions)
     await poll(follow)

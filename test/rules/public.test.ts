@@ -1,11 +1,10 @@
+import { visibilityOf } from '@pinset/model'
 /** Content becomes public only by an explicit wish, and without files such as `.env`. */
 import { CID } from 'multiformats/cid'
-import { randomBytes, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { UploadAnnouncer } from '../../packages/cluster/src/privacy/upload-announcer.ts'
 import { LeaderJobs } from '../../packages/sharing/src/leader-jobs.ts'
-import { flushAnnouncers } from '../peers/announcers.ts'
 import {
   blocksToCar,
   type Files,
@@ -31,6 +30,17 @@ const listVersions = (name: string): Promise<unknown[]> =>
 const listDomains = (name: string): Promise<string[]> =>
   Array.fromAsync(peer.admin.domains({ name }), ({ domain }) => domain)
 
+/** Sends a pin without a visibility, and returns the visibility that its report gives it. */
+async function pinAndSettle(asked: TestPeer, path: string, meanwhile?: () => unknown): Promise<unknown> {
+  let pin = json(await asked.ask('root', `POST /pins/${path}`))
+  await meanwhile?.()
+  await until(async () => {
+    pin = json(await asked.ask('root', `GET /allocations/${String(pin['cid'])}`))
+    return 'visibility' in pin || 'foreign' in pin
+  })
+  return pin['visibility']
+}
+
 /** Afterwards, `NAME.test` serves the text `NAME`. */
 async function publishSite(name: string): Promise<string> {
   const cid = await add(`name=${name}`, { 'index.html': name })
@@ -45,11 +55,11 @@ async function run(line: string): Promise<string> {
 }
 
 describe('an upload that the node has not stored', () => {
-  // A pin of such a CID would be public, and would publish the file as soon as it arrives.
+  // A pin of such a CID would send it to outsiders.
   it.each(['POST /add', 'pinset add'])('names no CID: %s', async (way) => {
     const files = Object.fromEntries(Array.from({ length: 400 }, (_, at) => [`diary/${at}`, randomUUID()]))
-    const admitBlocks = vi.spyOn(peer.node.blockLists, 'admitBlocks').mockRejectedValue(new Error('the node is broken'))
-    onTestFinished(() => admitBlocks.mockRestore())
+    const put = vi.spyOn(peer.node.store.writer, 'put').mockRejectedValue(new Error('the node is broken'))
+    onTestFinished(() => put.mockRestore())
 
     const output =
       way === 'pinset add'
@@ -57,13 +67,13 @@ describe('an upload that the node has not stored', () => {
         : (await peer.ask('root', way, multipart(Object.entries(files).map(([path, content]) => ({ path, content })))))
             .text
 
-    expect(admitBlocks).toHaveBeenCalled()
+    expect(put).toHaveBeenCalled()
     expect(output).not.toMatch(/\b(?:Qm|baf)\w{40}/u)
   })
 })
 
 describe('a folder that has just become private', () => {
-  it('keeps a pin of its file hidden, also while the node still takes it for public', async () => {
+  it('keeps a pin of its file hidden, also while the node still takes it for public @long', async () => {
     const { '': folder, page = '' } = await peer.add('root', 'visibility=public', { page: 'taken back' })
     await until(() => peer.node.access.isPublic(CID.parse(page)))
     const changeRoots = vi.spyOn(peer.node.access, 'changeRoots').mockImplementation(() => {
@@ -71,11 +81,10 @@ describe('a folder that has just become private', () => {
     })
 
     await peer.ask('root', `POST /pins/${folder}/visibility?visibility=private`)
-    const pinned = json(await peer.ask('root', `POST /pins/${page}`))
+    await peer.ask('root', 'POST /pins', { body: `${JSON.stringify({ cid: page, visibility: 'public' })}\n` })
     changeRoots.mockRestore()
 
-    expect(pinned['visibility']).toMatch(/private|undecided/u)
-    await until(async () => json(await peer.ask('root', `GET /allocations/${page}`))['visibility'] === 'private')
+    expect(json(await peer.ask('root', `GET /allocations/${page}`))).toMatchObject({ visibility: 'private' })
   })
 
   it('stays private if it is removed before the node has heard of the change', async () => {
@@ -86,11 +95,11 @@ describe('a folder that has just become private', () => {
     // The peer joins both changes into this one.
     peer.node.access.changeRoots([{ cid, state: 'unpinned', mode: 'recursive' }], 'changes')
 
-    expect(peer.node.access.provenance(cid)).toMatch(/private/u)
+    expect(peer.node.access.provenance(cid)).toBe('uploaded')
   })
 })
 
-describe('an upload without a pin, in a cluster without private pins', () => {
+describe('an upload without a pin', () => {
   const file = (content: string) => multipart([{ path: 'diary', content }])
 
   it.each([
@@ -103,30 +112,12 @@ describe('an upload without a pin, in a cluster without private pins', () => {
     const [other, holder = other] = cluster.peers
 
     const cid = json(await holder.ask('root', line, { ...file('only here'), api }))[field]
-    const pinned = json(await other.ask('root', `POST /pins/${String(cid)}`))
 
-    expect(pinned['visibility']).toMatch(/private|undecided/u)
-  })
-
-  it('stays hidden while its peer is off, and is private afterwards', async () => {
-    const cluster = await startCluster(3)
-    onTestFinished(cluster.stop)
-    const [other, , holder = other] = cluster.peers
-    const cid = String(json(await holder.ask('root', 'POST /add?no-pin=true', file('only here')))['cid'])
-
-    let pinned: unknown
-    await holder.restart({
-      async whileStopped() {
-        pinned = json(await other.ask('root', `POST /pins/${cid}`))
-      },
-    })
-
-    expect(pinned).toMatchObject({ visibility: 'undecided' })
-    await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
+    expect(await pinAndSettle(other, String(cid))).toBe('private')
   })
 })
 
-describe('the blocks of an upload that got no pin, in a cluster without private pins @long', () => {
+describe('the blocks of an upload that got no pin @long', () => {
   // The first block is two links below the root.
   const SITE = { '.drafts/next.html': 'not yet', '.env': 'SECRET=1' }
   const car = (body: Uint8Array) => ({ body, headers: { 'content-type': 'application/vnd.ipld.car' } })
@@ -160,15 +151,12 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     },
     async 'refused, with blocks from long ago'(holder: TestPeer): Promise<string> {
       const { cid, blocks } = await folderToCar(SITE)
-      using announce = vi.spyOn(UploadAnnouncer.prototype, 'announce')
       using transfer = holder.node.store.begin()
       for (const block of blocks) await transfer.put(block.cid, block.bytes)
       await transfer.flush()
       expect((await holder.ask('root', 'POST /add?visibility=public', car(blocksToCar([cid], [])))).text).toContain(
         '.env',
       )
-      // The response waits only briefly for this announcement.
-      await announce.mock.results[0]?.value
       return cid
     },
     async unchecked(holder: TestPeer): Promise<string> {
@@ -194,7 +182,7 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
 
       const cid = await UPLOADS[kind](holder)
 
-      expect(json(await other.ask('root', `POST /pins/${cid}`))['visibility']).toMatch(/private|undecided/u)
+      expect(await pinAndSettle(other, cid)).toBe('private')
     },
   )
 
@@ -212,71 +200,9 @@ describe('the blocks of an upload that got no pin, in a cluster without private 
     const [other, , holder = other] = cluster.peers
     const cid = await UPLOADS[kind](holder)
 
-    let pinned: unknown
-    await holder.restart({
-      async whileStopped() {
-        pinned = json(await other.ask('root', `POST /pins/${cid}`))
-      },
-    })
+    await holder.shutDown()
 
-    expect(pinned).toMatchObject({ visibility: 'undecided' })
-    await until(async () => json(await other.ask('root', `GET /allocations/${cid}`))['visibility'] === 'private')
-  })
-
-  it('are announced before the node gets them, so a crash changes nothing', async () => {
-    const cluster = await startCluster(3)
-    onTestFinished(cluster.stop)
-    const [other, , holder = other] = cluster.peers
-    // The node writes the blocks of an upload in large batches.
-    const { cid: root, blocks } = await folderToCar({ film: randomBytes(8 << 20) })
-    const cid = String(blocks[0]?.cid)
-    const mayEnd = Promise.withResolvers<void>()
-    async function* body(): AsyncGenerator<Uint8Array> {
-      yield blocksToCar([root], blocks)
-      await mayEnd.promise
-    }
-    const uploading = Array.fromAsync(holder.admin.addCar(body()))
-    await until(() => holder.node.store.size(CID.parse(cid)) !== undefined)
-
-    // The other members cannot tell this from a crash.
-    const provenance = vi.spyOn(holder.node.access, 'provenance').mockImplementation(() => {
-      throw new Error('the node has crashed')
-    })
-    const pinned = json(await other.ask('root', `POST /pins/${cid}`))
-    provenance.mockRestore()
-    mayEnd.resolve()
-    await uploading
-
-    expect(pinned).toMatchObject({ visibility: 'undecided' })
-  })
-
-  it('cause no doubt about a peer whose uploads have pins or no blocks', async () => {
-    const cluster = await startCluster(3)
-    onTestFinished(cluster.stop)
-    const [other, , holder = other] = cluster.peers
-    await holder.add('root', 'visibility=public', { page: 'for everybody' })
-    const parts = await folderToCar({ page: 'in two parts' })
-    const options = { uploadId: randomUUID(), pin: { visibility: 'public' } } as const
-    await holder.admin.addCar([blocksToCar([], parts.blocks)], options)
-    await holder.admin.addCar([blocksToCar([parts.cid], [])], options)
-    const uploadId = randomUUID()
-    await holder.admin.addCar([blocksToCar([], parts.blocks)], { uploadId })
-    await holder.admin.addCar([blocksToCar([], [])], { uploadId })
-    const [one, two] = await Promise.all([folderToCar({ page: 'one' }), folderToCar({ page: 'two' })])
-    const cars = await holder.writeFiles({ 'one.car': one.car, 'two.car': two.car })
-    await holder.must(['add', '--format', 'car', `${cars}/one.car`, `${cars}/two.car`, '--public'])
-    const large = await holder.writeFiles({ film: randomBytes(5 << 20) })
-    expect(await holder.run(['add', large, '--public'])).toMatchObject({ code: 0 })
-    expect((await holder.ask('root', 'POST /add', car(Buffer.from('no CAR file')))).status).toBe(400)
-    const foreign = await folderToCar({ page: 'from elsewhere' })
-    await flushAnnouncers()
-
-    await holder.restart({
-      async whileStopped() {
-        const { visibility = 'public' } = json(await other.ask('root', `POST /pins/${foreign.cid}`))
-        expect(visibility).toBe('public')
-      },
-    })
+    expect(await pinAndSettle(other, cid, holder.start)).toBe('private')
   })
 })
 
@@ -346,7 +272,7 @@ describe('files such as .env', () => {
   it('are reported as public if an earlier pin has waited for them', async () => {
     const files = { '.env': 'AWAITED=1' }
     const { cid } = await folderToCar(files)
-    await peer.admin.pin(cid)
+    await peer.admin.pin(cid, { visibility: 'public' })
 
     await expect(add('visibility=public', files)).rejects.toThrow(`pinset pin set ${cid} --private`)
   })
@@ -474,18 +400,18 @@ describe('a public direct pin', () => {
 
     await widen(cid, name, files)
     const { records } = await peer.cluster.find([CID.parse(cid), CID.parse(cid).toV0()])
-    expect(records.filter((each) => each?.pin.mode === 'recursive' && each.pin.visibility !== 'private')).toEqual([])
+    expect(records.filter((each) => each?.pin.mode === 'recursive' && visibilityOf(each.pin) === 'public')).toEqual([])
   })
 
   it.each(['name=head', 'name=rest', 'name=rest&visibility=private'])(
-    'from outside does not publish an upload with %s',
+    'that waits for its content does not publish an upload with %s',
     async (query) => {
       const folder = await folderToCar({ a: query })
       await peer.ask('root', `POST /pins/${folder.cid}?mode=direct&name=head`)
 
       const upload = multipart([{ path: 'folder.car', content: folder.car }])
-      const { text } = await peer.ask('root', `POST /add?format=car&${query}`, upload)
-      expect(text).toContain('only the first block')
+      await peer.ask('root', `POST /add?format=car&${query}`, upload)
+      await peer.untilPinned(folder.cid)
       expect((await peer.visit(`/ipfs/${folder.cid}/a`)).status).toBe(404)
     },
   )
@@ -556,11 +482,10 @@ describe('a request without a visibility', () => {
       const { blocks } = await folderToCar({ file: query })
       const cid = blocks.find(({ bytes }) => Buffer.from(bytes).toString() === query)?.cid as CID
       // A read has this effect after some seconds.
-      peer.node.access.addUndecided(cid)
+      void peer.node.access.requestSearch(cid, undefined)
       await until(() => peer.node.access.mayAskOutsiders(cid, undefined))
 
-      const response = await peer.ask('root', `POST /pins/ipfs/${await add(query, { file: query })}/file`)
-      expect(json(response)).toMatchObject({ cid: cid.toString(), visibility: 'private' })
+      expect(await pinAndSettle(peer, `ipfs/${await add(query, { file: query })}/file`)).toBe('private')
     },
   )
 
@@ -571,7 +496,7 @@ describe('a request without a visibility', () => {
     await peer.admin.unpin(old)
     await until(() => !peer.node.access.isPublic(CID.parse(file)))
 
-    expect(json(await peer.ask('root', `POST /pins/${file}`))).toMatchObject({ visibility: 'private' })
+    expect(await pinAndSettle(peer, file)).toBe('private')
   })
 
   it('hides the files of a removed private pin, also while its holder is off @long', { timeout: 120_000 }, async () => {
@@ -581,14 +506,11 @@ describe('a request without a visibility', () => {
     const { '': root, a = '', b = '' } = await holder.add('root', query, { a: 'one', b: 'two' })
     await holder.untilPinned(root)
     await first.admin.unpin(root)
-    expect(json(await first.ask('root', `POST /pins/${a}`))).toMatchObject({ visibility: 'private' })
+    expect(await pinAndSettle(first, a)).toBe('private')
     await first.admin.unpin(a)
 
     await holder.shutDown()
-    expect(json(await first.ask('root', `POST /pins/${b}`))).toMatchObject({ visibility: 'undecided' })
-
-    await holder.start()
-    await until(async () => (await first.ask('root', `GET /allocations/${b}`)).text.includes('"private"'))
+    expect(await pinAndSettle(first, b, holder.start)).toBe('private')
   })
 })
 

@@ -61,7 +61,9 @@ describe('a new version', () => {
     await add('A', 'replication=2&meta-a=b&visibility=public&keep=5&source=nas:/site&expire-in=1h&partial=true')
     await add('B', 'replication-min=0&replication-max=0')
     await post(`/pins/${C}?pin-update=${B}&replication-min=3`)
-    const same = { metadata: { a: 'b' }, visibility: 'public', keep: 5, source: 'nas:/site', partial: false }
+    const same = { metadata: { a: 'b' }, name_visibility: 'public', keep: 5, source: 'nas:/site', partial: false }
+    // The pin by CID is public only when its content has come from outside.
+    expect(await column('visibility')).toEqual(['public', 'public', undefined])
     expect((await versions()).slice(1)).toMatchObject(
       [2, 3].map((copies) => ({ ...same, replication_factor_max: copies, expire_at: '0001-01-01T00:00:00Z' })),
     )

@@ -344,8 +344,7 @@ export interface ContentCalls {
    * Needs the scope `add`.
    *
    * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may
-   * delete them. Give all these files one `uploadId`. Otherwise new pins by CID wait while this peer is off, for up to
-   * seven days, because they might publish the blocks.
+   * delete them. Give all these files one `uploadId`.
    *
    * @example
    *   const [root] = await client.addCar(createReadStream('site.car'), { pin: { name: 'site' } })

@@ -12,7 +12,7 @@ import {
 } from '@pinset/endpoints'
 import type { ClusterEvent, ListedRequest, Pin, RequestResult } from '@pinset/interface'
 import { CorruptError, InvalidRequestError, MAX_CIDS_ASKED, NotFoundError } from '@pinset/interface'
-import { decidedVisibilityOf, isLoopback, take } from '@pinset/model'
+import { isLoopback, take } from '@pinset/model'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
@@ -236,9 +236,7 @@ function requestCalls(http: Http): RequestCalls {
       yield* http.lines(REST.names, { ...filters, afterName })
     },
     changeRequest: (id, change, options) =>
-      http
-        .call(REST.changeRequest, { ...change, visibility: decidedVisibilityOf(change), ...options, id })
-        .then(asRequest),
+      http.call(REST.changeRequest, { ...change, ...options, id }).then(asRequest),
     rmRequest: (id, options) => http.call(REST.rmRequest, { ...options, id }).then(asRequest),
     prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
     rename: (name, to, options) => http.write(REST.rename, { ...options, name, to }),
@@ -328,7 +326,6 @@ function pinInput(options: ClientPinOptions = {}): Input<string, typeof REST.pin
     ...options,
     expireAtMs: options.expireAtMs ?? undefined,
     pinUpdate: options.pinUpdate ?? undefined,
-    visibility: decidedVisibilityOf(options),
   }
 }
 

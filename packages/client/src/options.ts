@@ -171,10 +171,7 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
    * @default false
    */
   readonly noPin?: boolean
-  /**
-   * A random UUID, the same for all CAR files of one upload. The last file has the roots, which must link to all blocks
-   * of the upload. If pins exist already, it is empty. The peer then knows that no block is left without a pin.
-   */
+  /** A random UUID, the same for all CAR files of one upload. They then go to the same peers. */
   readonly uploadId?: string
 }
 

@@ -1,11 +1,12 @@
 /** Checks requests for pins and content, and passes them on. */
-import { IDENTITY } from '@pinset/dag'
+import { IDENTITY, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
   type Cluster,
   type ClusterPins,
   type ClusterVersions,
   type Consensus,
+  type GlobalPinInfo,
   IncompleteDagError,
   InvalidRequestError,
   type Member,
@@ -23,17 +24,16 @@ import { explainNoLeader } from './catch-up.ts'
 import { checkReservedOwners } from './checks/reserved-owners.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './checks/validate-pin.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
+import { askStat } from './members/member-copies.ts'
 import { compareMembers } from './monitor/agreement.ts'
 import { Adoption } from './pins/adoption.ts'
 import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { pinMany } from './pins/pin-many.ts'
 import { retryPins } from './pins/retry-pins.ts'
-import { StoredSizes } from './pins/stored-sizes.ts'
 import { withoutShards } from './pins/visible-pins.ts'
 import { WriteThrottle } from './pins/write-throttle.ts'
 import { withMissingPaths } from './pool/missing-paths.ts'
-import { isHidden } from './privacy/private-content.ts'
 import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from './rpc/methods.ts'
@@ -47,6 +47,8 @@ import { pinByCid } from './versions/write-version.ts'
 type Versions = ClusterVersions & Pick<Cluster, 'undelete'>
 type Selection = AbortOptions & { readonly local?: boolean | undefined }
 
+const ROUTING_CHECK_MS = 1_000
+
 export function clusterPins(components: ClusterComponents, init: ClusterInit): ClusterPins & Versions {
   const { consensus } = components
   const selectMembers = ({ local = false }: Selection): readonly Member[] =>
@@ -54,7 +56,8 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
 
   const statusAll: ClusterPins['statusAll'] = (filter = {}) => listStatuses(components, filter, selectMembers(filter))
   const status: ClusterPins['status'] = async (cid, options) => {
-    for await (const info of statusAll({ ...options, cids: [cid] })) {
+    for await (const found of statusAll({ ...options, cids: [cid] })) {
+      const info = await confirmRouting(components, found, options)
       return options?.missingPaths === true ? await withMissingPaths(components, info, options) : info
     }
     throw new Error('the status of this CID is missing')
@@ -94,6 +97,21 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
   }
 }
 
+/** A new pin has no size yet, also if a member stores its content. Then it needs no routing. */
+async function confirmRouting(
+  { rpc }: ClusterComponents,
+  info: GlobalPinInfo,
+  { signal }: AbortOptions = {},
+): Promise<GlobalPinInfo> {
+  const { needsRouting = false, ...rest } = info
+  if (!needsRouting || info.peers.some(({ errorCode }) => errorCode !== undefined)) return info
+
+  const options = { timeoutMs: ROUTING_CHECK_MS, signal }
+  const running = info.peers.filter(({ status }) => status !== 'cluster_error')
+  const responses = await Promise.all(running.map(({ peerId }) => askStat(rpc, peerId, [info.cid], options)))
+  return responses.some(({ results }) => results.some(({ has }) => has !== 'nothing')) ? rest : info
+}
+
 /** The content of the IPFS node. No gateway is asked for a path below a private CID. */
 function guardContent({ content, ipfs, privateContent }: ClusterComponents): ClusterPins['content'] {
   return {
@@ -105,8 +123,8 @@ function guardContent({ content, ipfs, privateContent }: ClusterComponents): Clu
 
       const path = /^\/?ipns\b/u.test(given) ? (await ipfs.resolveName(given, options)).path : given
       const [root = ''] = path.replace(/^\/?(?:ipfs|ipld):?\/+/u, '').split('/')
-      const [verdict = 'undecided'] = await privateContent.check([parseCid(root)], options).catch(explainNoLeader)
-      return await ipfs.resolve(path, isHidden(verdict) ? { ...options, origins: [] } : options)
+      const [mayLeave = false] = await privateContent.mayLeave([parseCid(root)], options).catch(explainNoLeader)
+      return await ipfs.resolve(path, mayLeave ? options : { ...options, origins: [] })
     },
   }
 }
@@ -119,18 +137,9 @@ function createWrites(
 ): Pick<ClusterPins, Write | 'createImportStream'> & Versions {
   const { consensus, counters, gate } = components
   const reserve = new LogReserve(components, init.peerId)
-  const sizes = new StoredSizes(components, init.peerId)
   const throttle = new WriteThrottle(components)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
-
-  const addSize = (request: PinRequest, options: PinWriteOptions): PinRequest | Promise<PinRequest> => {
-    if (options.isUpload === true) return withSize(components, request, options)
-
-    // A repeated call may find another size, so its key must not depend on the size.
-    const keyHasSize = options.idempotencyKey !== undefined && options.original === undefined
-    return keyHasSize ? request : sizes.complete(request)
-  }
 
   const versions: VersionComponents = {
     ...components,
@@ -141,12 +150,10 @@ function createWrites(
       const pause = options.isFeature === true ? undefined : throttle.admit(1, options)
       if (pause !== undefined) await pause
 
-      const sized = addSize(checked, options)
-      const valid = sized instanceof Promise ? await sized : sized
+      const valid = options.isUpload === true ? await withSize(components, checked, options) : withInlineSize(checked)
       if (!reserve.hasRoom()) await reserve.check(options)
 
-      const isMeasuredHere = valid !== checked && valid.cid.multihash.code !== IDENTITY
-      const isHere = options.isUpload === true ? options.shards === undefined : isMeasuredHere
+      const isHere = options.isUpload === true ? options.shards === undefined : valid.cid.multihash.code !== IDENTITY
       const writing = isHere ? { ...options, holder: options.holder ?? init.peerId } : options
       const isLocalUpload = options.isUpload === true && isHere && options.holder === undefined
       const placed = isLocalUpload ? await components.pool.storedPins.placeUpload(valid, options) : valid
@@ -181,10 +188,11 @@ function createWrites(
           await checkListNotEmpty(components, pins, writing)
           await throttle.admit(pins.length, options)
           await reserve.check(options)
-          const { requests: sized, holder } = await sizes.completeList(pins, options)
           // An adoption has found its holders already.
           const placer = options.adopt === true ? undefined : components.pool.storedPins
-          return await counters.write(gate.logPins(sized, { ...writing, holder }, placer))
+          return await counters.write(
+            gate.logPins(pins.map(withInlineSize), { ...writing, holder: init.peerId }, placer),
+          )
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: async (...query) => withoutShards(await consensus.state(...query)),
@@ -252,6 +260,13 @@ async function withSize(
   // Without a size, the pin is like one from outside: its holders measure it.
   const bytes = known ?? (await ipfs.sizes([request], { signal }).catch(() => []))[0]
   return bytes === undefined ? request : { ...request, bytes }
+}
+
+/** Saves the report of a CID that contains its bytes. But a size would change the meaning of holders and of a quota. */
+function withInlineSize<Request extends PinRequest>(request: Request): Request {
+  const { cid, bytes, holders, owner } = request
+  if (cid.multihash.code !== IDENTITY || cid.code !== RAW) return request
+  return bytes === undefined && holders === undefined && !owner ? { ...request, bytes: cid.multihash.size } : request
 }
 
 /**

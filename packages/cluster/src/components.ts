@@ -25,9 +25,9 @@ import type { IpfsConnections } from './monitor/ipfs-connections.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
 import type { PoolContent } from './pool/pool-content.ts'
 import type { Pool } from './pool/pool.ts'
-import type { PrivateContent } from './privacy/private-content.ts'
 import type { PublicContent } from './privacy/public-content.ts'
 import type { VisibilityGate } from './privacy/visibility-gate.ts'
+import type { PrivateContent } from './provenance/private-content.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
 
 export interface ClusterComponents {
@@ -43,7 +43,7 @@ export interface ClusterComponents {
   readonly ipfs: IpfsConnector
   readonly pool: Pick<Pool, 'hasAllBlocks' | 'importEntries' | 'needsShards' | 'storedPins' | 'withPlacement'>
   readonly content: PoolContent
-  readonly privateContent: Pick<PrivateContent, 'announcer' | 'check' | 'isOnNoMember'>
+  readonly privateContent: Pick<PrivateContent, 'mayLeave'>
   readonly gate: VisibilityGate
   readonly publicContent: Pick<PublicContent, 'parentOf' | 'search'>
   readonly watch: IpfsWatch

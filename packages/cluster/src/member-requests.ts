@@ -6,7 +6,6 @@ import type { CID } from 'multiformats/cid'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { handleAdoption } from './pins/adoption.ts'
-import { measureForMember } from './pins/stored-sizes.ts'
 import { findStoredCids } from './pins/visible-pins.ts'
 import {
   CHECK,
@@ -25,7 +24,6 @@ import {
   RECOVER,
   RETRY,
   SAMPLE,
-  SIZES,
   STAT,
   STATUS,
   type StatusRequest,
@@ -80,7 +78,6 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
       }
       return areSound
     }),
-    rpc.handle(SIZES, (pins, { signal }) => measureForMember(components, pins, signal)),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(RECOVER, async (cid, { signal }) => {
       const [stored = []] = await findStoredCids(consensus, [cid], { signal })

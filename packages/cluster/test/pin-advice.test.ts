@@ -13,8 +13,6 @@ describe('the advice for content that does not arrive', () => {
     [{}, { status: 'pin_error', errorCode: 'ERR_QUOTA_EXCEEDED' }, OVER_QUOTA],
     [{ bytes: 1 }, { status: 'cluster_error' }, 'start nas'],
     [{ bytes: 1 }, WAITING, 'add the same files again'],
-    [{ visibility: 'undecided' }, { status: 'cluster_error' }, 'start nas'],
-    [{ visibility: 'undecided' }, WAITING, 'whether its content is private'],
     [{ visibility: 'private' }, WAITING, 'The pin is private'],
   ])('fits the pin %j and the other member %j', (pin, other, advice) => {
     const info = { origins: [], ...pin, peers: [WAITING, { peerName: 'nas', ...other }] } as GlobalPinInfo

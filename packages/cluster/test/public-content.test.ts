@@ -9,7 +9,7 @@ import type { WalkLimits } from '../src/privacy/public-blocks.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
 import { PUBLIC_PINS } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
+import { cidOf, memberOf, publicPinOf as pinOf } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const ROOT = cidOf('root')

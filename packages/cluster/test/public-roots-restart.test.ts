@@ -1,7 +1,6 @@
 /** A real node and real consensus. `PublicRoots` and the node stop and start, while the pinset changes. */
 import { type IpfsAccess, type IpfsRoot, type Pin, type RootsPart, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
-import { once } from 'node:events'
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -13,7 +12,7 @@ import { changeDenyRules } from '../src/deny/deny-table.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { WritePace } from '../src/monitor/write-pace.ts'
 import { PublicRoots } from '../src/privacy/public-roots.ts'
-import { cidOf, pinOf } from './fakes/samples.ts'
+import { cidOf, publicPinOf as pinOf } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
@@ -66,7 +65,6 @@ class Machine {
     const { ipfs } = this.#node
     const access: IpfsAccess = {
       ...ipfs.access,
-      undecided: ({ signal = AbortSignal.abort() } = {}) => once(signal, 'never', { signal }),
       setRoots: async (roots, part, options) => {
         await this.beforeCall({ roots, part })
         await ipfs.access.setRoots(roots, part, options)
@@ -74,10 +72,10 @@ class Machine {
       },
     }
     const { consensus, pace } = this
-    const [logger, privateContent] = [silentLogger, { check: async () => [] }]
+    const logger = silentLogger
     const watch = new IpfsWatch({ ipfs, logger })
     await watch.check()
-    this.#roots = new PublicRoots({ consensus, access, watch, privateContent, pace, logger })
+    this.#roots = new PublicRoots({ consensus, access, watch, pace, logger })
     await this.#roots.start()
   }
 
@@ -125,7 +123,7 @@ describe('the start of a node', () => {
   })
 
   it('never serves what was hidden while the node was off', async () => {
-    const machine = await startMachine(['kept', 'private', 'undecided', 'removed'].map((name) => pinOf(name)))
+    const machine = await startMachine(['kept', 'private', 'unreported', 'removed'].map((name) => pinOf(name)))
     const { consensus, node } = machine
     const [folder, file, denied] = [
       CID.parse(await node.add('listing.private.', 'cid-version=1&chunker=size-8')),
@@ -134,7 +132,7 @@ describe('the start of a node', () => {
     ]
     await consensus.putAll([folder, denied].map((cid) => ({ ...pinOf(''), cid })))
     await machine.flush()
-    const hidden = [...['private', 'undecided', 'removed'].map(cidOf), file, denied]
+    const hidden = [...['private', 'unreported', 'removed'].map(cidOf), file, denied]
     const listServed = (): readonly CID[] => hidden.filter((cid) => machine.access.isPublic(cid))
     expect(listServed()).toEqual(hidden)
 
@@ -142,8 +140,8 @@ describe('the start of a node', () => {
     machine.beforeCall = () => served.push(...listServed())
     await machine.restart(async () => {
       await consensus.put(pinOf('private', { visibility: 'private' }))
-      await consensus.logUnpins([cidOf('undecided'), cidOf('removed'), folder])
-      await consensus.put(pinOf('undecided', { visibility: 'undecided' }))
+      await consensus.logUnpins([cidOf('unreported'), cidOf('removed'), folder])
+      await consensus.put(pinOf('unreported', { visibility: undefined }))
       await consensus.put({ ...pinOf('', { mode: 'direct' }), cid: folder })
       await changeDenyRules(consensus, { rules: [`/ipfs/${denied.toString()}`] })
     })

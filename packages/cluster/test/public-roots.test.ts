@@ -1,7 +1,6 @@
-import { type IpfsAccess, type IpfsRoot, type Pin, type PinsetPosition, silentLogger } from '@pinset/interface'
+import { type IpfsRoot, type Pin, type PinsetPosition, silentLogger } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 import * as fc from 'fast-check'
-import { once } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
@@ -9,16 +8,13 @@ import { leaf, parent, storeAndPin } from '../../ipfs-connector/test/conformance
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { WritePace } from '../src/monitor/write-pace.ts'
-import { decideReads } from '../src/privacy/decide-reads.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
-import { PublicRoots } from '../src/privacy/public-roots.ts'
+import { PublicRoots, type PublicRootsComponents } from '../src/privacy/public-roots.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, pinOf } from './fakes/samples.ts'
+import { cidOf, publicPinOf as pinOf } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
-const waitForAbort: IpfsAccess['undecided'] = ({ signal = AbortSignal.abort() } = {}) =>
-  once(signal, 'never', { signal })
 
 /** `roots` has the mode of each CID that the node knows as public. `calls` has what it was told. */
 async function start(maxChanges?: number, given?: SoloConsensus) {
@@ -26,14 +22,10 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
   const roots = new Map<string, string>()
   const calls: (readonly IpfsRoot[])[] = []
   let stored: PinsetPosition | undefined
-  const access: IpfsAccess = {
+  const access: PublicRootsComponents['access'] = {
     beginRoots: async () => stored,
-    provenance: async () => [],
-    listBlocks: async () => ({ checksums: [], position: '', isComplete: false }),
-    publicPins: async () => [],
     setDenyRows: async () => {},
     resume: async () => {},
-    undecided: waitForAbort,
     async setRoots(changes, part, options) {
       await turn()
       calls.push(changes)
@@ -48,12 +40,8 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
   const store = { instance: 'one', damagedPins: [], damagedBlocks: 0 }
   const health = { identity: { id: 'node', addresses: [] }, error: '' } as const
   const watch = { store, onCheck: () => () => {}, check: async () => health }
-  const privateContent = { check: async () => [] }
   const pace = new WritePace()
-  const following = new PublicRoots(
-    { consensus, access, watch, privateContent, pace, logger: silentLogger },
-    maxChanges,
-  )
+  const following = new PublicRoots({ consensus, access, watch, pace, logger: silentLogger }, maxChanges)
   const stop = (): Promise<void> => following.stop()
   void following.start()
   return { consensus, access, following, roots, calls, pace, [Symbol.asyncDispose]: stop }
@@ -85,29 +73,13 @@ describe('PublicRoots', () => {
     }
   })
 
-  it('takes the public pins from the node before `untilHidden` resolves after a snapshot', async () => {
-    await using started = await start()
-    const { consensus, following, pace, roots } = started
-    await following.flush()
-    vi.spyOn(pace, 'gatherMs').mockReturnValue(60_000)
-    await consensus.put(pinOf('a'))
-    await expect.poll(() => roots.size, WAIT).toBe(1)
-
-    consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
-    await following.untilHidden(AbortSignal.timeout(WAIT.timeout))
-
-    expect(roots.size).toBe(0)
-  })
-
   it('lets `parentOf` find a public pin in a burst, and right after a restart of the node', async () => {
     const [nodes, consensus, pace] = [new TestNodes(), await startConsensus(), new WritePace()]
     onTestFinished(() => nodes.close())
     const { ipfs, directory, api, running } = await nodes.start({ isPrivate: true })
     const watch = new IpfsWatch({ ipfs, logger: silentLogger })
-    const privateContent = { check: async () => [] }
-    // A failure of this call would tell of the restart.
-    const access: IpfsAccess = { ...ipfs.access, undecided: waitForAbort }
-    const roots = new PublicRoots({ consensus, access, watch, privateContent, pace, logger: silentLogger })
+    const { access } = ipfs
+    const roots = new PublicRoots({ consensus, access, watch, pace, logger: silentLogger })
     const content = new PublicContent({ consensus, access, roots, content: ipfs, rpc: new FakeRpc() })
     for (const part of [roots, content]) {
       onTestFinished(() => part.stop())
@@ -204,39 +176,6 @@ describe('PublicRoots', () => {
     await vi.waitFor(() => expect(node.roots.size).toBe(2049), WAIT)
   })
 
-  it('lets new private pins gather, until somebody needs them', async () => {
-    await using node = await start()
-    await node.following.flush()
-    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
-    await node.consensus.put(pinOf('trailer'))
-    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
-    node.calls.length = 0
-
-    await node.consensus.put(pinOf('diary', { visibility: 'private' }))
-    await node.consensus.put(pinOf('film'))
-    await node.consensus.put(pinOf('letter', { visibility: 'private' }), { isUpload: true })
-    await node.following.untilPrivate(AbortSignal.timeout(WAIT.timeout))
-
-    const privateRoots = ['diary', 'letter'].map((name) => ({ cid: cidOf(name), state: 'private', mode: 'recursive' }))
-    expect(node.calls).toEqual([privateRoots])
-  })
-
-  it('does not leave a new private pin to a listing, if more pins wait than it keeps', async () => {
-    await using node = await start(4)
-    await node.following.flush()
-    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
-    await node.consensus.put(pinOf('trailer'))
-    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
-
-    await node.consensus.put(pinOf('diary', { visibility: 'private' }))
-    await node.consensus.putAll(Array.from({ length: 5 }, (_, n) => pinOf(`film ${n}`)))
-    await node.consensus.put(pinOf('letter', { visibility: 'private' }))
-    await node.following.untilPrivate(AbortSignal.timeout(WAIT.timeout))
-
-    const hidden = (): unknown => node.calls.flat().flatMap(({ cid, state }) => (state === 'private' ? cid : []))
-    await vi.waitFor(() => expect(hidden()).toEqual([cidOf('diary'), cidOf('letter')]), WAIT)
-  })
-
   it.each([{ visibility: 'private' }, { mode: 'direct' }] as const)(
     'sends the change %o before the public pins that wait',
     async (change) => {
@@ -261,28 +200,4 @@ describe('PublicRoots', () => {
       expect(changed).toBeLessThan(firstLong === -1 ? Infinity : firstLong)
     },
   )
-})
-
-describe('decideReads', () => {
-  it('does not call a CID foreign that was pinned during its check', async () => {
-    const consensus = await startConsensus()
-    const undecided = vi
-      .fn<IpfsAccess['undecided']>(waitForAbort)
-      .mockResolvedValueOnce([cidOf('pinned'), cidOf('foreign')])
-    const check = async (): Promise<readonly 'foreign'[]> => {
-      await consensus.put(pinOf('pinned'))
-      return ['foreign', 'foreign']
-    }
-    const watch = { check: async () => ({ identity: null, error: 'unused' }) }
-    const foreign: string[] = []
-    const worker = decideReads(
-      { consensus, access: { undecided }, watch, privateContent: { check }, logger: silentLogger },
-      ({ cid }) => foreign.push(cid.toString()),
-    )
-    onTestFinished(() => worker.stop())
-    await worker.start()
-
-    await vi.waitUntil(() => foreign.length > 0, WAIT)
-    expect(foreign).toEqual([cidOf('foreign').toString()])
-  })
 })

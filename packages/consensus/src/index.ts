@@ -88,7 +88,6 @@ export type {
   PinRecord,
   PinRequest,
   PinRequestId,
-  PinVisibility,
   RefusedOutcome,
   ReplicationFactors,
   StoredRequest,

@@ -18,7 +18,6 @@ import {
   type PinsetView,
   type PinUpdate,
   type PinWriteOptions,
-  type PrivatePinCount,
   type QuotaChange,
   type ReadOptions,
   RefusedError,
@@ -108,7 +107,13 @@ export class PinsetConsensus
   }
 
   async logUpdates(given: readonly PinUpdate[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
-    const updates = given.map(({ cid, bytes, allocations = [], decision }) => ({ cid, bytes, allocations, decision }))
+    const updates = given.map(({ cid, bytes, allocations = [], provenance, ifMode }) => ({
+      cid,
+      bytes,
+      allocations,
+      provenance,
+      ifMode,
+    }))
     return await this.#write({ kind: 'update-many', updates }, options)
   }
 
@@ -141,14 +146,6 @@ export class PinsetConsensus
 
   defaultReplication(): ClusterStatus['replication'] {
     return rowToDefaults(this.all(DEFAULTS).get('')).replication
-  }
-
-  privatePins(): readonly PrivatePinCount[] {
-    return (this.all(TOTALS).get('') ?? NO_TOTALS).privatePins
-  }
-
-  privateRemovals(): ReturnType<Consensus['privateRemovals']> {
-    return (this.all(TOTALS).get('') ?? NO_TOTALS).privateRemovals
   }
 
   isOnHold(): boolean {

@@ -16,14 +16,14 @@ import {
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
-import { bytesKey, cidFromBytes, cidPrefixToBytes, cidText, parseCid } from '@pinset/model'
+import { bytesKey, cidPrefixToBytes, cidText, parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ALLOCATIONS, ownerPrefix } from './machine/allocation-table.ts'
 import { LISTED_NAMES, nameRowKey, NAMES, rowsToNewest } from './machine/name-changes.ts'
 import { SETTINGS, settingsKey } from './machine/name-table.ts'
 import { decodeUsage, OWNERS } from './machine/owner-table.ts'
-import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf, undecidedRangeOf } from './machine/pin-index.ts'
+import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf } from './machine/pin-index.ts'
 import { decodePinRecord, PINS } from './machine/pin-table.ts'
 import { addBytes, findSum, NO_TOTALS, TOTALS, type Totals } from './machine/totals.ts'
 
@@ -218,7 +218,6 @@ export class SnapshotView implements PinsetView {
   ): AsyncGenerator<readonly Uint8Array[]> {
     if (select?.by === 'due') return this.#dueRows(select.beforeMs, limit, signal)
     if (select?.by === 'cid') return this.#prefixRows(select.prefix, after, signal)
-    if (select?.by === 'undecided') return this.#undecidedRows(after, signal)
     if (select?.by === 'sharded') return this.#shardedRows(after, signal)
     if (select?.by === 'name' || select?.by === 'owner') return this.#indexedRows(select, after, signal)
     return this.#rows(after, select === undefined ? limit : Infinity, signal)
@@ -242,12 +241,6 @@ export class SnapshotView implements PinsetView {
       const inRange = rows.filter(({ key }) => prefix.every((byte, at) => key[at] === byte))
       yield inRange.map(({ value }) => value)
       if (inRange.length < rows.length) return
-    }
-  }
-
-  async *#undecidedRows(after: CID | undefined, signal?: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
-    for await (const keys of this.#snapshot.indexKeys({ ...undecidedRangeOf(after), signal })) {
-      yield await this.#values(keys.map((key) => cidFromBytes(key)))
     }
   }
 

@@ -1,6 +1,6 @@
 /** What the commands that are in the log, but not in the pinset, may change. See `Consensus.unapplied`. */
 import type { EntrySubject, PinMode, UnappliedEntries } from '@pinset/interface'
-import { bytesKey, visibilityOf } from '@pinset/model'
+import { bytesKey } from '@pinset/model'
 import type { UnappliedCommands } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
@@ -49,7 +49,7 @@ class Affected {
         for (const { cid, mode, owner, name, visibility } of request.kind === 'pin' ? [request.pin] : request.pins) {
           this.#keep(cid, mode)
           this.#change({ kind: 'pin', cid })
-          if (visibilityOf({ visibility }) === 'private') this.#change({ kind: 'name', owner, name })
+          if (visibility === 'private') this.#change({ kind: 'name', owner, name })
         }
         return
       case 'unpin':

@@ -1,5 +1,5 @@
 import { type ExportedRequest, INTERNAL_OWNER, type NameSettings, type PinRecord, SHARD_OWNER } from '@pinset/interface'
-import { listedSettings, nameKey, visibilityOf } from '@pinset/model'
+import { listedSettings, nameKey } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { integer, peerIds, text, unixTime } from './fields.ts'
@@ -50,12 +50,9 @@ export function exportedRequests(
   { requests, pin: { allocations } }: PinRecord,
   settings: ReadonlyMap<string, NameSettings>,
 ): readonly ExportedRequest[] {
-  // Beside a private request, a line without a visibility would become private.
-  const usual = requests.some((request) => visibilityOf(request) === 'private') ? 'public' : undefined
   const exported = requests.filter(({ owner }) => owner !== INTERNAL_OWNER && owner !== SHARD_OWNER)
   return exported.map((request) => ({
     ...request,
-    visibility: request.visibility ?? usual,
     allocations,
     nameSettings: listedSettings(settings.get(nameKey(request))),
   }))

@@ -39,8 +39,11 @@ import { peerIdFromText, timeToText } from './values.ts'
 
 const metadata = nullIfEmpty(textRecord, {})
 
-/** IPFS Cluster lacks this field. A pin without it is public. */
-const visibility = z.optional(z.enum(['private', 'public', 'undecided']))
+/** IPFS Cluster lacks this field. A pin without it is public only with `foreign`. */
+const visibility = z.optional(z.enum(['private', 'public']))
+
+/** Addition: see `Pin.isForeign`. */
+const foreign = ['isForeign', z.optional(z.boolean())] as const
 
 /** Addition: the size of all blocks of a pin. Missing: not known yet. */
 const pinBytes = z.optional(integer)
@@ -63,6 +66,7 @@ export const OPTION_FIELDS = {
   pin_update: z.prefault(z.nullable(cid), null),
   origins: nullIfEmpty(texts, []),
   visibility,
+  foreign,
   cid,
 } as const
 
@@ -143,6 +147,7 @@ export const PIN: Json<Pin> = {
     `,"metadata":${Object.keys(pin.metadata).length === 0 ? 'null' : JSON.stringify(pin.metadata)}` +
     `,"pin_update":${pin.pinUpdate === null ? 'null' : `"${cidText(pin.pinUpdate)}"`},"origins":${stringifyList(pin.origins)}` +
     (pin.visibility === undefined ? '' : `,"visibility":"${pin.visibility}"`) +
+    (pin.isForeign === undefined ? '' : `,"foreign":${pin.isForeign}`) +
     `,"cid":"${cidText(pin.cid)}","timestamp":"${timeToText(pin.timestampMs)}"` +
     `,"allocations":${stringifyList(pin.allocations, '[]')}${pin.bytes === undefined ? '' : `,"bytes":${pin.bytes}`}` +
     (pin.shards === undefined ? '' : `,"shards":${JSON.stringify(pin.shards.map(cidText))}`) +
@@ -154,7 +159,7 @@ function stringifyList(list: readonly string[], ifEmpty = 'null'): string {
 }
 
 /** Exports write millions of pins, and `z.encode` needs four times as long. A test compares the results of both. */
-function requestToJson(pin: PinRequest, timeMs: number | undefined): Record<string, unknown> {
+function requestToJson(pin: PinRequest & Pick<Pin, 'isForeign'>, timeMs: number | undefined): Record<string, unknown> {
   return {
     replication_factor_min: pin.replicationFactorMin,
     replication_factor_max: pin.replicationFactorMax,
@@ -166,6 +171,7 @@ function requestToJson(pin: PinRequest, timeMs: number | undefined): Record<stri
     pin_update: pin.pinUpdate === null ? null : cidText(pin.pinUpdate),
     origins: pin.origins.length === 0 ? null : pin.origins,
     visibility: pin.visibility,
+    foreign: pin.isForeign,
     cid: cidText(pin.cid),
     timestamp: timeMs === undefined ? undefined : timeToText(timeMs),
   }
@@ -235,6 +241,7 @@ const PIN_STATUS_SCHEMA = renamed({
   allocations: peerIds,
   origins: texts,
   visibility,
+  foreign,
   bytes: pinBytes,
   created: ['createdMs', unixTime],
   metadata,
@@ -256,6 +263,7 @@ export const PIN_STATUS: Json<Omit<GlobalPinInfo, 'revision'>> = {
     allocations: info.allocations,
     origins: info.origins,
     visibility: info.visibility,
+    foreign: info.isForeign,
     bytes: info.bytes,
     created: timeToText(info.createdMs),
     metadata: Object.keys(info.metadata).length === 0 ? null : info.metadata,

@@ -11,7 +11,7 @@ import {
   type PinOptions,
   type PinRequest,
 } from '@pinset/interface'
-import { attempt, decidedVisibilityOf, parseCid, parseContentAddress, withSettings } from '@pinset/model'
+import { attempt, parseCid, parseContentAddress, withSettings } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { cid as cidField } from './fields.ts'
@@ -92,7 +92,7 @@ export function listedPinReader(
 function overridden(given: ListedPin, options: Partial<PinOptions>, owner = given.owner): ListedPin {
   // With one name for all lines, the retention of one line would remove the others.
   const settings = (options.name ?? given.name) === given.name ? given.nameSettings : undefined
-  const nameSettings = settings && withSettings(settings, { ...options, visibility: decidedVisibilityOf(options) })
+  const nameSettings = settings && withSettings(settings, options)
   const request = { ...given, ...options, owner, nameSettings, metadata: { ...given.metadata, ...options.metadata } }
   // The id of the successor depends on its owner and name.
   return owner === given.owner && request.name === given.name ? request : { ...request, successor: undefined }
@@ -176,6 +176,9 @@ function requestFromJson(given: PinFields, defaults: PinFields): ListedPin | nul
 
   json['mode'] = type === 'meta-pin' ? 'recursive' : mode
   json['pin_update'] = null
+  // A list proves no provenance, so it only says that the pin was public.
+  if (json['foreign'] === true) json['visibility'] ??= 'public'
+  json['foreign'] = undefined
   const shardIndex = type === 'meta-pin' ? cidField.safeParse(json['reference']).data : undefined
   return shardIndex === undefined ? requestOf(json) : { ...requestOf(json), shardIndex }
 }

@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from './peer.ts'
 import type { ShardCounts } from './pins/shard.ts'
-import type { PinVisibility } from './visibility.ts'
+import type { Visibility } from './visibility.ts'
 
 /** The statuses of IPFS Cluster, as its API prints them. */
 export const PIN_STATUSES = [
@@ -167,7 +167,9 @@ export interface GlobalPinInfo {
   readonly allocations: readonly PeerId[]
   readonly origins: readonly MultiaddrText[]
   /** As in the pin. */
-  readonly visibility?: PinVisibility | undefined
+  readonly visibility?: Visibility | undefined
+  /** See `Pin.isForeign`. */
+  readonly isForeign?: boolean | undefined
   /** As in the pin. Missing: not known yet. */
   readonly bytes?: number | undefined
   readonly createdMs: number

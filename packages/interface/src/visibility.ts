@@ -5,12 +5,6 @@ import type { ReadOptions } from './options.ts'
 /** `private`: only members get the content and learn its CIDs. `public`: every IPFS node may. */
 export type Visibility = 'private' | 'public'
 
-/**
- * `undecided`: the request has named no visibility, and the members cannot tell yet whether its CID is private.
- * The pin is treated as private until the leader has decided. Only the cluster sets this value.
- */
-export type PinVisibility = Visibility | 'undecided'
-
 /** Who gets the content of a pin. A private pin does not hide content that another pin publishes. */
 export interface ContentVisibility {
   readonly visibility: Visibility

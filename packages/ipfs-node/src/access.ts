@@ -10,18 +10,21 @@
 import { DenyRows, findEmptyBlock } from '@pinset/dag'
 import type { IpfsRoot, PinsetPosition, Provenance, RootsPart } from '@pinset/interface'
 import { attempt, cidFromBytes } from '@pinset/model'
-import { waitBriefly } from '@pinset/resources'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
 import type { SQLInputValue } from 'node:sqlite'
-import { raceSignal } from 'race-signal'
 
+import { SOURCES } from './blockstore/block-index.ts'
 import type { BlockStore } from './blockstore/block-store.ts'
 import { noteRevision } from './newest-revision.ts'
+import { SearchRequests } from './search-requests.ts'
 
-/** A row of the table `roots`. `unpinned`: a private pin was removed. A removed public pin becomes `foreign`. */
-type Kind = Exclude<IpfsRoot['state'], 'private' | 'not-public'>
+/**
+ * A row of the table `roots`. `unpinned`: a private pin was removed. `permitted`: outsiders may learn the CID. A
+ * removed foreign pin becomes `permitted`, and keeps its `isForeign`.
+ */
+type Kind = 'public' | 'unpinned' | 'permitted'
 
 /**
  * The state of the table `roots`. It counts only while it is `current`.
@@ -31,28 +34,31 @@ type Kind = Exclude<IpfsRoot['state'], 'private' | 'not-public'>
  */
 type RootsState = 'outdated' | 'catching-up' | 'current'
 
-/** What the index knows about one multihash. Null: it has no row in `blocks`; treat this as 0. */
-type Facts = Readonly<Record<'hasRoot' | 'hasParent' | 'hasContent', 0 | 1 | null>>
+/** What the index knows about one multihash. Null: it has no row in `blocks`. */
+type Facts = Readonly<Record<'source' | 'hasRootOrParent', number | null>>
 
-/** The node remembers this many CIDs that are not pinned. */
+/** The node remembers this many rows of each kind that is not `public`. */
 const MAX_REMEMBERED = 10_000
-const MAX_UNDECIDED = 128
 /** The peer needs only one pin that is still public. */
 const MAX_PUBLIC_PINS = 4
 const NOT_DENIED = 'NOT (SELECT isDenied(multihash, codec) FROM blocks AS block WHERE block.id = above.id)'
-/** A pin alone can cause a row in `blocks`, also an undecided pin. So `hasContent` needs bytes or links. */
-const FACTS = `SELECT EXISTS (SELECT 1 FROM roots WHERE multihash = ?) AS hasRoot,
-    max(EXISTS (SELECT 1 FROM links WHERE child = blocks.id)) AS hasParent,
-    max(length > 0 OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id)) AS hasContent
+const IS_PUBLIC = `kind = 'public'`
+const SOURCE = 'SELECT max(source) AS source FROM blocks WHERE multihash = ?'
+const FACTS = `SELECT max(source) AS source, EXISTS (SELECT 1 FROM roots WHERE multihash = ?)
+    OR max(EXISTS (SELECT 1 FROM links WHERE child = blocks.id)) AS hasRootOrParent
   FROM blocks WHERE multihash = ?`
-const WAS_PRIVATE_PIN = `SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`
-/** A private pin has no row in `roots` until it is removed. */
-const BELOW_PRIVATE_PIN = `WITH RECURSIVE above (id) AS (
+const IS_INLINE = `substr(multihash, 1, 1) = x'00'`
+/** A pin alone can cause a row in `blocks`, so this needs bytes or links. */
+const HAS_CONTENT = `SELECT 1 FROM blocks WHERE multihash = ? AND NOT ${IS_INLINE}
+  AND (length > 0 OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
+/** Whether a block with at least this `source` links to a multihash. An inline block is a part of its parents. */
+const HAS_PARENT = `WITH RECURSIVE above (id) AS (
     SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
-    UNION SELECT parent FROM links JOIN above ON child = id)
-  SELECT 1 FROM above CROSS JOIN blocks USING (id) LEFT JOIN roots USING (multihash, codec)
-  WHERE kind = 'unpinned' OR (kind IS NULL AND EXISTS (SELECT 1 FROM pins WHERE block = above.id)) LIMIT 1`
-const INSERT_ROOT = 'INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?, ?)'
+    UNION SELECT parent FROM above CROSS JOIN blocks USING (id) CROSS JOIN links ON child = id WHERE ${IS_INLINE})
+  SELECT 1 FROM above CROSS JOIN blocks AS parent USING (id)
+  WHERE NOT ${IS_INLINE} AND (SELECT max(source) FROM blocks WHERE multihash = parent.multihash) >= ? LIMIT 1`
+const INSERT_ROOT = `INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive, isForeign)
+  VALUES (?, ?, ?, ?, ?, ?, ?)`
 
 export interface AccessInit {
   /** False: all content is public, as in Kubo. */
@@ -64,16 +70,15 @@ export interface AccessInit {
 }
 
 export class Access {
+  readonly searchRequests = new SearchRequests()
   readonly #store: Pick<BlockStore, 'db'>
   readonly #init: AccessInit
   #members: ReadonlySet<string> = new Set()
   #isOnHold = false
   /** A pin may have become private since the last process. */
   #state: RootsState = 'outdated'
-  readonly #undecided = new Set<string>()
   readonly #denyRows = new Map<string, string>()
   #denylist = new DenyRows(this.#denyRows)
-  #onUndecided = (): void => {}
 
   constructor(store: Pick<BlockStore, 'db'>, init: AccessInit) {
     this.#store = store
@@ -111,7 +116,7 @@ export class Access {
   /** Whether outsiders get the block, because a public pin contains it. Reads only the index rows above this block. */
   isPublic(cid: CID): boolean {
     if (this.#isOnHold) return false
-    return !this.#init.isPrivate || (!this.#isDenied(cid) && this.#isIn(cid, 'public', this.#allowed))
+    return !this.#init.isPrivate || (!this.#isDenied(cid) && this.#isInPublicPin(cid, this.#allowed))
   }
 
   /**
@@ -139,37 +144,57 @@ export class Access {
    */
   mayAskOutsiders(cid: CID, pin: CID | undefined): boolean {
     if (!this.#init.isPrivate) return true
-    if (pin === undefined) return this.#isIn(cid, 'public') || this.#isIn(cid, 'foreign')
+    if (!this.#isCurrent) return false
 
     // The index may not have the newest links of a running fetch yet.
     const sql = `SELECT 1 FROM roots WHERE multihash = ? AND cid = ? AND kind = 'public' AND isRecursive`
-    const isPublicPin = this.#isCurrent && this.#store.db.get(sql, pin.multihash.bytes, pin.bytes) !== undefined
-    return isPublicPin || this.#isIn(cid, 'public')
+    if (pin !== undefined && this.#store.db.get(sql, pin.multihash.bytes, pin.bytes) !== undefined) return true
+
+    const maySearch = pin === undefined || this.#hasRoot(pin, 'permitted')
+    return (maySearch && this.#isExposed(cid)) || this.#isInPublicPin(cid)
+  }
+
+  /** Asks the peer for the permit that `mayAskOutsiders` lacks. Resolves when the peer has decided. */
+  requestSearch(cid: CID, pin: CID | undefined): Promise<void> {
+    return this.searchRequests.add(pin === undefined || this.#hasRoot(pin, 'permitted') ? cid : pin)
+  }
+
+  /** See `IpfsAccess.permitSearch`. */
+  async permitSearch(cids: readonly CID[]): Promise<void> {
+    const { db } = this.#store
+    const lacking = cids.filter((cid) => !this.#hasRoot(cid, 'permitted'))
+    if (lacking.length === 0) return
+
+    db.transaction(() => {
+      for (const cid of lacking) this.#insert({ cid, mode: 'direct' }, 'permitted')
+      this.#forgetOldest('permitted')
+    })
+    // After a power cut, blocks may have lost their marks. Without its permit, their root would look like an upload.
+    await db.sync()
+    this.#init.onChange()
+  }
+
+  /** Whether outsiders have the bytes of this block. Everybody has the empty blocks. */
+  isForeign(cid: CID): boolean {
+    return (
+      this.#readSource(cid) === SOURCES.foreign || findEmptyBlock(cid) !== undefined || this.#isIn(cid, 'isForeign')
+    )
   }
 
   /** See `Provenance`. */
   provenance(cid: CID): Provenance {
     const { db } = this.#store
     const { bytes } = cid.multihash
-    const { hasRoot, hasParent, hasContent } = db.get(FACTS, bytes, bytes) as Facts
+    const { source, hasRootOrParent } = db.get(FACTS, bytes, bytes) as Facts
+    if (source === SOURCES.foreign || findEmptyBlock(cid) !== undefined) return 'foreign'
+
     // Most CIDs of new pins have no root and no parent, and need no further query.
-    const isIn = (kind: Kind): boolean => (hasRoot === 1 || hasParent === 1) && this.#isIn(cid, kind)
-
-    if (!this.#init.isPrivate || isIn('public')) return 'unknown'
-    if (hasRoot === 1 && db.get(WAS_PRIVATE_PIN, bytes) !== undefined) return 'private'
-    // The node may have made an empty block itself.
-    if ((hasContent !== 1 && hasParent !== 1) || findEmptyBlock(cid) !== undefined) return 'unknown'
-    if (!this.#isCurrent) return 'undecided'
-
-    if (hasParent === 1 && db.get(BELOW_PRIVATE_PIN, bytes) !== undefined) return 'in-private-pin'
-    return isIn('foreign') ? 'foreign' : 'private'
-  }
-
-  /** Call this for each uploaded block. Somebody may have searched for it before, but it has not come from outside. */
-  forgetForeign({ multihash: { bytes } }: CID): void {
-    const { db } = this.#store
-    if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'foreign'`, bytes) === undefined) return
-    db.transaction(() => db.run(`DELETE FROM roots WHERE multihash = ? AND kind = 'foreign'`, bytes))
+    if (hasRootOrParent && this.#isIn(cid, 'isForeign')) return 'foreign'
+    if (hasRootOrParent && this.#isInPublicPin(cid)) return 'public'
+    if (source === SOURCES.uploaded) return 'uploaded'
+    if (hasRootOrParent && this.#isExposed(cid)) return 'exposed'
+    if (hasRootOrParent && (this.#hasRoot(cid, 'unpinned') || this.#hasParent(cid, 0))) return 'private'
+    return source !== null && db.get(HAS_CONTENT, bytes) !== undefined ? 'private' : 'unknown'
   }
 
   /** See `IpfsAccess.beginRoots`. */
@@ -194,7 +219,7 @@ export class Access {
     const write = (): void => {
       if (isFirst) this.#forgetPublic()
       this.#changeAll(changes)
-      if (changes.some(({ state }) => state === 'public')) noteRevision(db, revision)
+      if (changes.some(isPublicRoot)) noteRevision(db, revision)
       // An outdated table may lack changes that the peer has sent before.
       if (position !== undefined && next !== 'outdated') this.#storePosition(position)
     }
@@ -204,7 +229,7 @@ export class Access {
     else if (position !== undefined) attempt(() => db.transaction(write))
     this.#state = next
 
-    if (isOpening || changes.some(({ state }) => state === 'public' || state === 'foreign')) this.#init.onChange()
+    if (isOpening || changes.some(isPublicRoot)) this.#init.onChange()
   }
 
   changeDenyRows(rows: readonly (readonly [string, string])[]): void {
@@ -214,25 +239,6 @@ export class Access {
     }
     this.#denylist = new DenyRows(this.#denyRows)
     this.#init.onChange()
-  }
-
-  /** Somebody reads a block that no member sends. Only the peer can find out whether it is private. */
-  addUndecided(cid: CID): void {
-    if (this.#undecided.size < MAX_UNDECIDED) this.#undecided.add(cid.toString())
-    this.#onUndecided()
-  }
-
-  /** Removes and returns the undecided CIDs. Waits up to `waitMs` for the first CID. */
-  async takeUndecided(waitMs: number, signal: AbortSignal): Promise<readonly string[]> {
-    if (this.#undecided.size === 0) {
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.#onUndecided = resolve
-      await waitBriefly(raceSignal(promise, signal), waitMs)
-    }
-
-    const cids = [...this.#undecided]
-    this.#undecided.clear()
-    return cids
   }
 
   get #isCurrent(): boolean {
@@ -245,28 +251,40 @@ export class Access {
 
   #changeAll(changes: readonly IpfsRoot[]): void {
     for (const change of changes) this.#change(change)
-    if (!changes.some(({ state }) => state === 'unpinned' || state === 'foreign')) return
-
-    this.#store.db.run(`DELETE FROM roots WHERE kind <> 'public' AND id <= (
-      SELECT id FROM roots WHERE kind <> 'public' ORDER BY id DESC LIMIT 1 OFFSET ${MAX_REMEMBERED})`)
+    if (changes.some(({ state }) => state === 'unpinned')) this.#forgetOldest('unpinned')
+    if (changes.some(({ state }) => state === 'not-public')) this.#forgetOldest('permitted')
   }
 
-  #change({ cid, state, mode }: IpfsRoot): void {
+  #change(root: IpfsRoot): void {
     const { db } = this.#store
+    const { cid, state } = root
     if (state === 'not-public') {
-      db.run(`DELETE FROM roots WHERE multihash = ? AND cid = ? AND kind = 'public'`, cid.multihash.bytes, cid.bytes)
+      const sql = `DELETE FROM roots WHERE multihash = ? AND cid = ? AND kind = 'public' RETURNING isRecursive, isForeign`
+      const old = db.get<Record<'isRecursive' | 'isForeign', number>>(sql, cid.multihash.bytes, cid.bytes)
+      if (old?.isForeign) this.#insert({ cid, mode: old.isRecursive ? 'recursive' : 'direct' }, 'permitted', true)
       return
     }
 
     db.run(`DELETE FROM roots WHERE multihash = ? AND (cid = ? OR kind <> 'public')`, cid.multihash.bytes, cid.bytes)
-    if (state === 'private') return
-    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, state, Number(mode === 'recursive'))
+    if (state !== 'private') this.#insert(root, state === 'unpinned' ? state : 'public', state === 'foreign')
+  }
+
+  #insert({ cid, mode }: Omit<IpfsRoot, 'state'>, kind: Kind, isForeign = false): void {
+    const { db } = this.#store
+    const flags = [Number(mode === 'recursive'), Number(isForeign)]
+    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, kind, ...flags)
+  }
+
+  #forgetOldest(kind: Kind): void {
+    const rows = `FROM roots WHERE kind <> 'public' AND kind = '${kind}'`
+    this.#store.db.run(`DELETE ${rows} AND id <= (SELECT id ${rows} ORDER BY id DESC LIMIT 1 OFFSET ${MAX_REMEMBERED})`)
   }
 
   /** SQLite empties a whole table at once. Deleting millions of single rows would block the node for minutes. */
   #forgetPublic(): void {
     const { db } = this.#store
-    const sql = `SELECT cid, multihash, codec, kind, isRecursive FROM roots WHERE kind <> 'public' ORDER BY id`
+    const sql = `SELECT cid, multihash, codec, kind, isRecursive, isForeign FROM roots
+      WHERE kind <> 'public' ORDER BY kind, id`
     const remembered = db.all<Record<string, SQLInputValue>>(sql)
     db.run('DELETE FROM roots')
     db.run('DELETE FROM rootsPosition')
@@ -284,17 +302,41 @@ export class Access {
     return this.#denyRows.size > 0 ? NOT_DENIED : 'TRUE'
   }
 
-  /** Whether the block is a root of this kind, or below one. */
-  #isIn({ multihash: { bytes } }: CID, kind: Kind, allowed = 'TRUE'): boolean {
-    if (!this.#isCurrent) return false
+  #readSource({ multihash }: CID): Facts['source'] {
+    return (this.#store.db.get(SOURCE, multihash.bytes) as Pick<Facts, 'source'>).source
+  }
 
+  #hasRoot({ multihash }: CID, kind: Kind): boolean {
+    return (
+      this.#store.db.get('SELECT 1 FROM roots WHERE multihash = ? AND +kind = ?', multihash.bytes, kind) !== undefined
+    )
+  }
+
+  #hasParent({ multihash }: CID, minSource: number): boolean {
+    return this.#store.db.get(HAS_PARENT, multihash.bytes, minSource) !== undefined
+  }
+
+  #isExposed(cid: CID): boolean {
+    return this.#hasParent(cid, SOURCES.foreign) || this.#hasRoot(cid, 'permitted')
+  }
+
+  #isInPublicPin(cid: CID, allowed?: string): boolean {
+    return this.#isCurrent && this.#isIn(cid, IS_PUBLIC, allowed)
+  }
+
+  /** Whether the block is a root that meets this SQL condition, or is below such a root. */
+  #isIn({ multihash: { bytes } }: CID, condition: string, allowed = 'TRUE'): boolean {
     const { db } = this.#store
     const above = `WITH RECURSIVE above (id) AS (
         SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
         UNION SELECT parent FROM links JOIN above ON child = id WHERE ${allowed})
       SELECT 1 FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
-      WHERE kind = ? AND isRecursive AND ${allowed} LIMIT 1`
-    const self = 'SELECT 1 FROM roots WHERE multihash = ? AND kind = ?'
-    return db.get(self, bytes, kind) !== undefined || db.get(above, bytes, kind) !== undefined
+      WHERE ${condition} AND isRecursive AND ${allowed} LIMIT 1`
+    const self = `SELECT 1 FROM roots WHERE multihash = ? AND ${condition}`
+    return db.get(self, bytes) !== undefined || db.get(above, bytes) !== undefined
   }
+}
+
+export function isPublicRoot({ state }: Pick<IpfsRoot, 'state'>): boolean {
+  return state === 'public' || state === 'foreign'
 }

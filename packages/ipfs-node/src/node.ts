@@ -19,7 +19,6 @@ import { join } from 'node:path'
 
 import { Access } from './access.ts'
 import { Bitswap } from './bitswap/bitswap.ts'
-import { BlockLists } from './block-lists.ts'
 import { BlockStore } from './blockstore/block-store.ts'
 import { collectGarbage } from './blockstore/collect-garbage.ts'
 import { ChannelListener } from './dag-transfer/block-channel.ts'
@@ -40,7 +39,6 @@ export interface IpfsNode {
   readonly libp2p: Libp2p
   readonly store: BlockStore
   readonly access: Access
-  readonly blockLists: BlockLists
   readonly reprovider: Reprovider | undefined
   readonly bitswap: Bitswap
   readonly pins: Pins
@@ -170,9 +168,8 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     )
     closers.push(() => garbage.stop())
 
-    const blockLists = new BlockLists(store.db)
     const network = { libp2p, reprovider, bitswap, routing, peering, origins }
-    return { ...network, directory, store, access, blockLists, pins, garbage, close }
+    return { ...network, directory, store, access, pins, garbage, close }
   } catch (err) {
     await close()
     throw err

@@ -105,16 +105,51 @@ describe('a private node', () => {
     await expect(reader.getBlock(CID.parse(secret))).rejects.toThrow('timeout')
   })
 
+  it.each([
+    ['an outsider', 'foreign'],
+    ['a member', 'exposed'],
+    ['a member that it does not know yet', 'exposed'],
+  ])('knows a block from %s as %s', async (sender, provenance) => {
+    const [node, other] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
+    const [{ access }, cid] = [must(node.running), await other.add('from whom?')]
+    if (sender === 'a member') access.setMembers([await other.id()])
+    if (sender.endsWith('yet')) must(other.running).access.setMembers([await node.id()])
+    access.changeRoots([], 'first')
+    await access.permitSearch([CID.parse(cid)])
+
+    await node.connect(other)
+    await node.block(cid)
+
+    expect(access.provenance(CID.parse(cid))).toBe(provenance)
+  })
+
+  it('searches along the links of foreign blocks, but only for a pin with a permit', async () => {
+    const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
+    const { access } = must(node.running)
+    const root = CID.parse(await outsider.add('foreign.content.', CHUNKS))
+    const [inner, hidden] = [CID.parse(await outsider.add('content.')), CID.parse(await outsider.add('private.'))]
+    await node.add('listing.private.', CHUNKS)
+    access.changeRoots([], 'first')
+    await access.permitSearch([root])
+    await node.connect(outsider)
+
+    await node.pin(root.toString())
+    expect(await node.ipfs.access.findUnproven([{ cid: root, mode: 'recursive' }])).toEqual([[]])
+    expect([access.mayAskOutsiders(inner, root), access.mayAskOutsiders(hidden, root)]).toEqual([true, false])
+
+    await setRoots(node, 'private', root.toString())
+    expect(access.mayAskOutsiders(inner, root)).toBe(false)
+  })
+
   it('has no public pins after a restart, and forgets them before a listing', async () => {
     const before = await nodes.start({ isPrivate: true })
     const cid = await before.add('public for a while')
     await setRoots(before, 'public', cid, 'first')
-    expect(await before.ipfs.access.provenance([CID.parse(cid)])).toEqual(['unknown'])
+    expect(before.running?.access.provenance(CID.parse(cid))).toBe('public')
     await before.running?.close()
     const node = await nodes.start({ directory: before.directory, isPrivate: true })
-    expect(await node.ipfs.access.provenance([CID.parse(cid)])).toEqual(['undecided'])
     await node.ipfs.access.setRoots([], 'first')
-    expect(await node.ipfs.access.provenance([CID.parse(cid)])).toEqual(['private'])
+    expect(node.running?.access.provenance(CID.parse(cid))).toBe('uploaded')
     expect(await served(node, [cid])).toEqual([false])
   })
 

@@ -35,10 +35,10 @@ describe('Wants', () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] })
     slow = new RecordingPeer()
     other = new RecordingPeer()
-    const access = { isMember: () => true, mayAskOutsiders: () => true, addUndecided() {} }
+    const access = { isMember: () => true, mayAskOutsiders: () => true, async requestSearch() {} }
     wants = new Wants(
       { peers: new Map(Object.entries({ slow, other })), access },
-      { search: async () => '', onDead() {} },
+      { search: async () => '', onForeign() {}, onDead() {} },
     )
     const session = new Session()
     session.havers.add('slow')
@@ -62,8 +62,8 @@ describe('Wants', () => {
     const outsider = new RecordingPeer()
     const cancel = vi.spyOn(outsider, 'cancel')
     const search = vi.fn<() => Promise<string>>(async () => '')
-    const access = { isMember: () => false, mayAskOutsiders: () => false, addUndecided() {} }
-    const own = new Wants({ peers: new Map([['outsider', outsider]]), access }, { search, onDead() {} })
+    const access = { isMember: () => false, mayAskOutsiders: () => false, async requestSearch() {} }
+    const own = new Wants({ peers: new Map([['outsider', outsider]]), access }, { search, onForeign() {}, onDead() {} })
     const reading = new AbortController()
     const block = own.get(first, new Session(), reading.signal).catch(() => {})
     for (const has of [true, false]) own.receivePresence('outsider', first, has)

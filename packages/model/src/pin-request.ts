@@ -55,7 +55,7 @@ export function mergeRequests(
     metadata: options.metadata,
     pinUpdate: options.pinUpdate,
     origins: options.origins,
-    ...(options.visibility !== undefined && { visibility: options.visibility }),
+    ...mergeVisibility(requests),
     allocations: options.replicationFactorMax === -1 ? [] : placed.allocations,
     timestampMs: requests.reduce((latestMs, { createdMs }) => Math.max(latestMs, createdMs), 0),
     ...(placed.bytes !== undefined && { bytes: placed.bytes }),
@@ -76,14 +76,14 @@ function stronger(earlier: PinOptions, later: PinOptions): PinOptions {
     metadata: Object.keys(later.metadata).length > 0 ? later.metadata : earlier.metadata,
     pinUpdate: later.pinUpdate,
     origins: union(later.origins, earlier.origins, PIN_LIMITS.maxOrigins),
-    visibility: strongerVisibility(earlier.visibility, later.visibility),
   }
 }
 
-/** Public is stronger than private, and private is stronger than undecided. */
-function strongerVisibility(earlier: Pin['visibility'], later: Pin['visibility']): Pin['visibility'] {
-  if (earlier === 'undecided') return later
-  return later === 'private' || later === 'undecided' ? earlier : later
+/** Public is stronger than private. But a request without a visibility is public only with `isForeign`. */
+function mergeVisibility(requests: readonly StoredRequest[]): Pick<Pin, 'isForeign' | 'visibility'> | undefined {
+  if (requests.some(({ visibility }) => visibility === 'public')) return { visibility: 'public' }
+  if (requests.some(({ isForeign }) => isForeign)) return { isForeign: true }
+  return requests.some(({ visibility }) => visibility === 'private') ? { visibility: 'private' } : undefined
 }
 
 function union<Item>(a: readonly Item[], b: readonly Item[], max: number): readonly Item[] {
@@ -101,11 +101,11 @@ export function ownedBy(record: PinRecord | undefined, owner: string): PinRecord
   if (record === undefined || requests.length === 0) return undefined
   if (requests.length === record.requests.length) return record
 
-  const { allocations, bytes, mode, shards, visibility } = record.pin
-  const { visibility: _own, ...own } = mergeRequests(requests, { allocations, shards })
+  const { allocations, bytes, mode, shards } = record.pin
+  const { visibility: _visibility, isForeign: _isForeign, ...own } = mergeRequests(requests, { allocations, shards })
   const pin = {
     ...own,
-    ...(visibility !== undefined && { visibility }),
+    ...mergeVisibility(record.requests),
     // The size is that of all blocks, and a direct request wants only the first.
     ...(bytes !== undefined && own.mode === mode && { bytes }),
   }

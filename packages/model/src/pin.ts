@@ -10,14 +10,14 @@ export function isAllocatedTo(pin: Pick<Pin | GlobalPinInfo, 'allocations' | 'sh
   return allocations.length === 0 ? !Array.isArray(shards) : allocations.includes(peerId)
 }
 
-/** A pin of the pinset is public unless it says otherwise. An undecided pin is treated as private. */
-export function visibilityOf({ visibility = 'public' }: Pick<Pin, 'visibility'>): Visibility {
-  return visibility === 'public' ? 'public' : 'private'
+/** Whether outsiders get the content of a pin or of a stored request. Without a visibility, it must be foreign. */
+export function visibilityOf({ visibility, isForeign }: Pick<Pin, 'isForeign' | 'visibility'>): Visibility {
+  return visibility ?? (isForeign === true ? 'public' : 'private')
 }
 
-/** The visibility that another request may take over. `undecided` is a doubt about one CID, so it is not passed on. */
-export function decidedVisibilityOf({ visibility }: Pick<Pin, 'visibility'>): Visibility | undefined {
-  return visibility === 'undecided' ? undefined : visibility
+/** Whether a pin or a stored request is private only because no holder has reported where its content came from. */
+export function awaitsProvenance({ visibility, isForeign }: Pick<Pin, 'isForeign' | 'visibility'>): boolean {
+  return visibility === undefined && isForeign !== true
 }
 
 /**
@@ -35,7 +35,7 @@ export function pinOptionsKey(pin: PinOptions, defaults: ReplicationFactors): st
     pin.expireAtMs,
     Object.entries(pin.metadata).sort(([a], [b]) => (a < b ? -1 : 1)),
     pin.origins,
-    visibilityOf(pin),
+    pin.visibility,
   ])
 }
 

@@ -1,9 +1,11 @@
 /** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
 import {
+  CopyReporter,
   findRemovedSizes,
   IpfsConnections,
   IpfsWatch,
   type MemberReports,
+  permitSearches,
   PinTracker,
   PoolContent,
   PrivateContent,
@@ -46,6 +48,9 @@ export interface Content {
   readonly siblings: Startable
   readonly tracker: PinTracker
   readonly privateContent: PrivateContent
+  readonly reporter: CopyReporter
+  /** Decides which CIDs the built-in node may search for. Undefined with Kubo. */
+  readonly permits: Startable | undefined
   readonly publicContent: PublicContent
   /** Undefined with Kubo, which gives every block to everybody. */
   readonly roots: PublicRoots | undefined
@@ -75,6 +80,12 @@ export async function createContent(
     peerId,
   )
 
+  // Only the built-in node can keep blocks from outsiders.
+  const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
+  const privateContent = new PrivateContent({ consensus, reports, rpc }, { isKeptHere: access !== undefined })
+  const reporter = new CopyReporter({ consensus, ipfs, access, privateContent, logger })
+  const permits = access && permitSearches({ consensus, access, watch, privateContent, reporter, logger })
+
   const { every, bytesPerSecond } = config.scrub
   const tracker = new PinTracker(
     {
@@ -84,6 +95,7 @@ export async function createContent(
       watch,
       ipfsConnections,
       reports,
+      reporter,
       logger,
       findRemovedSizes: (cids, options) => findRemovedSizes(consensus, cids, options),
     },
@@ -95,16 +107,7 @@ export async function createContent(
     },
   )
 
-  // Only the built-in node can keep blocks from outsiders.
-  const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
-  const hasListedRoots = (): boolean => roots?.hasListed === true
-  const untilHidden = async (signal: AbortSignal): Promise<void> => await roots?.untilHidden(signal)
-  const untilPrivate = async (signal: AbortSignal): Promise<void> => await roots?.untilPrivate(signal)
-  const privateContent = new PrivateContent(
-    { consensus, rpc, access, watch, tracker, hasListedRoots, untilHidden, untilPrivate, logger },
-    peerId,
-  )
-  const roots = access && new PublicRoots({ consensus, access, watch, privateContent, pace: tracker.pace, logger })
+  const roots = access && new PublicRoots({ consensus, access, watch, pace: tracker.pace, logger })
   const poolContent = new PoolContent({ consensus, ipfs, rpc, bulk: transport.bulk })
   const publicContent = new PublicContent({
     consensus,
@@ -116,7 +119,19 @@ export async function createContent(
     removal,
   })
 
-  return { ipfs, poolContent, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots }
+  return {
+    ipfs,
+    poolContent,
+    watch,
+    ipfsConnections,
+    siblings,
+    tracker,
+    privateContent,
+    reporter,
+    permits,
+    publicContent,
+    roots,
+  }
 }
 
 /** @param onDamage - called when Kubo has returned a damaged block. */

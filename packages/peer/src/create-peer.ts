@@ -3,7 +3,6 @@ import {
   Allocator,
   AwayCopies,
   createCluster,
-  decideUndecidedPins,
   forgetOldRemovals,
   MemberReports,
   Pool,
@@ -125,9 +124,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
   owned.push(async () => endJournal())
 
   // The leader asks all peers, also itself. So this peer must respond first.
-  const decidePins = decideUndecidedPins({ consensus, cluster, privateContent: content.privateContent, logger })
   consensus.whileLeading(allocator.leaderTask, { runsOnHold: true })
-  consensus.whileLeading(decidePins, { runsOnHold: true })
   consensus.whileLeading(releaseOldVersions({ consensus, rpc, logger }))
   consensus.whileLeading(forgetOldRemovals({ consensus, logger }))
 
@@ -259,13 +256,14 @@ async function createClusterParts(
     secret,
     watch,
     siblings,
+    content.reporter,
     tracker,
-    privateContent,
     publicContent,
     pool,
     cluster,
     members,
     ...(roots ? [roots] : []),
+    ...(content.permits ? [content.permits] : []),
     ...features.workers,
   ]
 

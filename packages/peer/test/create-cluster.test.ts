@@ -1,3 +1,4 @@
+import { PrivateContent } from '@pinset/cluster'
 import {
   type BulkRpc,
   type Cluster,
@@ -77,12 +78,7 @@ async function peerWithNewcomer(
     connectionReports: () => new Map(),
   } as unknown as ClusterComponents['dialer']
   const init = { peerId: SELF, name: 'first', tags: {}, version: '1', newcomerWaitMs }
-  const privateContent = {
-    check: async (cids: readonly unknown[]) => cids.map(() => 'foreign' as const),
-    announcer: undefined,
-    mayBePrivate: () => true,
-    isOnNoMember: () => true,
-  }
+  const privateContent = new PrivateContent({ consensus, reports, rpc }, { isKeptHere: false })
   const bulk = {} as BulkRpc
   const content = new PoolContent({ consensus, ipfs, rpc, bulk })
   const parts = { consensus, allocator, bulk, content, ipfs, privateContent, reports, rpc, tracker, watch }

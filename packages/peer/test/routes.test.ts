@@ -8,7 +8,6 @@ import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { flushAnnouncers } from '../../../test/peers/announcers.ts'
 import {
   blocksToCar,
   cidOf,
@@ -76,7 +75,6 @@ await peer.admin.addUser({ name: 'carol', scope: 'pin' })
 
 // From here on, the peer writes nothing by itself.
 await Promise.all([older, newest].map(peer.untilPinned))
-await flushAnnouncers()
 
 const CAR = blocksToCar([await cidOf('a')], [{ cid: await cidOf('a'), bytes: Buffer.from('a') }])
 const BODIES: Readonly<Record<string, object>> = {

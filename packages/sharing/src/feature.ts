@@ -32,7 +32,7 @@ export interface PeerParts {
   readonly ipfs: Pick<IpfsConnector, 'publishRecord' | 'resolveName'>
   readonly tracker: Pick<PinTracker, 'complete' | 'pace'>
   readonly reports: Pick<MemberReports, 'current' | 'get'>
-  readonly privateContent: Pick<PrivateContent, 'check'>
+  readonly privateContent: Pick<PrivateContent, 'mayLeave'>
   readonly gate: Pick<VisibilityGate, 'admit'>
   readonly served: ServedVersions
   readonly logger: Logger

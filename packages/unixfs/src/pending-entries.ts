@@ -8,7 +8,7 @@ const PAUSE_FACTOR = 10
 
 /**
  * Holds back the entries of an upload until the IPFS node has their root blocks. Before that, the cluster would take
- * their CIDs for foreign content, and a pin of such a CID would be public.
+ * their CIDs for foreign content, and a pin or a read would send them to outsiders.
  */
 export class PendingEntries {
   readonly #entries: AddedEntry[] = []

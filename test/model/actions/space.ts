@@ -1,6 +1,5 @@
 /** What the store has room for. */
-import { cidOf } from '../contents.ts'
-import { type Content, type Model, partsOf } from '../model.ts'
+import { type Content, type Model } from '../model.ts'
 import type { World } from '../world.ts'
 import type { Reasons } from './action.ts'
 
@@ -32,12 +31,6 @@ export function cannotPlace({ home, model }: World, content: Content, copies = -
 
 /** No outside node has the content of a pin by CID. So its blocks are uploaded first, unless the store has them. */
 export async function provide({ home, model }: World, content: Content): Promise<void> {
-  // For blocks that were public, a private pin above them counts only after a node has made this pin.
-  const parent = model.pins.find((pin) => pin.content !== content && partsOf(pin.content).includes(content))
-  if (parent && model.oncePublic.has(content) && !model.isPublic(content)) {
-    await home.peer.untilPinned(cidOf(parent.content))
-  }
-
   if (content === 'absent' || model.stored.has(content)) return
 
   if (isFilm(content)) model.giveUpRemovedContent()

@@ -15,7 +15,7 @@ export async function checkIndexes(
   for await (const rows of snapshot.rows({ table: 'pin' })) {
     for (const key of rows.flatMap(keysOf)) missing.add(textOf(key))
   }
-  for (const index of ['due', 'name', 'owner', 'successor', 'undecided']) {
+  for (const index of ['due', 'name', 'owner', 'successor']) {
     for await (const keys of snapshot.indexKeys({ index })) {
       const unknown = keys.map((key) => textOf({ index, key })).find((text) => !missing.delete(text))
       if (unknown !== undefined) throw new Violation('indexes', `${node} has the key ${unknown}, which no pin has`)

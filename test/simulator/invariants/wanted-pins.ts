@@ -43,8 +43,8 @@ export function strongest({ requests, peers, bytes }: Wanted): Pin | null {
     userAllocations: [...new Set(lastFirst.flatMap(({ userAllocations }) => userAllocations))],
     origins: [...new Set(lastFirst.flatMap(({ origins }) => origins))],
     expireAtMs: requests.some(({ expireAtMs }) => expireAtMs === null) ? null : highest((each) => each.expireAtMs ?? 0),
-    visibility: lastFirst.find(({ visibility }) => visibility !== 'private')?.visibility,
-    ...(requests.every(({ visibility }) => visibility === 'private') && { visibility: 'private' }),
+    // No simulated peer reports foreign content.
+    visibility: (['public', 'private'] as const).find((each) => requests.some(({ visibility }) => visibility === each)),
     timestampMs: highest(({ createdMs }) => createdMs),
     allocations: isEverywhere ? [] : peers,
     bytes,

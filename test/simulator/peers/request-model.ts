@@ -31,14 +31,12 @@ export function withRequest(
   const staysPublic = unchanged.some(({ visibility }) => visibility === 'public')
   if (addsBlocks && staysPublic && given.visibility !== 'public') return null
 
-  const hidesAllBlocks = isRecursive(before.requests) && strongest(before)?.visibility === 'private'
+  const hidesAllBlocks = isRecursive(before.requests) && strongest(before)?.visibility !== 'public'
   if (hidesAllBlocks && given.mode === 'direct' && given.visibility === 'public') return null
 
   const own = strongest({ ...before, requests: before.requests.filter(({ owner }) => owner === given.owner) })
   const ofOthers = strongest(before)?.visibility === 'private' ? ({ visibility: 'private' } as const) : undefined
   const request = { ...given, visibility: given.visibility ?? (old ?? own ?? ofOthers)?.visibility }
-  const isFromOutside = unchanged.some(({ visibility }) => visibility === undefined)
-  if (addsBlocks && isFromOutside && request.visibility === 'private') return null
 
   if (old !== undefined && given.createdMs === 0) {
     request.createdMs = old.createdMs

@@ -1,6 +1,6 @@
 /** The writes of a token with the scope `add`. A stolen token must not be able to destroy or publish any pin. */
 import type { Committed, PinOutcome, PinRequest, PinWriteOptions, StoredRequest } from '@pinset/interface'
-import { isWeaker, newestRequest, withOptions } from '@pinset/model'
+import { awaitsProvenance, isWeaker, newestRequest, visibilityOf, withOptions } from '@pinset/model'
 
 import { ForbiddenError } from '../failure.ts'
 import { checkOwner, findOwn, type Owned } from './owner-view.ts'
@@ -38,10 +38,11 @@ export async function addRequest(
 
 function strengthen(present: StoredRequest, asked: PinRequest): PinRequest {
   const { replicationFactorMin, replicationFactorMax, mode, expireAtMs } = asked
-  const visibility = present.visibility ?? 'public'
+  const visibility = visibilityOf(present)
   const next = withOptions(present, { replicationFactorMin, replicationFactorMax, mode, expireAtMs })
   if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
-  if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
+  const hidesWaiting = asked.visibility === 'private' && awaitsProvenance(present)
+  if (hidesWaiting || (asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
 
   // Without a date, the request becomes the newest version. Without factors, it gets the copies of its name.
   const factors = replicationFactorMin || replicationFactorMax ? {} : { replicationFactorMin, replicationFactorMax }

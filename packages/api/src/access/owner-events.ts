@@ -1,6 +1,6 @@
 /** The events as one owner sees them: as if no other owner had pins. */
 import type { ClusterEvent, MemberStatus, PinsetChange } from '@pinset/interface'
-import { mergeRequests, ownedBy } from '@pinset/model'
+import { mergeRequests, ownedBy, visibilityOf } from '@pinset/model'
 
 /** Like `Cluster.watch`. */
 export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: string): AsyncGenerator<ClusterEvent> {
@@ -41,7 +41,7 @@ function ownChange(change: PinsetChange, owner: string): PinsetChange | undefine
   const pin = ownedBy(record && { ...record, modifiedIndex: revision }, owner)?.pin
   if (pin === undefined) return before && { ...common, kind: 'unpin', cid: before.cid, name: before.name }
 
-  const isSame = pin.allocations.join() === before?.allocations.join() && pin.visibility === before.visibility
+  const isSame = pin.allocations.join() === before?.allocations.join() && visibilityOf(pin) === visibilityOf(before)
   if (isSame && !isOwn) return undefined
 
   const isUpload = isOwn && change.kind === 'pin' && change.isUpload === true

@@ -93,7 +93,7 @@ async function* ownPins(
   owner: string,
   { select, limit = Infinity, ...range }: PinsOptions = {},
 ): AsyncGenerator<PinRecord> {
-  if (select?.by === 'due' || select?.by === 'undecided') throw needsAllPins()
+  if (select?.by === 'due') throw needsAllPins()
   if (select?.by === 'cid' && cidPrefixToBytes(select.prefix) === undefined) return
 
   // A range of CIDs is not used here: its duration would tell how the CIDs of other owners begin.

@@ -69,7 +69,7 @@ async function* put(
       carHeader(isRoot ? [block.cid] : []),
       ...carSection(isRoot ? block : asImportable(block)),
     ])
-    const options = { format: 'car', noPin: !isRoot, signal } as const
+    const options = { format: 'car', signal } as const
     for await (const { cid } of whole.createImportStream([{ path: '', content }], options)) {
       await pinRoot({ cid, owner })
     }

@@ -41,7 +41,7 @@ export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
       }
 
       const pin = isPinned ? { owner: call.owner } : undefined
-      const options = { format: 'car', pin, noPin: !isPinned, onImported, signal: call.signal } as const
+      const options = { format: 'car', pin, onImported, signal: call.signal } as const
       const imported = storeUpload(call, options, isPinned ? nameUnnamed : withoutRoots)
       for await (const { cid, droppedBlocks, uncheckedBlocks, placement } of imported) {
         if (!isPinned) continue
@@ -81,7 +81,6 @@ async function* addFiles(call: CommandCall<'add'>, onProgress: AddOptions['onPro
   const options = {
     ...chosenUnixfsOptions({ ...query, layout }),
     onlyHash,
-    noPin: !pin,
     isOneVersion: Boolean(name),
     versionOf: { owner: call.owner, name },
     pin: pin ? { owner: call.owner, name: name ?? '' } : undefined,

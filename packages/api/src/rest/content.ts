@@ -50,7 +50,6 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       await using pinRoot = createRootPinner(call)
       const options = {
         ...addOptions,
-        noPin,
         isOneVersion,
         expectedBytes: query.expectedBytes,
         uploadId: query.uploadId,

@@ -2,7 +2,7 @@
 import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
 import type { Pin, PinRequest, PinWriteOptions, WriteOptions } from '@pinset/interface'
 import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError, PIN_LIMITS } from '@pinset/interface'
-import { findSettings, requestIdOf, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, findSettings, requestIdOf, visibilityOf } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 
@@ -36,7 +36,9 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     // Content is private only if all its requests are, so look again after the changes.
     for (;;) {
       const record = await findPin(cluster, cid, { consistency: 'linearizable', signal })
-      const others = record.requests.filter((request) => (request.visibility ?? 'public') !== visibility)
+      const others = record.requests.filter(
+        (request) => awaitsProvenance(request) || visibilityOf(request) !== visibility,
+      )
       if (others.length === 0) return json(record.pin)
       for (const request of others) await cluster.changeRequest(requestIdOf(request), { visibility }, { actor, signal })
     }
@@ -55,7 +57,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     const options = chosenPinOptions(call.query, Date.now())
     call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
     const items = pinList(call, options, ({ path, origins, visibility }) =>
-      cidAtPath(path, call, visibilityOf({ visibility }) === 'private' ? [] : origins),
+      cidAtPath(path, call, visibility === 'private' ? [] : origins),
     )
     return { kind: 'lines', items, heartbeat: true }
   },

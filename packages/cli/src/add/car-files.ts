@@ -9,7 +9,6 @@ import { basename } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { endUpload } from '../files/end-upload.ts'
 import { cannotRead } from '../files/read-files.ts'
 import { transferReporter } from '../views/progress.ts'
 import { pinRoots } from './block-sender.ts'
@@ -62,7 +61,6 @@ export async function uploadCarFiles(
   noteUnlinked(context, added[0])
 
   const roots = pinsLater ? await pinEachFile(context, paths, optionsOf, added[0]?.dagBytes ?? 0) : added
-  if (pinsLater) await endUpload(client, uploadId)
   return {
     roots,
     files: paths.length,

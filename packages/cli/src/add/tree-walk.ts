@@ -58,16 +58,9 @@ interface Known {
 
 export class TreeWalk {
   readonly #init: TreeWalkInit
-  /** The reads of files that have begun, and whose blocks the DAG does not contain. */
-  #unusedReads = 0
 
   constructor(init: TreeWalkInit) {
     this.#init = init
-  }
-
-  /** True if a file has changed or failed during a read. */
-  get hasUnusedBlocks(): boolean {
-    return this.#unusedReads > 0
   }
 
   /**
@@ -184,10 +177,8 @@ export class TreeWalk {
         read.stamp = stampOf(stats)
       })
 
-      this.#unusedReads += 1
       const built = await builder.file(pieces, attributesOf(found.stats))
       if (read.stamp === stamp) {
-        this.#unusedReads -= 1
         return entryOf(built, waitMs < Infinity ? stamp : UNTRUSTED_STAMP)
       }
 

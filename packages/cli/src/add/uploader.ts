@@ -277,8 +277,7 @@ export class Uploader {
       symlinks.leaving.warnOfMissingContent(this.#context)
       if (built === undefined) return { ...counts, roots: [] }
 
-      // With the id, the last request promises that the root links to the blocks of all parts.
-      const added = await sender.finish(built.cid, { ...optionsOf(counts), ...(!walk.hasUnusedBlocks && { uploadId }) })
+      const added = await sender.finish(built.cid, { ...optionsOf(counts), uploadId })
       await print?.([...files.takeAll(), ...directories.values()])
 
       const only = isWrapped ? undefined : paths[0]

@@ -10,7 +10,7 @@ import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { duration, OWNER_OPTION, parsing } from '../options/arguments.ts'
 import { NOTHING_PINNED, requestText, stuckTexts } from '../output/format.ts'
-import { noteUndecided } from '../views/pin-notes.ts'
+import { noteNotForeign } from '../views/pin-notes.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
 import { waitForAll } from '../wait.ts'
@@ -85,7 +85,7 @@ async function printDetails(context: Context, { cid, request }: FoundPin, { loca
   const info = await context.client.status(cid, { local, missingPaths: true })
   // The CID may have other names too.
   await printStatus(context, { ...info, name: request?.name ?? info.name })
-  noteUndecided(context, info)
+  noteNotForeign(context, info)
 
   const hint = request === undefined ? await context.names.otherVersionHint(cid) : undefined
   if (hint !== undefined) context.note(hint)

@@ -7,7 +7,7 @@ import type { Context } from '../context.ts'
 import { duration, integer } from '../options/arguments.ts'
 import { pinText } from '../output/format.ts'
 import { findOldestCheck, noteOldestCheck } from '../views/oldest-check.ts'
-import { noteRoutingOff, noteUndecided } from '../views/pin-notes.ts'
+import { noteRoutingOff } from '../views/pin-notes.ts'
 import { printStatus } from '../views/status-list.ts'
 import { waitForStatus } from '../wait.ts'
 
@@ -37,8 +37,6 @@ export async function waitAndPrint(
   flags: WaitFlags,
   { pin, revision, target }: { readonly pin: Pin; readonly revision: number; readonly target: 'pinned' | 'unpinned' },
 ): Promise<void> {
-  if (target === 'pinned') noteUndecided(context, pin)
-
   // A pin is complete when it has reached its lower replication factor.
   const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : -1)
   const wait = { target, limit, timeoutMs: flags.waitTimeout, minRevision: revision }

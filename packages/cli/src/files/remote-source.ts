@@ -18,7 +18,6 @@ import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { someOf } from '../options/names.ts'
 import { tokenFrom } from '../options/secrets.ts'
-import { endUpload } from './end-upload.ts'
 
 /** Without these options, the default of the cluster could send the blocks to other members. */
 const STAYS_HERE = { replicationFactorMin: -1, replicationFactorMax: -1 }
@@ -75,7 +74,6 @@ export async function copyPins(
     context.note('the content is not complete; to continue, run the same command again')
     throw error
   })
-  if (bytes > 0 || lacksSpace) await endUpload(client, uploadId)
 
   progress.remove()
   if (bytes > 0) context.note(`copied ${bytesText(bytes)}`)

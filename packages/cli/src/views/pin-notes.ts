@@ -1,7 +1,7 @@
 /** Tells people when a pin is not what they may expect. */
 import type { DomainStatus, ListedRequest } from '@pinset/client'
 import { type GlobalPinInfo, type OwnedName, type Pin, ROUTING_IS_OFF } from '@pinset/interface'
-import { isSharded, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, isSharded, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'
@@ -18,24 +18,21 @@ export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pin 
   }
 }
 
-/** Says that a pin has become private without `--private`. Users expect that a pin by CID is public. */
-export function notePrivate(context: Context, flags: PinFlags, { visibility }: Pin): void {
-  if (visibility !== 'private' || flags.private === true || !context.isTerminal) return
+/** Says that a pin by CID has not got the visibility that its user may expect. */
+export function notePrivate(context: Context, flags: PinFlags, pin: Pin): void {
+  if (flags.public === true && awaitsProvenance(pin)) {
+    context.note(
+      'a peer that does not respond may have this content, so it becomes public only if it arrives from outside; to publish it without a check, add --allow-secrets',
+    )
+  }
+  if (pin.visibility !== 'private' || flags.private === true || !context.isTerminal) return
   context.note('this content may be private, so the pin is private')
 }
 
-/** Says how the doubt about an undecided pin can end. */
-export function noteUndecided(context: Context, { visibility }: Pick<Pin, 'visibility'>): void {
-  if (visibility !== 'undecided' || context.json) return
-  context.note(
-    'this pin is undecided: it may be a part of private content or of an upload without a pin, so only members are asked for it',
-  )
-  context.note(
-    'start all peers; if `pinset status` shows a private pin without a copy, bring its content back (`pinset state import-blocks`) or remove that pin',
-  )
-  context.note(
-    'without that pin, this one may become public; to prevent that, first use `pinset pin set CID --private`',
-  )
+/** Says why a pin without a visibility is not public, although it has a copy. */
+export function noteNotForeign(context: Context, info: GlobalPinInfo): void {
+  if (!awaitsProvenance(info) || !context.isTerminal || !info.peers.some(({ status }) => status === 'pinned')) return
+  context.note('this content is not known to come from outside, so only a pin with --public would publish it')
 }
 
 /** Says that this peer will not search for the content of a pin. */

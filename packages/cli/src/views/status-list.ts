@@ -1,6 +1,6 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
-import { type GlobalPinInfo, type PinInfo, type PinVisibility } from '@pinset/interface'
+import { type GlobalPinInfo, type PinInfo, type Visibility } from '@pinset/interface'
 import {
   bytesText,
   countCopies,
@@ -14,6 +14,7 @@ import {
   shardsText,
   sharedNodeText,
   sizeText,
+  visibilityOf,
   withOwnShards,
 } from '@pinset/model'
 
@@ -45,7 +46,7 @@ interface Row {
   readonly size: string
   readonly pinnedOn: string
   readonly detail: string
-  readonly visibility: PinVisibility
+  readonly visibility: Visibility
   /** False if no peer that responds has a complete copy. */
   readonly hasCopy: boolean
   readonly isOnOneDisk: boolean
@@ -175,13 +176,13 @@ function disksText(copies: PinCopies): string {
 }
 
 /** A CID without a pin has no visibility either. */
-function shownVisibility({ visibility = 'public', peers }: GlobalPinInfo): PinVisibility {
-  return peers.every(({ status }) => REMOVING.has(status)) ? 'private' : visibility
+function shownVisibility(info: GlobalPinInfo): Visibility {
+  return info.peers.every(({ status }) => REMOVING.has(status)) ? 'private' : visibilityOf(info)
 }
 
 /** A cell of the column `PUBLIC`. */
-export function publicText({ visibility = 'public' }: Pick<GlobalPinInfo, 'visibility'>): string {
-  return { public: 'yes', private: 'no', undecided: 'undecided' }[visibility]
+export function publicText(pin: Pick<GlobalPinInfo, 'isForeign' | 'visibility'>): string {
+  return visibilityOf(pin) === 'public' ? 'yes' : 'no'
 }
 
 /** Condenses the statuses of all peers into one row for `printStatusRows`. */
@@ -277,7 +278,6 @@ function summary(rows: readonly Row[], isLocal: boolean): string {
   const counts = STATES.flatMap((state) => (byState[state] ? `${byState[state].length} ${state}` : []))
   const silent = [...new Set(rows.flatMap((row) => row.silent))]
   const lacking = rows.filter(({ hasCopy }) => !hasCopy).length
-  const undecided = rows.filter(({ visibility }) => visibility === 'undecided').length
 
   return [
     `${rows.length === 1 ? '1 pin' : `${rows.length} pins`}: ${counts.join(', ')}`,
@@ -285,8 +285,7 @@ function summary(rows: readonly Row[], isLocal: boolean): string {
     ...(lacking > 0 && !isLocal ? [`${lacking === 1 ? '1 pin has' : `${lacking} pins have`} no reachable copy`] : []),
     ...oneDiskText(rows.filter(({ isOnOneDisk }) => isOnOneDisk).length),
     ...silent.map((name) => `${name} does not answer`),
-    ...(undecided > 0 ? [`${countText(undecided, 'pin is', 'pins are')} undecided`] : []),
-    ...(undecided > 0 || rows.some(({ state }) => state === 'failed') ? ['see `pinset status NAME`'] : []),
+    ...(rows.some(({ state }) => state === 'failed') ? ['see `pinset status NAME`'] : []),
   ].join('; ')
 }
 

@@ -59,12 +59,8 @@ function compareLine(listed: ListedPin, record: PinRecord | undefined, context: 
   const createdMs = possibleDate(listed, named, context.startMs)
   const present = createdMs === undefined ? newest(named) : named.find((request) => request.createdMs === createdMs)
   let wanted: PinRequest = createdMs === listed.createdMs ? listed : { ...listed, createdMs }
-  if (record === undefined) {
-    // The members that could have recognized the CID of such a line may not exist any more.
-    return { matches: [], wanted: listed.visibility === 'undecided' ? { ...wanted, visibility: 'private' } : wanted }
-  }
+  if (record === undefined) return { matches: [], wanted }
 
-  if (listed.visibility === 'undecided') wanted = { ...wanted, visibility: present?.visibility }
   wanted = withCopiesOf(present ?? ownedBy(record, listed.owner ?? '')?.pin, wanted)
   if (listed.visibility === undefined || listed.staysPrivate === true) {
     wanted = { ...wanted, visibility: (present ?? record.pin).visibility }

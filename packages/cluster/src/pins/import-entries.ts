@@ -1,4 +1,4 @@
-/** Stores an upload, protects it until it has its pins, and keeps it private if it gets none. */
+/** Stores an upload, and protects it until it has its pins. */
 import type {
   AddedEntry,
   AddSource,
@@ -14,14 +14,13 @@ import { entriesFromSource } from '@pinset/model'
 import { PendingEntries } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
-import type { PrivateContent } from '../privacy/private-content.ts'
-import { UploadPrivacy } from '../privacy/upload-privacy.ts'
+import type { PrivateContent } from '../provenance/private-content.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 import { gatherBlocks, type GatherComponents } from './gather-blocks.ts'
 
 export interface ImportComponents extends GatherComponents {
   readonly ipfs: IpfsConnector
-  readonly privateContent: Pick<PrivateContent, 'announcer'>
+  readonly privateContent: Pick<PrivateContent, 'isKeptHere'>
   readonly tracker: PinTracker
 }
 
@@ -31,8 +30,8 @@ export interface UploadRoute {
   readonly isSpread: boolean
   importBlocks(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks>
   placementOf(root: CID): Placement | undefined
-  /** Ends the upload on all members. `isCovered`: pins contain all its blocks. Never rejects. */
-  end(result: { readonly isCovered: boolean }): Promise<void>
+  /** Ends the upload on all members. Never rejects. */
+  end(): Promise<void>
 }
 
 /**
@@ -47,8 +46,6 @@ export async function* importEntries(
   route?: UploadRoute,
 ): AsyncGenerator<AddedEntry> {
   const { content, ipfs, privateContent, tracker } = components
-  const announcer = options.isFeature === true ? undefined : privateContent.announcer
-  const privacy = announcer && new UploadPrivacy(announcer, options)
 
   let own: AsyncDisposable | undefined
   const keepProtection = (protection: AsyncDisposable): void => {
@@ -56,25 +53,14 @@ export async function* importEntries(
   }
   const { onProtected = keepProtection } = options
 
-  async function* meter(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    for await (const chunk of options.meter?.(chunks) ?? chunks) {
-      await privacy?.announce()
-      yield chunk
-    }
-  }
-
   let hasRoots = false
-  let rootsLinkToAll = false
   const onLease = (lease: Lease): void => {
     hasRoots = true
     const endLease = route?.isSpread === true ? undefined : tracker.uploads.begin(lease)
     onProtected({
       async [Symbol.asyncDispose]() {
-        const [, isCovered = false] = await Promise.all([
-          endLease?.(),
-          privacy?.endWithRoots(lease.roots, { rootsLinkToAll }),
-        ])
-        if (route?.isSpread === true) await route.end({ isCovered })
+        await endLease?.()
+        if (route?.isSpread === true) await route.end()
       },
     })
   }
@@ -84,28 +70,20 @@ export async function* importEntries(
     content.has(cids, { blocks: true, members: route?.isSpread, signal: options.signal })
 
   try {
-    if (options.noPin === true) await privacy?.announceToAll()
-
     const gather = (root: CID): AsyncIterable<Uint8Array> => gatherBlocks(components, root, options)
     const routing = route && { route: route.importBlocks.bind(route), mayGather: () => !route.isSpread }
     for await (const entry of ipfs.add(entriesFromSource(entries), {
       ...options,
       ...routing,
-      meter,
       onLease,
       gather,
     })) {
-      rootsLinkToAll = entry.droppedBlocks === undefined && entry.uncheckedBlocks === undefined
       const placement = hasRoots ? route?.placementOf(entry.cid) : undefined
       pending.add(placement === undefined ? entry : { ...entry, placement })
-      // The roots get their lease when the node has all blocks. Only an announced upload holds its entries back.
-      yield* hasRoots || privacy === undefined ? pending.takeAll() : await pending.takeStored(hasBlocks)
+      // The roots get their lease when the node has all blocks. A Kubo keeps no CID private.
+      yield* hasRoots || !privateContent.isKeptHere ? pending.takeAll() : await pending.takeStored(hasBlocks)
     }
-
-    const hasEnded = !hasRoots && privacy?.endWithoutRoots() === true
-    if (hasEnded && options.uploadId !== undefined) await route?.end({ isCovered: true })
   } finally {
-    if (!hasRoots) await privacy?.untilMembersKnow()
     await own?.[Symbol.asyncDispose]()
   }
 }

@@ -74,6 +74,9 @@ export class ListWriter<Request extends ListedPin> {
   readonly #names: ListedNames
   /** Groups write to names with settings one after the other, because they would conflict. Never rejects. */
   #lastDecided: Promise<unknown> = Promise.resolve()
+  #hasBegun = false
+  /** A peer that is behind may still have pins that were removed before this list, and may lack others. */
+  #caughtUp: Promise<unknown> | undefined
 
   constructor(components: ListWriterComponents, options: PinListOptions) {
     this.#components = components
@@ -84,8 +87,10 @@ export class ListWriter<Request extends ListedPin> {
   /** Writes the changes of a group, or only lists them with `dryRun`. Never rejects: an error becomes `failure`. */
   async record(group: Group<Request>): Promise<GroupResult<Request>> {
     const { adoption } = this.#components
-    const { dryRun, signal } = this.#options
-    if (adoption === undefined) return await this.#record(group)
+    const { dryRun, signal, unchangedSince } = this.#options
+    const triesAtOnce = !this.#hasBegun && dryRun !== true && unchangedSince === undefined && isPlain(group)
+    this.#hasBegun = true
+    if (adoption === undefined) return await (triesAtOnce ? this.#recordAsNew(group) : this.#record(group))
 
     let result: GroupResult<Request> = { recorded: 0, changed: 0, revision: 0, refused: group.refused }
     try {
@@ -157,12 +162,40 @@ export class ListWriter<Request extends ListedPin> {
     if (whole.length + parts.length > 0) yield await this.#remove(whole, parts, view.revision)
   }
 
+  /** Saves the round trips of catching up. The log refuses each CID that has a pin, and its line is compared again. */
+  async #recordAsNew(group: Group<Request>): Promise<GroupResult<Request>> {
+    const { taken } = group
+    const { changes = [], revision = 0 } = (await this.#compare(group).catch(() => undefined)) ?? {}
+    const fresh = changes.flat().filter(({ record }) => record === undefined)
+    if (fresh.length < taken.length) return await this.#record(group)
+
+    const compared = { recorded: taken.length, changed: 0, revision, accepted: taken, refused: [] }
+    const first = await this.#write(changes, compared, 0)
+    if ('failure' in first) return { ...first, refused: group.refused }
+
+    const rest = await this.#record(Group.of(first.refused.map(({ request }) => request)))
+    return {
+      ...rest,
+      recorded: first.recorded + rest.recorded,
+      changed: first.changed + rest.changed,
+      revision: Math.max(first.revision, rest.revision),
+      accepted: [...(first.accepted ?? []), ...(rest.accepted ?? [])],
+      refused: [...group.refused, ...rest.refused],
+    }
+  }
+
   async #record(group: Group<Request>): Promise<GroupResult<Request>> {
     const { taken, refused } = group
     const nothing = { recorded: 0, changed: 0, revision: 0, refused }
     if (taken.length === 0) return nothing
 
     try {
+      this.#caughtUp ??= this.#components.consensus.find([], {
+        consistency: 'linearizable',
+        signal: this.#options.signal,
+      })
+      await this.#caughtUp
+
       const { changes, revision } = await this.#compare(group)
       const result = { ...nothing, recorded: taken.length, accepted: taken, revision }
       if (this.#options.dryRun !== true) return await this.#write(changes, result)
@@ -236,8 +269,11 @@ export class ListWriter<Request extends ListedPin> {
    * With `unchangedSince`, the log refuses pins that somebody else has changed. If somebody has removed a pin
    * meanwhile, it is pinned again.
    */
-  async #write(changes: Change<Request>[][], compared: GroupResult<Request>): Promise<GroupResult<Request>> {
-    const { unchangedSince } = this.#options
+  async #write(
+    changes: Change<Request>[][],
+    compared: GroupResult<Request>,
+    unchangedSince = this.#options.unchangedSince,
+  ): Promise<GroupResult<Request>> {
     const refused = [...compared.refused]
     let { recorded, changed, revision } = compared
 
@@ -438,4 +474,9 @@ function namesOf(requests: readonly PinRequest[], names: readonly DecidedName[])
 
 function toListedChange(change: ListedChange['change'], { cid, name, owner }: PinRequest): ListedChange {
   return { change, cid, name, ...(owner ? { owner } : {}) }
+}
+
+/** Whether each line has a CID of its own, and needs no other pin or name. */
+function isPlain({ taken, byCid }: Group<ListedPin>): boolean {
+  return byCid.size === taken.length && taken.every((line) => !line.isNewest && !line.nameSettings && !line.successor)
 }

@@ -29,8 +29,7 @@ export async function* pinMany<Request extends ListedPin>(
   adoption?: ListWriterComponents['adoption'],
 ): AsyncGenerator<PinManyProgress<Request>, void> {
   const { replace = false, onlyOwner, signal } = options
-  // A peer that is behind may still have pins that were removed before this call.
-  let { revision } = await consensus.find([], { consistency: 'linearizable', signal })
+  let { revision } = await consensus.find([], { consistency: replace ? 'linearizable' : 'local', signal })
   const unchangedSince = options.unchangedSince ?? (replace ? revision : undefined)
   const replacement = replace ? new Replacement(unchangedSince ?? revision, onlyOwner) : undefined
   const writer = new ListWriter<Request>({ consensus, adoption, replacement }, { ...options, unchangedSince })

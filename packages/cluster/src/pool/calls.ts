@@ -24,14 +24,13 @@ export type PlanRequest = ValueOf<typeof planRequest>
 /** Asks the leader where it would allocate a pin. Reserves nothing. */
 export const PLAN = declareCall('pool.plan', planRequest, plan)
 
-const storeRequest = z.object({ uploadId, hasRoots: z.boolean(), isFeature: z.boolean(), expectedBytes: count })
+const storeRequest = z.object({ uploadId, isForeign: z.boolean(), expectedBytes: count })
 export type StoreRequest = ValueOf<typeof storeRequest>
 
 /** A bulk upload of a CAR file. The member gathers what its roots lack, and protects them until `END_UPLOAD`. */
 export const STORE = declareCall('pool.store', storeRequest, z.object({ blocks: count, blockBytes: count }), UNTIL_DONE)
 
-const uploadEnd = z.object({ uploadId, minRevision: count, isCovered: z.boolean() })
-/** `isCovered`: pins contain all blocks of the upload. */
+const uploadEnd = z.object({ uploadId, minRevision: count })
 export type UploadEnd = ValueOf<typeof uploadEnd>
 
 export const END_UPLOAD = declareCall('pool.end-upload', uploadEnd, z.null())

@@ -9,7 +9,7 @@ import {
   type Startable,
   type StoredRequest,
 } from '@pinset/interface'
-import { attempt, cidKey, rootsOfShard, take, visibilityOf } from '@pinset/model'
+import { attempt, awaitsProvenance, cidKey, rootsOfShard, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -69,14 +69,17 @@ export class OversizedPins implements Startable {
   }
 
   async #shard(cid: CID, signal: AbortSignal): Promise<void> {
-    const { consensus, content, ipfs, members } = this.#context
+    const { consensus, content, ipfs, members, privateContent } = this.#context
     const [record] = (await consensus.find([cid], { signal })).records
     if (record === undefined || !canBeSharded(record.pin) || rootsOfShard(record).length > 0) return
 
     const { pin } = record
-    const isPrivate = visibilityOf(pin) === 'private'
+    const isPrivate = pin.visibility === 'private'
+    // Only the node itself can note that a block came from outside, and knows which links may leave the cluster.
+    const needsNode = privateContent.isKeptHere && awaitsProvenance(pin)
+    const origins = isPrivate || needsNode ? [] : pin.origins
     await ipfs.askOrigins([pin], { signal })
-    using reader = await content.open(cid, { origins: isPrivate ? [] : pin.origins, onlyMembers: isPrivate, signal })
+    using reader = await content.open(cid, { origins, onlyMembers: isPrivate, signal })
     const expectedBytes = pin.bytes ?? (await readDeclaredBytes(cid, reader.getBlock))
     const { holders, rooms } = await this.#plan(pin, expectedBytes ?? 0, signal)
     // The leader moves a pin that fits on other members.
@@ -174,7 +177,6 @@ export class OversizedPins implements Startable {
     try {
       const { bytes, shards = [] } = await keepShards(this.#context, cut, packing, {
         uploadId,
-        isFeature: true,
         signal,
       })
 
@@ -189,15 +191,15 @@ export class OversizedPins implements Startable {
 
       logger.info('A pin fits on too few peers, so it was sharded', { cid: cid.toString(), shards: shards.length - 1 })
     } finally {
-      await members.endUpload(uploadId, { isCovered: false })
+      await members.endUpload(uploadId)
     }
   }
 }
 
 /** A pin for all peers gains nothing from shards, and a sharded pin has no allocations. */
-export function canBeSharded({ allocations, mode, userAllocations, visibility }: Pin): boolean {
+export function canBeSharded({ allocations, mode, userAllocations }: Pin): boolean {
   const isMovable = allocations.length > 0 && userAllocations.length === 0
-  return isMovable && mode === 'recursive' && visibility !== 'undecided'
+  return isMovable && mode === 'recursive'
 }
 
 function isRecursive({ mode }: StoredRequest): boolean {

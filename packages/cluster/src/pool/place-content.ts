@@ -1,5 +1,5 @@
 /** Prepares the pin of content whose blocks are on any members: as a whole if it fits, and otherwise as shards. */
-import { dagKey, type GetBlock, multihashKey } from '@pinset/dag'
+import { dagKey, type GetBlock, IDENTITY, multihashKey } from '@pinset/dag'
 import {
   type AbortOptions,
   IncompleteDagError,
@@ -222,7 +222,7 @@ export function chooseShardBytes(rooms: readonly Room[], askedBytes = 0): number
 
 /** Stores each list on a member that has its pieces, and the top on the member with the most room. */
 export async function keepShards(
-  { members }: PoolContext,
+  { members, privateContent }: PoolContext,
   cut: Cut,
   {
     maxPieceBytes,
@@ -235,12 +235,13 @@ export async function keepShards(
   const [roomiest] = rooms.toSorted((a, b) => b.roomBytes - a.roomBytes)
   const shards = [{ ...packTop(cut, below), holders: [roomiest?.peerId ?? members.self] }, ...below]
 
+  const isForeign = await hasForeignTop(privateContent, cut, options)
   const holds = Array.from(
     Map.groupBy(shards, ({ holders }) => holders[0]),
     async ([peerId, own]) => {
       const roots = own.map(({ cid }) => cid)
       const blocks = own.flatMap((shard) => shard.blocks)
-      if (peerId !== undefined) await members.hold(peerId, roots, blocks, options)
+      if (peerId !== undefined) await members.hold(peerId, roots, blocks, { ...options, isForeign })
     },
   )
   // After a failure, no call may go on and protect blocks beyond the end of the upload.
@@ -248,6 +249,17 @@ export async function keepShards(
   await Promise.all(holds)
 
   return { bytes: sizeOf(cut), holders: [], shards: shards.map(({ cid, bytes, holders }) => ({ cid, bytes, holders })) }
+}
+
+/** Then the lists of the shards count as foreign too, because they have only links that outsiders know. */
+async function hasForeignTop(
+  privateContent: PoolContext['privateContent'],
+  { top, pieces }: Cut,
+  { signal }: AbortOptions,
+): Promise<boolean> {
+  const stored = top.filter(({ cid }) => cid.multihash.code !== IDENTITY)
+  const cids = (stored.length > 0 ? stored : pieces).map(({ cid }) => cid)
+  return (await privateContent.ask(cids, { signal })).every(({ provenance }) => provenance === 'foreign')
 }
 
 /** A block counts once for each piece that has it. */

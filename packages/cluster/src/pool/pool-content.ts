@@ -63,7 +63,12 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
       options.onlyMembers === true || (consensus.hasShards() && (await this.#mayBeSharded(root, options)))
     if (options.offline === true || !mayBeSpread) return await ipfs.open(root, options)
 
-    const [stored, online] = await Promise.all([this.openStored(root, options), ipfs.open(root, options)])
+    // The node sees none of these links. It would take a piece whose holders are off for foreign content.
+    const onlyMembers = options.onlyMembers === true || (await this.#isPrivate(root, options))
+    const [stored, online] = await Promise.all([
+      this.openStored(root, options),
+      ipfs.open(root, { ...options, onlyMembers }),
+    ])
     return {
       getBlock: (cid) => stored.getBlock(cid).catch(() => online.getBlock(cid)),
       [Symbol.dispose]() {
@@ -163,6 +168,11 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   async #mayBeSharded(root: CID, { signal }: AbortOptions): Promise<boolean> {
     const { records } = await this.#components.consensus.find(bothVersionsOf(root), { signal })
     return records.every((record) => record === undefined || record.pin.shards !== undefined || isShard(record))
+  }
+
+  async #isPrivate(root: CID, { signal }: AbortOptions): Promise<boolean> {
+    const { records } = await this.#components.consensus.find(bothVersionsOf(root), { signal })
+    return records.some((record) => record?.pin.visibility === 'private')
   }
 
   /** Neighbouring blocks are usually on the same member, so the last source gets each read first. */

@@ -22,7 +22,7 @@ import { askStat } from '../members/member-copies.ts'
 import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { type ImportComponents, importEntries } from '../pins/import-entries.ts'
-import type { PrivateContent } from '../privacy/private-content.ts'
+import type { PrivateContent } from '../provenance/private-content.ts'
 import {
   END_UPLOAD,
   PLAN,
@@ -38,7 +38,7 @@ import type { PoolContent } from './pool-content.ts'
 
 export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus & ExtensionHost
-  readonly privateContent: Pick<PrivateContent, 'announcer' | 'isOnNoMember'>
+  readonly privateContent: Pick<PrivateContent, 'ask' | 'isKeptHere'>
   readonly allocator: Pick<Allocator, 'plan'>
   readonly reports: Pick<MemberReports, 'get'>
   readonly watch: Pick<IpfsWatch, 'refreshStorage' | 'roomBytes' | 'storage'>
@@ -51,8 +51,8 @@ export interface PoolComponents extends ImportComponents {
 export interface UploadOptions extends AbortOptions {
   /** The same for all requests of one upload. */
   readonly uploadId: string
-  /** See `ImportOptions.isFeature`. */
-  readonly isFeature?: boolean
+  /** See `AddOptions.isForeign`. */
+  readonly isForeign?: boolean
 }
 
 /** The protection of the roots of one upload. */
@@ -136,9 +136,9 @@ export class PoolMembers implements Startable {
   async store(
     peerId: PeerId,
     sections: AsyncIterable<Uint8Array>,
-    { signal, isFeature = false, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes'>,
+    { signal, isForeign = false, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes'>,
   ): Promise<ImportStats> {
-    return await this.#storeThere(peerId, { ...request, hasRoots: false, isFeature }, toCar([], sections), { signal })
+    return await this.#storeThere(peerId, { ...request, isForeign }, toCar([], sections), { signal })
   }
 
   /**
@@ -150,9 +150,9 @@ export class PoolMembers implements Startable {
     peerId: PeerId,
     roots: readonly CID[],
     blocks: readonly Block[],
-    { uploadId, isFeature = false, signal }: UploadOptions,
+    { uploadId, isForeign = false, signal }: UploadOptions,
   ): Promise<void> {
-    const request = { uploadId, hasRoots: true, isFeature, expectedBytes: 0 }
+    const request = { uploadId, isForeign, expectedBytes: 0 }
     // The receiver may reuse the memory of a section, and a list goes to several members.
     const car = toCar(
       roots,
@@ -164,9 +164,9 @@ export class PoolMembers implements Startable {
   }
 
   /** Call this after the pins of an upload, or instead of them. Never rejects. */
-  async endUpload(uploadId: string, { isCovered }: Pick<UploadEnd, 'isCovered'>): Promise<void> {
+  async endUpload(uploadId: string): Promise<void> {
     const { consensus, content, rpc } = this.#components
-    const end = { uploadId, isCovered, minRevision: consensus.position().revision }
+    const end = { uploadId, minRevision: consensus.position().revision }
     await Promise.allSettled([this.self, ...content.listOthers()].map((peerId) => rpc.call(peerId, END_UPLOAD, end)))
   }
 
@@ -201,7 +201,7 @@ export class PoolMembers implements Startable {
   }
 
   async #storeHere(
-    { uploadId, hasRoots, isFeature, expectedBytes }: StoreRequest,
+    { uploadId, isForeign, expectedBytes }: StoreRequest,
     content: AsyncIterable<Uint8Array>,
     { signal }: AbortOptions,
   ): Promise<ImportStats> {
@@ -211,9 +211,7 @@ export class PoolMembers implements Startable {
       importEntries(this.#components, [{ path: '', content }], {
         format: 'car',
         expectedBytes,
-        isFeature,
-        // Only the sender knows whether its pins cover the parts.
-        uploadId: hasRoots ? undefined : uploadId,
+        isForeign,
         onProtected: (protection) => this.#protect(uploadId, protection),
         onImported(imported) {
           stats = imported
@@ -235,11 +233,10 @@ export class PoolMembers implements Startable {
     this.#held.set(uploadId, held)
   }
 
-  async #endHere({ uploadId, isCovered, minRevision }: UploadEnd, signal: AbortSignal): Promise<null> {
-    const { consensus, privateContent } = this.#components
+  async #endHere({ uploadId, minRevision }: UploadEnd, signal: AbortSignal): Promise<null> {
+    const { consensus } = this.#components
     await consensus.find([], { minRevision, signal })
 
-    if (isCovered) privateContent.announcer?.endUpload(uploadId)
     await this.#release(uploadId)
     return null
   }

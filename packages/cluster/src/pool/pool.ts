@@ -38,11 +38,13 @@ export class Pool implements Startable {
   async start(): Promise<void> {
     await this.#context.members.start()
     await this.#oversized.start()
+    await this.storedPins.removals.start()
     this.#unsubscribe = this.#context.tracker.onNoSpace((pin) => this.#oversized.add(pin))
   }
 
   async stop(): Promise<void> {
     this.#unsubscribe()
+    await this.storedPins.removals.stop()
     await this.#oversized.stop()
     await this.#context.members.stop()
   }
@@ -95,7 +97,7 @@ export class Pool implements Startable {
     try {
       return await pin(await placeContent(this.#context, root, wish, { uploadId, signal }))
     } finally {
-      await this.#context.members.endUpload(uploadId, { isCovered: false })
+      await this.#context.members.endUpload(uploadId)
     }
   }
 }

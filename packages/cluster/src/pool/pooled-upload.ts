@@ -68,9 +68,8 @@ export class PooledUpload implements UploadRoute {
     const wish = this.isSpread ? await this.#findWish() : undefined
     if (wish === undefined || roots.length === 0) return imported
 
-    // Without a pin, nothing would end a further announcement. The parts have their own.
-    const options = { uploadId: this.#uploadId, isFeature: this.#options.noPin === true, signal: this.#options.signal }
-    const abandon = (): Promise<void> => this.end({ isCovered: false })
+    const options = { uploadId: this.#uploadId, signal: this.#options.signal }
+    const abandon = (): Promise<void> => this.end()
     try {
       for (const root of roots) {
         this.#placements.set(cidKey(root), await this.#place(root, wish, options))
@@ -86,8 +85,8 @@ export class PooledUpload implements UploadRoute {
     return this.isSpread ? this.#placements.get(cidKey(root)) : undefined
   }
 
-  async end(result: { readonly isCovered: boolean }): Promise<void> {
-    await this.#context.members.endUpload(this.#uploadId, result)
+  async end(): Promise<void> {
+    await this.#context.members.endUpload(this.#uploadId)
   }
 
   async #place(root: CID, wish: Wish, options: UploadOptions): Promise<Placement> {
@@ -137,7 +136,7 @@ export class PooledUpload implements UploadRoute {
                 .store(peerId, sections, {
                   uploadId: this.#uploadId,
                   expectedBytes: restBytes,
-                  isFeature: this.#options.isFeature === true,
+                  isForeign: upload.isForeign === true,
                   signal,
                 })
                 .catch((err: unknown) => this.#explainNamed(err, peerId))),
@@ -260,8 +259,7 @@ export class PooledUpload implements UploadRoute {
   /** A Kubo gives its blocks to everybody. So it gets no upload for other peers, unless the upload is public. */
   async #avoidsOwnNode(): Promise<boolean> {
     const { members, privateContent } = this.#context
-    const keepsPrivate = privateContent.announcer !== undefined
-    if (keepsPrivate || this.#options.pin?.visibility === 'public') return false
+    if (privateContent.isKeptHere || this.#options.pin?.visibility === 'public') return false
 
     const named = (await this.#findWish())?.userAllocations ?? []
     return named.length > 0 && !named.includes(members.self)

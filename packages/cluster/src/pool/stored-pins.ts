@@ -1,13 +1,16 @@
 /**
  * Places new pins so that stored blocks stay where they are. Removed content counts as room, so a peer that gathered
  * one removed pin would delete another.
+ *
+ * Only removed CIDs and the lines of an export wait for the members. Other content may move after its pin.
  */
 import { IDENTITY } from '@pinset/dag'
 import { type AbortOptions, type PinRequest, RefusedError } from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
 
 import { catchUp } from '../catch-up.ts'
-import type { PinPlacer, PlacedWrite } from '../privacy/visibility-gate.ts'
+import type { PinPlacer, PlacedWrite, PlaceOptions } from '../privacy/visibility-gate.ts'
+import { RemovedCids } from '../removed/removed-cids.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import { findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
@@ -17,21 +20,23 @@ import { mayBeSpread, type Presence } from './survey.ts'
 const TINY_SHARE = 0.001
 
 export class StoredPins implements PinPlacer {
+  readonly removals: RemovedCids
   readonly #context: PoolContext
 
   constructor(context: PoolContext) {
     this.#context = context
+    this.removals = new RemovedCids(context.consensus)
   }
 
   /** @throws {RefusedError} also when one of several pins may need shards. The caller then divides its list. */
   async place<Result>(
     given: readonly PinRequest[],
-    options: AbortOptions,
+    options: PlaceOptions,
     write: PlacedWrite<Result>,
   ): Promise<Result> {
     if (!given.some((request) => this.#mayHaveHolders(request))) return await write(given)
 
-    const open = await this.#selectNew(given, options)
+    const open = await this.#selectReturning(given, options)
     if (open.length === 0) return await write(given)
 
     const found = await this.#context.survey.find(open, options)
@@ -50,7 +55,7 @@ export class StoredPins implements PinPlacer {
     const tinyBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) * TINY_SHARE)
     if ((request.bytes ?? Infinity) <= tinyBytes) return request
 
-    const cids = (await this.#selectNew([request], { signal })).map(({ cid }) => cid)
+    const cids = (await this.#selectReturning([request], { signal })).map(({ cid }) => cid)
     const [removedBytes] = await findRemovedSizes(consensus, cids, { signal })
     if (removedBytes === undefined) return request
 
@@ -69,12 +74,22 @@ export class StoredPins implements PinPlacer {
     const uploadId = randomUUID()
 
     try {
-      const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, isFeature: true, signal })
+      const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, signal })
       const { shards, ...placed } = placement ?? {}
       return await write([{ ...request, ...placed }], shards && { shards, holder: undefined })
     } finally {
-      await members.endUpload(uploadId, { isCovered: false })
+      await members.endUpload(uploadId)
     }
+  }
+
+  /** The disks may have the content of an export, although the state that knew its pins is lost. */
+  async #selectReturning(given: readonly PinRequest[], options: PlaceOptions): Promise<readonly PinRequest[]> {
+    const open = await this.#selectNew(given, options)
+    const cids = open.map(({ cid }) => cid)
+    const areRemoved = await this.removals.mayContain(cids, options)
+    return open.filter(
+      ({ createdMs }, at) => areRemoved[at] === true || (options.isList === true && Boolean(createdMs)),
+    )
   }
 
   /** The requests whose content may be stored, and has no pin. */
@@ -92,10 +107,10 @@ export class StoredPins implements PinPlacer {
     return selected.length < open.length && (await catchUp(consensus, { signal })) ? await select() : selected
   }
 
-  /** False if all peers keep the pin, or if no member has its content. Reads only memory. */
+  /** False if all peers keep the pin. Reads only memory. */
   #mayHaveHolders(request: PinRequest): boolean {
-    const { consensus, privateContent } = this.#context
-    if (request.cid.multihash.code === IDENTITY || privateContent.isOnNoMember(request.cid)) return false
+    const { consensus } = this.#context
+    if (request.cid.multihash.code === IDENTITY) return false
 
     const copies = this.#countCopies(request)
     return copies > 0 && copies < consensus.peers().membership.members.length

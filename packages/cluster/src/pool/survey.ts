@@ -4,8 +4,8 @@ import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
 import { askStat, hasContent } from '../members/member-copies.ts'
-import { QuickPoll } from '../privacy/quick-poll.ts'
 import { MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
+import { QuickPoll } from '../rpc/quick-poll.ts'
 import type { PoolComponents } from './pool-members.ts'
 
 /** Where one CID is. Members that may be away do not count, because they get no allocations. */

@@ -23,18 +23,16 @@ import {
   SHARD_OWNER,
   type Startable,
 } from '@pinset/interface'
-import { cidFromBytes, cidKey, inBatches, listPublicRoots, parseCid, visibilityOf } from '@pinset/model'
+import { cidFromBytes, cidKey, inBatches, listPublicRoots, parseCid } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
-import { raceSignal } from 'race-signal'
 
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
 import { splitList } from '../rpc/methods.ts'
-import { decideReads } from './decide-reads.ts'
-import { endsPublicPin, type PrivateContent } from './private-content.ts'
+import { rootStateOf } from './root-state.ts'
 
 const RETRY_MS = 1_000
 const IDLE_MS = 60_000
@@ -59,9 +57,8 @@ export interface PublicRootsComponents {
     Consensus & ExtensionHost,
     'all' | 'changedPins' | 'events' | 'find' | 'hasShards' | 'isDiverged' | 'isOnHold' | 'position' | 'ready' | 'state'
   >
-  readonly access: IpfsAccess
+  readonly access: Pick<IpfsAccess, 'beginRoots' | 'resume' | 'setDenyRows' | 'setRoots'>
   readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
-  readonly privateContent: Pick<PrivateContent, 'check'>
   readonly pace: WritePace
   readonly logger: Logger
 }
@@ -71,7 +68,6 @@ export class PublicRoots implements Startable {
   readonly #components: PublicRootsComponents
   readonly #maxChanges: number
   readonly #sender: Worker
-  readonly #decider: Worker
   /** Changes that are sent at once. */
   readonly #urgent = new Map<string, IpfsRoot>()
   /** New pins, without their CIDs. They are newer than the urgent changes of the same CIDs. */
@@ -105,7 +101,6 @@ export class PublicRoots implements Startable {
     const { consensus, logger, watch } = components
     this.#maxChanges = maxChanges
     this.#components = components
-    this.#decider = decideReads(components, (root) => this.#isWaiting(root.cid) || this.#change(root))
 
     const subscribe = (): (() => void)[] => [
       consensus.events.on('pin:apply', ({ changes }) => this.#onApply(changes)),
@@ -139,32 +134,11 @@ export class PublicRoots implements Startable {
   }
 
   async start(): Promise<void> {
-    await Promise.all([this.#sender.start(), this.#decider.start()])
+    await this.#sender.start()
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#sender.stop(), this.#decider.stop()])
-  }
-
-  /** Whether the node has caught up with the pinset since its start. */
-  get hasListed(): boolean {
-    const { store } = this.#components.watch
-    const hasBegun = this.#instance !== undefined && this.#instance === store?.instance
-    return hasBegun && !this.#isCatchingUp && this.#pages === 'none'
-  }
-
-  /** Resolves when the node knows all pins that have stopped being public until now. */
-  async untilHidden(signal: AbortSignal): Promise<void> {
-    const { applied } = this.#hidden
-    while (this.#hidden.sent < applied) await raceSignal(this.#hidden.nextSent.promise, signal)
-  }
-
-  /** Sends the new private pins at once. Later calls to the node see them. */
-  async untilPrivate(signal: AbortSignal): Promise<void> {
-    this.#urgePrivate()
-
-    const keys = [...this.#urgent.keys()]
-    while (keys.some((key) => this.#urgent.has(key))) await raceSignal(this.#hidden.nextSent.promise, signal)
+    await this.#sender.stop()
   }
 
   /**
@@ -200,18 +174,12 @@ export class PublicRoots implements Startable {
     return await waitBriefly(this.#rulesSent.promise, SETTLE_MS)
   }
 
-  #isWaiting(cid: CID): boolean {
-    return this.#urgent.has(cidKey(cid)) || this.#gathered.has(cidKey(cid))
-  }
-
   #onApply(changes: readonly PinsetChange[]): void {
     for (const change of changes) {
-      if (endsPublicPin(change)) this.#hidden.applied = change.revision
-
-      if (change.kind !== 'pin' || !isDecided(change.pin)) {
-        const cid = change.kind === 'pin' ? change.pin.cid : change.cid
-        const wasSent = change.before === undefined ? change.kind !== 'pin' : isDecided(change.before.pin)
-        if (wasSent) this.#change({ cid, state: endsPublicPin(change) ? 'foreign' : 'unpinned', mode: 'recursive' })
+      if (change.kind !== 'pin') {
+        this.#change({ cid: change.cid, state: rootStateOf(undefined, change.before?.pin), mode: 'recursive' })
+      } else if (change.isNew && rootStateOf(change.pin) === 'not-public') {
+        continue
       } else if (isRootOrShard(change)) {
         this.#change(this.#allowedRootOf({ pin: change.pin, requests: change.requests ?? [] }))
       } else if (change.isNew && (change.isUpload !== true || change.pin.visibility === 'private')) {
@@ -242,7 +210,7 @@ export class PublicRoots implements Startable {
       this.#pages = 'all'
     }
 
-    const root = { state: visibilityOf(pin), mode: pin.mode }
+    const root = { state: rootStateOf(pin), mode: pin.mode }
     // A listing that has not begun will find the pin, but too late for `untilPrivate`.
     if (this.#pages !== 'all') this.#gathered.set(cidKey(pin.cid), root)
     else if (root.state === 'private') this.#change(rootOf(pin))
@@ -356,7 +324,7 @@ export class PublicRoots implements Startable {
 
     const roots = cids.map((cid, at) => {
       const record = records[at]
-      return record !== undefined && isDecided(record.pin) ? this.#allowedRootOf(record) : notPublic(cid)
+      return record !== undefined ? this.#allowedRootOf(record) : notPublic(cid)
     })
     await access.setRoots(roots, 'next', { signal })
   }
@@ -364,7 +332,7 @@ export class PublicRoots implements Startable {
   /** The node applies the deny rules along links, but no link leads from a root to its shards. */
   #allowedRootOf(record: RequestedPin): IpfsRoot {
     const root = rootOf(record.pin)
-    if (root.state !== 'public' || !isRootOrShard(record)) return root
+    if ((root.state !== 'public' && root.state !== 'foreign') || !isRootOrShard(record)) return root
     return listPublicRoots(record, readDenylist(this.#components.consensus)).length > 0 ? root : notPublic(root.cid)
   }
 
@@ -447,7 +415,7 @@ export class PublicRoots implements Startable {
     if (pages === 'none' || pages === 'all') return
 
     const roots = (await pages.next()).value?.records.flatMap((record) =>
-      isDecided(record.pin) ? this.#allowedRootOf(record) : [],
+      rootStateOf(record.pin) !== 'not-public' ? this.#allowedRootOf(record) : [],
     )
     if (roots !== undefined) await access.setRoots(roots, 'next', { signal })
     else if (this.#pages === pages) this.#pages = 'none'
@@ -464,19 +432,12 @@ function takeBatch<Value>(changes: Map<string, Value>): readonly (readonly [stri
   return batch
 }
 
-/**
- * The node never hears of an undecided pin. It would forget what it knows about the CID, and the decision needs that.
- */
-function isDecided({ visibility }: Pin): boolean {
-  return visibility !== 'undecided'
-}
-
 function withCid(key: string, { state, mode }: Omit<IpfsRoot, 'cid'>): IpfsRoot {
   return { cid: cidFromBytes(Buffer.from(key, 'latin1')), state, mode }
 }
 
 function rootOf(pin: Pin): IpfsRoot {
-  return { cid: pin.cid, state: visibilityOf(pin), mode: pin.mode }
+  return { cid: pin.cid, state: rootStateOf(pin), mode: pin.mode }
 }
 
 function isRootOrShard({ pin, requests }: Partial<RequestedPin>): boolean {

@@ -1,31 +1,35 @@
+import type { ExtensionHost } from '@pinset/consensus/internal'
+import { IDENTITY, RAW } from '@pinset/dag'
 /**
  * Every pin request passes this gate on its way to the log. Content of the cluster becomes public only in `#publish`.
+ * Only a wish for `public` and a token that only adds make it ask the members.
  * `docs/decisions/privacy.md` has the rules as a table.
  */
 import {
   type AbortOptions,
   type Consensus,
   type ListedPin,
+  type Pin,
   type PinRecord,
   type PinRequest,
-  type PinVisibility,
   type PinWriteOptions,
   type ReadOptions,
   RefusedError,
   SecretFilesError,
   type Visibility,
 } from '@pinset/interface'
-import { bothVersionsOf, decidedVisibilityOf, ownedBy, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, bothVersionsOf, ownedBy, visibilityOf } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import { explainNoLeader } from '../catch-up.ts'
+import type { Finding, PrivateContent } from '../provenance/private-content.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
-import type { PrivateContent, Verdict } from './private-content.ts'
+import { clusterVisibility } from './content-visibility.ts'
 import { SecretFiles, type SecretFilesComponents } from './secret-files.ts'
 
 export interface VisibilityGateComponents extends SecretFilesComponents {
-  readonly consensus: Pick<Consensus, 'defaultVisibility' | 'find' | 'logPin' | 'logPins' | 'state' | 'status'>
-  readonly privateContent: Pick<PrivateContent, 'check' | 'mayBePrivate'>
+  readonly consensus: Consensus & ExtensionHost
+  readonly privateContent: Pick<PrivateContent, 'ask' | 'findPins' | 'hasKubo'>
   readonly tracker: Pick<PinTracker, 'uploads'>
 }
 
@@ -34,9 +38,13 @@ export type PlacedWrite<Result> = (
   options?: Pick<PinWriteOptions, 'holder' | 'shards'>,
 ) => Promise<Result>
 
+export interface PlaceOptions extends AbortOptions {
+  readonly isList?: boolean
+}
+
 /** Gives admitted requests the holders or the shards of their stored content, and calls `write` once. */
 export interface PinPlacer {
-  place<Result>(requests: readonly PinRequest[], options: AbortOptions, write: PlacedWrite<Result>): Promise<Result>
+  place<Result>(requests: readonly PinRequest[], options: PlaceOptions, write: PlacedWrite<Result>): Promise<Result>
 }
 
 const AS_GIVEN: PinPlacer = { place: (requests, _, write) => write(requests) }
@@ -47,8 +55,15 @@ interface Wish {
   readonly from: 'caller' | 'list' | 'name'
 }
 
-/** The state machine changes no existing pin for this value, and hides a pin that somebody has removed meanwhile. */
-const KEEP_OR_HIDE = 'undecided'
+/**
+ * What the cluster knows about a CID.
+ *
+ * - `public`: somebody has published its pin.
+ * - `in-public-pin`: a public pin contains its whole DAG.
+ * - `outside`: it came from outside, or no member knows it.
+ * - `doubtful`: no member that responds knows it, but another member may.
+ */
+type Verdict = 'private' | 'public' | 'in-public-pin' | 'outside' | 'doubtful'
 
 /** Decides the visibility of pin requests, and writes them to the log. */
 export class VisibilityGate {
@@ -64,7 +79,7 @@ export class VisibilityGate {
   async logPin(given: PinRequest, options: PinWriteOptions = {}, placer = AS_GIVEN): ReturnType<Consensus['logPin']> {
     if (options.isUpload === true) return await this.#logUpload(given, options)
 
-    const needsAdmission = options.onlyAdds === true || this.#needsDecision(given)
+    const needsAdmission = options.onlyAdds === true || needsDecision(given)
     const request = needsAdmission ? await this.admit(given, options) : given
     // A repeated call may get another decision.
     const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
@@ -79,7 +94,7 @@ export class VisibilityGate {
     options: Parameters<Consensus['logPins']>[1] = {},
     placer = AS_GIVEN,
   ): ReturnType<Consensus['logPins']> {
-    const open = given.filter((request) => this.#needsDecision(request))
+    const open = given.filter(needsDecision)
     const verdicts = await this.#findVerdicts(open, options)
 
     const admitted = new Map<PinRequest, PinRequest>()
@@ -89,7 +104,7 @@ export class VisibilityGate {
     }
 
     const requests = given.map((request) => admitted.get(request) ?? request)
-    return await placer.place(requests, options, (placed, extra) =>
+    return await placer.place(requests, { ...options, isList: true }, (placed, extra) =>
       this.#components.consensus.logPins(placed, { ...options, ...extra }),
     )
   }
@@ -120,15 +135,37 @@ export class VisibilityGate {
     return await raceSignal(writing, signal)
   }
 
-  /** False if the request hides its content, or if this content is certainly foreign. Reads only memory. */
-  #needsDecision(request: PinRequest): boolean {
-    if (visibilityOf(request) === 'private') return false
-    return request.inheritedVisibility !== undefined || this.#components.privateContent.mayBePrivate(request.cid)
+  async #findVerdicts(requests: readonly PinRequest[], { signal }: AbortOptions): Promise<readonly Verdict[]> {
+    if (requests.length === 0) return []
+
+    const { privateContent } = this.#components
+    const cids = requests.map(({ cid }) => cid)
+    const pins = await privateContent.findPins(cids, { signal }).catch(explainNoLeader)
+    if (pins === undefined) return cids.map(() => 'doubtful')
+
+    const verdicts = pins.map(judgePin)
+    const open = cids.flatMap((cid, at) => (verdicts[at] === undefined ? { cid, at } : []))
+    const asked = open.map(({ cid }) => cid)
+    const findings = await privateContent.ask(asked, { signal })
+    for (const [index, { cid, at }] of open.entries()) {
+      verdicts[at] = await this.#judgeBlock(cid, findings[index] as Finding, { signal })
+    }
+    return verdicts.map((verdict) => verdict ?? 'doubtful')
   }
 
-  #findVerdicts(requests: readonly PinRequest[], options: AbortOptions): Promise<readonly Verdict[]> {
-    const cids = requests.map(({ cid }) => cid)
-    return this.#components.privateContent.check(cids, options).catch(explainNoLeader)
+  async #judgeBlock(
+    cid: Pin['cid'],
+    { provenance, isStored, isCertain }: Finding,
+    options: AbortOptions,
+  ): Promise<Verdict> {
+    if (provenance === 'foreign') return 'outside'
+    if (provenance === 'unknown' || (provenance === 'exposed' && !isStored)) return isCertain ? 'outside' : 'doubtful'
+    if (provenance !== 'public') return 'private'
+
+    // The node may not have heard yet that the pin above this block is private now.
+    const { peerId } = this.#components.consensus.status()
+    const { reason } = await clusterVisibility(this.#components, peerId).visibility(cid, options)
+    return reason === 'parent' ? 'in-public-pin' : 'private'
   }
 
   /** The pins of the content, in both CID versions. */
@@ -137,10 +174,11 @@ export class VisibilityGate {
     return records.filter((record) => record !== undefined)
   }
 
-  /** Undefined: the state machine keeps the visibility of the pin, and a new pin is public. */
-  async #decide(request: PinRequest, options: PinWriteOptions): Promise<PinVisibility | undefined> {
+  /** Undefined: the state machine keeps the visibility of the pin, and a new pin waits for its report. */
+  async #decide(request: PinRequest, options: PinWriteOptions): Promise<Visibility | undefined> {
     if (findWish(request)?.visibility === 'private') return 'private'
     if (options.isUpload === true) return await this.#decideUpload(request, options)
+    if (findWish(request) === undefined && mayPublish(options)) return undefined
 
     const [verdict] = await this.#findVerdicts([request], options)
     return await this.#decidePin(request, verdict, options)
@@ -149,20 +187,36 @@ export class VisibilityGate {
   /** A CID does not show its caller what is in it. So only the request itself can ask to publish private content. */
   async #decidePin(
     request: ListedPin,
-    verdict: Verdict = 'undecided',
+    verdict: Verdict = 'doubtful',
     options: PinWriteOptions = {},
-  ): Promise<PinVisibility | undefined> {
-    const wish = findWish(request)
-    if (wish?.visibility === 'private' || verdict === 'foreign') return wish?.visibility
-    if (wish?.from === 'caller') {
-      const isPublished = verdict === 'public' && !(await this.#publishesMore(request, options))
-      return isPublished ? 'public' : await this.#publish(request, options)
-    }
+  ): Promise<Visibility | undefined> {
+    const wish = findWish(request, options)
+    if (wish?.visibility === 'private' || verdict === 'in-public-pin') return wish?.visibility
+    if (wish?.from === 'caller') return await this.#decideForCaller(request, verdict, options)
     if (verdict === 'public') return await this.#joinPublicPin(request, wish, options)
-    if (wish?.from !== 'name') return verdict
+    if (verdict === 'doubtful') return undefined
+    if (wish?.from !== 'name') return verdict === 'private' ? verdict : wish?.visibility
+    if (verdict === 'private') throw notForPublicName(request, 'is private')
 
-    const state = verdict === 'private' ? 'is private' : 'may be private, because a peer or a private pin is missing'
-    throw notForPublicName(request, state)
+    // The version waits for its report, unless no report may come.
+    const { code, multihash } = request.cid
+    return this.#components.privateContent.hasKubo || (multihash.code === IDENTITY && code === RAW)
+      ? 'public'
+      : undefined
+  }
+
+  async #decideForCaller(
+    request: PinRequest,
+    verdict: Verdict,
+    options: PinWriteOptions,
+  ): Promise<'public' | undefined> {
+    if (verdict === 'outside') return 'public'
+    if (verdict === 'public' && !(await this.#publishesMore(request, options))) return 'public'
+
+    // Nobody can check the content, but one silent member must not stop new pins. They still publish foreign content.
+    const mayWait = verdict === 'doubtful' && request.allowSecrets !== true
+    if (mayWait && (await this.#findPins(request, { signal: options.signal })).length === 0) return undefined
+    return await this.#publish(request, options)
   }
 
   async #publishesMore(request: PinRequest, { signal }: AbortOptions): Promise<boolean> {
@@ -174,31 +228,28 @@ export class VisibilityGate {
     request: PinRequest,
     wish: Wish | undefined,
     { signal }: AbortOptions,
-  ): Promise<PinVisibility | undefined> {
+  ): Promise<Visibility | undefined> {
     const records = await this.#findPins(request, { signal })
     const addsBlocks = request.mode === 'recursive' && isOnlyFirstBlockPublished(records)
-    if (wish?.from === 'name') {
-      if (addsBlocks) throw notForPublicName(request, 'is public only in its first block')
-      return 'public'
-    }
-
-    // The state machine guards the pin of this CID, but does not look at the other CID version.
-    const isGuarded = records.some(({ pin }) => pin.cid.equals(request.cid))
-    return addsBlocks && !isGuarded ? 'private' : undefined
+    if (addsBlocks && wish?.from === 'name') throw notForPublicName(request, 'is public only in its first block')
+    return addsBlocks ? undefined : wish?.visibility
   }
 
   /** For an upload, the wish may also come from its name, its user or the cluster. */
-  async #decideUpload(request: PinRequest, options: PinWriteOptions): Promise<PinVisibility> {
+  async #decideUpload(request: PinRequest, options: PinWriteOptions): Promise<Visibility | undefined> {
     const { consensus } = this.#components
     const { signal } = options
     const [record] = (await consensus.find([request.cid], { signal })).records
     const isPublic = record !== undefined && visibilityOf(record.pin) === 'public'
 
     const own = ownedBy(record, request.owner ?? '')?.requests ?? []
-    let wish = findWish(request)?.visibility
+    const same = options.isNew === true ? undefined : own.findLast(({ name }) => name === request.name)
+    const isAwaited = same !== undefined && awaitsProvenance(same)
+
+    let wish = findWish(request)?.visibility ?? (isAwaited ? options.names?.[0]?.settings?.visibility : undefined)
     if (wish === undefined) {
-      if (own.length > 0 && !isPublic) return 'private'
-      if (options.isNew !== true && own.some(({ name }) => name === request.name)) return KEEP_OR_HIDE
+      if (own.length > 0 && record?.pin.visibility === 'private') return 'private'
+      if (same !== undefined && !isAwaited) return undefined
       if (!mayPublish(options)) return 'private'
       wish = options.defaultVisibility ?? (await consensus.defaultVisibility({ signal }))
     }
@@ -282,8 +333,19 @@ function cannotPublishPrivate(): RefusedError {
   )
 }
 
-function findWish(request: ListedPin): Wish | undefined {
-  const visibility = decidedVisibilityOf(request)
+function needsDecision({ visibility, inheritedVisibility }: PinRequest): boolean {
+  return visibility === 'public' || (visibility === undefined && inheritedVisibility !== undefined)
+}
+
+/** Undefined: only the members can tell. */
+function judgePin(pin: Pin | undefined): Verdict | undefined {
+  return pin?.isForeign === true ? 'outside' : pin?.visibility
+}
+
+/** A feature pins the CIDs that a stranger has chosen. So its wish counts only as much as that of a name. */
+function findWish(request: ListedPin, { isFeature = false }: PinWriteOptions = {}): Wish | undefined {
+  const { visibility } = request
+  if (visibility !== undefined && isFeature) return { visibility, from: 'name' }
   if (visibility !== undefined) return { visibility, from: request.staysPrivate === true ? 'list' : 'caller' }
   return request.inheritedVisibility && { visibility: request.inheritedVisibility, from: 'name' }
 }

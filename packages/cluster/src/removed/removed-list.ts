@@ -115,7 +115,8 @@ export async function forgetRemovals(consensus: Host, beforeMs: number, signal?:
   }
 }
 
-async function* readRemoved(consensus: Host, filter: RemovedFilter): AsyncGenerator<Removal> {
+/** All removals of the last 7 days, also those that have come back. */
+export async function* readRemoved(consensus: Host, filter: RemovedFilter): AsyncGenerator<Removal> {
   const { owner, name, cid, minRevision, consistency, signal } = filter
   const range = { ...(owner !== undefined && { prefix: batchKey(owner) }), minRevision, consistency, signal }
   const isSelected = (request: SizedRequest): boolean =>

@@ -1,7 +1,6 @@
 /** Calls between members that do not belong to consensus. A newer version may send further words. */
 import { SAMPLE_BLOCKS } from '@pinset/dag'
 import {
-  BLOCK_LIST_LIMITS,
   CONSENSUS_ROLES,
   type Copy,
   COPY_STATES,
@@ -11,8 +10,8 @@ import {
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
   MAX_SHARDS,
-  PIN_MANY_LIMITS,
   PIN_STATUSES,
+  PROVENANCES,
 } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
@@ -28,7 +27,6 @@ export const MAX_UNFINISHED = 1024
 export const MAX_CHANGED_PINS = 512
 
 /** Limit of CIDs in one call of `PROVENANCE`. */
-export const MAX_PROVENANCES = 1024
 
 const MAX_ADDRESSES = 256
 /** For work that grows with the data. The call ends when the member or its IPFS node no longer responds. */
@@ -204,10 +202,14 @@ export type CheckRequest = ValueOf<typeof checkRequest>
 /** See `askVerify` and `PinTracker.check`. */
 export const CHECK = declareCall('copy.verify', batch(checkRequest), copyStatuses, { timeoutMs: 15_000 })
 
-const statRequest = z.object({ cids: list(cid, MAX_CIDS_ASKED), needs: word(['root', 'completeness', 'size'], 'size') })
+const statRequest = z.object({
+  cids: list(cid, MAX_CIDS_ASKED),
+  needs: word(['root', 'provenance', 'completeness', 'size'], 'size'),
+})
 const dagStat: z.ZodType<DagStat> = z.object({
   // An unknown word must prove neither a copy nor its absence.
   has: word(['nothing', 'root', 'all'], 'root'),
+  provenance: optional(word(PROVENANCES, 'private')),
   estimatedBytes: claimedBytes,
   bytes: optional(count),
 })
@@ -327,37 +329,3 @@ export const CHECK_BLOCKS = declareCall(
  * its progress, and costs little compared with the transfer.
  */
 export const SMALL_PIN_BYTES = 4 << 20
-
-const sizedPin = z.object({ cid, isDirect: z.boolean() })
-
-/** The size of each pin. Null unless its content is small, and complete on the member. See `StoredSizes`. */
-export const SIZES = declareCall(
-  'ipfs.sizes',
-  list(sizedPin, PIN_MANY_LIMITS.maxPins),
-  list(count.nullable(), PIN_MANY_LIMITS.maxPins),
-)
-
-const provenance = word(['unknown', 'private', 'foreign', 'undecided', 'in-private-pin'], 'undecided')
-
-/** See `IpfsAccess.provenance`. */
-export const PROVENANCE = declareCall(
-  'ipfs.provenance',
-  z.object({ cids: list(cid, MAX_PROVENANCES), minRevision: count }),
-  list(provenance, MAX_PROVENANCES),
-)
-
-/** The private pins that the member still has to fetch. Null: it cannot tell, or they are too many. */
-export const LACKING_PRIVATE = declareCall(
-  'tracker.lacking-private',
-  z.object({ minRevision: count }),
-  list(cid, MAX_UNFINISHED).nullable(),
-)
-
-const checksums = list(count, BLOCK_LIST_LIMITS.maxBlocks)
-
-/** See `IpfsAccess.listBlocks`. */
-export const LIST_BLOCKS = declareCall(
-  'ipfs.list-blocks',
-  text,
-  z.object({ checksums, position: text, isComplete: z.boolean() }),
-)

@@ -29,9 +29,9 @@ export function withAdvice(
 }
 
 /** Whether only a search in the IPFS network can bring the content. A pin gets its size from a complete copy. */
-function needsSearch({ cid, peers, visibility = 'public', origins, bytes }: GlobalPinInfo): boolean {
+function needsSearch({ cid, peers, visibility, origins, bytes }: GlobalPinInfo): boolean {
   const hasSource = bytes !== undefined || origins.length > 0 || cid.multihash.code === IDENTITY
-  if (hasSource || visibility !== 'public') return false
+  if (hasSource || visibility === 'private') return false
 
   const hasArrived = peers.some(({ status, progress }) => status === 'pinned' || progress !== undefined)
   const isWaiting = ({ status, errorCode }: PinInfo): boolean =>
@@ -52,13 +52,11 @@ function chooseAdvice(peer: PinInfo, info: GlobalPinInfo, isLocal: boolean): str
   const isLost = peer.copy?.state === 'damaged' || peer.copy?.state === 'missing'
   // A pin gets its size from a complete copy.
   const wasStored = isLost || bytes !== undefined
-  const isRestricted = visibility === 'private' || visibility === 'undecided'
   const silent = new Set([...peers.filter(({ status }) => status === 'cluster_error'), ...away].map(nameOf))
-  if (silent.size > 0 && (wasStored || isRestricted)) {
+  if (silent.size > 0 && (wasStored || visibility === 'private')) {
     return `No peer that responds has a copy; start ${[...silent].join(', ')}, which may have it.`
   }
 
-  if (visibility === 'undecided') return 'The pin waits until the peers know whether its content is private.'
   if (visibility === 'private') return `The pin is private, and no peer has a complete copy; ${ADD_AGAIN}.`
   if (origins.length > 0 && !isLost) return 'Check that the origins of the pin are running, and have this CID.'
   if (wasStored) return `No peer has a complete copy; ${ADD_AGAIN}.`

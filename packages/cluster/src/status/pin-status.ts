@@ -271,6 +271,7 @@ class Listing {
       allocations: record?.pin.allocations ?? [],
       origins: record?.pin.origins ?? [],
       ...(record?.pin.visibility && { visibility: record.pin.visibility }),
+      ...(record?.pin.isForeign === true && { isForeign: true }),
       ...(record?.pin.bytes !== undefined && { bytes: record.pin.bytes }),
       createdMs: record?.pin.timestampMs ?? nowMs,
       metadata: record?.pin.metadata ?? {},

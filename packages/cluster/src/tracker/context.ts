@@ -6,6 +6,7 @@ import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { WritePace } from '../monitor/write-pace.ts'
+import type { CopyReporter } from '../provenance/copy-reporter.ts'
 import type { ChangedPins } from './changed-pins.ts'
 import type { CopyTable } from './copy-table.ts'
 
@@ -18,11 +19,14 @@ export interface PinTrackerComponents {
   readonly reports?: Pick<MemberReports, 'current'>
   /** See `findRemovedSizes`. Without it, no content counts as removed. */
   readonly findRemovedSizes?: (cids: readonly CID[], options: AbortOptions) => Promise<readonly (number | undefined)[]>
+  /** Without it, the tracker reports only sizes. */
+  readonly reporter?: CopyReporter
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
   readonly logger: Logger
 }
 
 export interface TrackerContext extends PinTrackerComponents {
+  readonly reporter: CopyReporter
   readonly settings: TrackerSettings
   readonly table: CopyTable
   readonly pace: WritePace

@@ -6,7 +6,7 @@
  * wait for each other.
  */
 import type { PeerId, Pin } from '@pinset/interface'
-import { isAllocatedTo, visibilityOf } from '@pinset/model'
+import { isAllocatedTo } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
 
 import { askStatus } from '../members/member-copies.ts'
@@ -18,7 +18,7 @@ const PAUSE = { shareOfWait: 1 / 4, minMs: 250, maxMs: 120_000 }
 
 /** Whether a gateway may be asked for this pin, of which no peer has had a complete copy. */
 export function needsGateway(pin: Pin): boolean {
-  if (pin.bytes !== undefined || visibilityOf(pin) === 'private') return false
+  if (pin.bytes !== undefined || pin.visibility === 'private') return false
   return pin.origins.some((origin) => parseGateway(origin) !== undefined)
 }
 

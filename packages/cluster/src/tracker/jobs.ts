@@ -149,11 +149,12 @@ export class Jobs {
   // ---- results ----
 
   /** The node has pinned a verified copy. */
-  complete({ pin }: Job, { bytes, checkedMs }: CompleteCopy): RowChange {
-    if (pin.bytes !== undefined && this.#context.ipfs.policy.isStorageCheap) return null
+  complete({ pin, record }: Job, { bytes, checkedMs }: CompleteCopy): RowChange {
+    const needsReport = this.#context.reporter.isNeeded(record)
+    if (!needsReport && this.#context.ipfs.policy.isStorageCheap) return null
 
     const queue = bytes > LARGE_BYTES ? 'large-size' : 'size'
-    const next: Partial<RowFields> = pin.bytes === undefined ? { queue, dueMs: this.#sizeDueMs(pin) } : { queue: null }
+    const next: Partial<RowFields> = needsReport ? { queue, dueMs: this.#sizeDueMs(pin) } : { queue: null }
     return { ...NO_FAILURE, ...next, mode: pin.mode, bytes, checkedMs, damage: 'none', search: 'unknown', turns: 0 }
   }
 

@@ -16,6 +16,7 @@ import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { WritePace } from '../monitor/write-pace.ts'
+import { CopyReporter } from '../provenance/copy-reporter.ts'
 import type { Changes, CopyStatus, CheckRequest } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { ChangedPins } from './changed-pins.ts'
@@ -72,7 +73,16 @@ export class PinTracker implements Startable {
       },
     })
 
-    const context = { ...components, settings, table, changed, pace: this.pace, wake, stopping: this.#stopped.signal }
+    const context = {
+      ...components,
+      reporter: components.reporter ?? new CopyReporter(components),
+      settings,
+      table,
+      changed,
+      pace: this.pace,
+      wake,
+      stopping: this.#stopped.signal,
+    }
     const base = { ...context, jobs: new Jobs(context), quotas: new QuotaGuard(context) }
     const attempts: Attempts = new Attempts(base)
     const sources = new Sources({ ...base, attempts })

@@ -8,7 +8,6 @@
  */
 import {
   type CompleteCopy,
-  type IpfsConnector,
   OVER_QUOTA,
   type Pin,
   type PinRecord,
@@ -20,6 +19,7 @@ import { cidKey, isReservedOwner, pinStored, unpinAll } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
+import { measurePins } from '../provenance/measure-pins.ts'
 import type { TrackerContext } from './context.ts'
 
 /** Fetches a pin, and calls `onBytes` with the bytes that have arrived so far. */
@@ -336,22 +336,6 @@ export class QuotaGuard {
     }
     this.#pruneAt = Math.max(MIN_PRUNED, 2 * this.#charges.size)
   }
-}
-
-/** The sizes of the pins that the node stores completely. */
-export async function measurePins(
-  ipfs: IpfsConnector,
-  pins: readonly Pin[],
-  signal: AbortSignal,
-): Promise<ReadonlyMap<Pin, number | undefined>> {
-  if (pins.length === 0) return new Map()
-  const sizes = await ipfs.sizes(pins, { signal }).catch(async () => {
-    // One pin that the node cannot measure must not keep the others unknown.
-    const singles: (number | undefined)[] = []
-    for (const pin of pins) singles.push((await ipfs.sizes([pin], { signal }).catch(() => []))[0])
-    return singles
-  })
-  return new Map(pins.map((pin, at) => [pin, sizes[at]]))
 }
 
 /** The owners that want all of a pin of unknown size. Empty: no quota applies. The administrators have none. */

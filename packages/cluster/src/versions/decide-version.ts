@@ -14,7 +14,6 @@ import {
   type VersionWriteOptions,
 } from '@pinset/interface'
 import {
-  decidedVisibilityOf,
   isWeaker,
   nextVersionNumber,
   ownedBy,
@@ -100,7 +99,7 @@ function nextSettings(read: ReadName, { onlyAdds = false }: Options): NameSettin
   if (isOld) return withSettings(settings, { keep, source })
 
   // A public name would publish the later uploads of the owner.
-  const visibility = onlyAdds && given.visibility === 'public' ? undefined : decidedVisibilityOf(given)
+  const visibility = onlyAdds && given.visibility === 'public' ? undefined : given.visibility
   return withSettings(settings, { ...given, visibility })
 }
 
@@ -159,7 +158,7 @@ function placeVersion(read: ReadName, next: PinRequest, { onlyAdds = false }: Op
   if (newest?.cid.equals(next.cid) !== true || isWeaker(next, newest)) return append(read, next)
 
   const visibility = next.visibility ?? newest.visibility
-  if (onlyAdds && visibilityOf({ visibility }) !== visibilityOf(newest)) return append(read, next)
+  if (onlyAdds && visibility !== newest.visibility) return append(read, next)
 
   const metadata = onlyAdds ? { ...next.metadata, ...newest.metadata } : { ...newest.metadata, ...next.metadata }
   const kept = { createdMs: newest.createdMs, version: number, isPartial: next.isPartial === true && newest.isPartial }

@@ -85,3 +85,5 @@ export function withReports<
   const files = { environment: new MemoryDisk().mount(), logger: silentLogger }
   return { ...components, reports, awayCopies: new AwayCopies({ ...files, ...components, reports }) }
 }
+
+export const publicPinOf: typeof pinOf = (name, options) => pinOf(name, { visibility: 'public', ...options })

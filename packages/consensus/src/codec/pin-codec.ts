@@ -41,7 +41,7 @@ import {
  * A request in a command. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the
  * allocations, they are the holders.
  */
-export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
+export interface LoggedRequest extends Omit<StoredRequest, 'bytes' | 'isForeign'> {
   readonly allocations: readonly PeerId[]
   readonly bytes?: number | undefined
 }
@@ -66,10 +66,10 @@ export function shardToRequest(shard: Shard): LoggedRequest {
 const { cid, peerId } = field
 const { index, timeMs } = logField
 
-const PIN_VISIBILITIES = [undefined, 'private', 'public', 'undecided'] as const
-const pinVisibility = field.mapped(field.int({ max: PIN_VISIBILITIES.length - 1 }), {
-  decode: (number) => PIN_VISIBILITIES[number],
-  encode: (value: (typeof PIN_VISIBILITIES)[number]) => PIN_VISIBILITIES.indexOf(value),
+const PROVENANCES = [undefined, 'foreign', 'uploaded'] as const
+const provenance = field.mapped(field.int({ max: PROVENANCES.length - 1 }), {
+  decode: (number) => PROVENANCES[number],
+  encode: (value: (typeof PROVENANCES)[number]) => PROVENANCES.indexOf(value),
 })
 
 const name = field.text({ max: PIN_LIMITS.maxNameBytes })
@@ -86,7 +86,7 @@ const options = z.object({
   }),
   pinUpdate: cid.nullable(),
   origins,
-  visibility: pinVisibility.optional(),
+  visibility: optionalVisibility,
 })
 const requestOptions = options.extend({
   owner,
@@ -98,10 +98,12 @@ type Options = ValueOf<typeof requestOptions>
 
 export const allocations = field.list(peerId, LOG_LIMITS.maxMembers)
 export const size = optional(field.int({ max: 2 ** 48 }))
+const isForeign = optional(z.boolean())
+const namedRequest = requestOptions.extend({ name, createdMs: timeMs, version: field.int() })
 /** A request without its CID, as in the row of its pin. */
-export const rowRequest = requestOptions.extend({ name, createdMs: timeMs, version: field.int() })
-const loggedRequest = rowRequest.extend({ cid, allocations, bytes: size })
-const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, bytes: size })
+export const rowRequest = namedRequest.extend({ isForeign })
+const loggedRequest = namedRequest.extend({ cid, allocations, bytes: size })
+const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, bytes: size, isForeign })
 
 export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)
 
@@ -220,7 +222,13 @@ export function toRemoval(removed: CID | PinRequestId, { owner }: Pick<Removal, 
   return { cid, owner, requestId: removed }
 }
 
-const update = z.object({ cid, bytes: size, allocations, decision: optionalVisibility })
+const update = z.object({
+  cid,
+  bytes: size,
+  allocations,
+  provenance: provenance.optional(),
+  ifMode: optional(field.word(pb.PinMode)),
+})
 export type LoggedUpdate = ValueOf<typeof update>
 const updates = field.list(update, maxPins)
 

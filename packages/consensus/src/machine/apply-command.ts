@@ -120,7 +120,9 @@ function changeMany(
   } else if (request.kind === 'unpin-many') {
     for (const removal of request.removals.filter(mayChange)) pins.remove(removal)
   } else {
-    for (const update of request.updates.filter(mayChange)) pins.update(update)
+    for (const update of request.updates.filter(mayChange)) {
+      if (!pins.update(update)) refusals.push({ cid: update.cid, reason: REFUSALS.changedMeanwhile })
+    }
   }
 
   pins.names.finishList()

@@ -24,7 +24,7 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly cid: CID
   readonly userAllocations: readonly PeerId[]
   /** Decides whether a Kubo may get a copy. Its `allocations` lack the peers of the updated pin. */
-  readonly privacy?: Pick<Pin, 'allocations' | 'userAllocations' | 'visibility'> | undefined
+  readonly privacy?: Pick<Pin, 'allocations' | 'isForeign' | 'userAllocations' | 'visibility'> | undefined
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
   /** Peers that probably have most of the blocks, such as those of the previous version. */
@@ -157,6 +157,7 @@ function privacyOf(request: LoggedRequest, present: Pin | undefined): Allocation
     allocations: present?.allocations ?? [],
     userAllocations: [...request.userAllocations, ...(present?.userAllocations ?? [])],
     visibility: request.visibility ?? present?.visibility,
+    isForeign: present?.isForeign,
   }
 }
 

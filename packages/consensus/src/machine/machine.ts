@@ -114,7 +114,7 @@ function prepareCommand(
 
     // A pin by CID stays on its holders. It needs no room, because it may share its blocks with stored pins.
     const present = asked.present.length > 0 ? asked.present : (asked.related ?? [])
-    return allocate({ ...asked, present, holder: command.holder, needsRoom: false })
+    return allocate({ ...asked, present, needsRoom: false })
   }
 
   return completePins<PinsetCommand>(given, context, allocateWhole, (pins, find) => {

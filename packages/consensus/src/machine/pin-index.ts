@@ -8,7 +8,7 @@ import type { IndexedRequest, IndexKey, IndexRange, RequestSelection } from '@pi
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { isUndecided, type PinRow } from './pin-row.ts'
+import type { PinRow } from './pin-row.ts'
 
 const LATEST_MS = Number.MAX_SAFE_INTEGER
 const TIME_BYTES = 8
@@ -20,7 +20,6 @@ const TIME_BYTES = 8
  * - `owner`: owner, age, name, CID
  * - `name`: name, owner, age, CID
  * - `successor`: successor, then as `name`
- * - `undecided`: CID
  *
  * The age is `LATEST_MS` less the creation time, so the newest request comes first.
  */
@@ -98,10 +97,6 @@ export function dueRangeOf(beforeMs: number): IndexRange {
   return { index: 'due', before: keyOf(beforeMs) }
 }
 
-export function undecidedRangeOf(after: CID | undefined): IndexRange {
-  return { index: 'undecided', ...(after !== undefined && { after: after.bytes }) }
-}
-
 export function cidOfDueKey(key: Uint8Array): CID {
   return cidFromBytes(key.subarray(TIME_BYTES))
 }
@@ -117,6 +112,5 @@ export function listIndexKeys({ requests }: Pick<PinRow, 'requests'>): readonly 
     dueMs = Math.min(dueMs, expireAtMs ?? Infinity)
   }
   if (requests[0] && dueMs < Infinity) keys.push({ index: 'due', key: keyOf(dueMs, requests[0].cid.bytes) })
-  if (requests[0] && requests.some(isUndecided)) keys.push({ index: 'undecided', key: keyOf(requests[0].cid.bytes) })
   return keys
 }

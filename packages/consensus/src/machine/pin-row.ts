@@ -6,9 +6,8 @@ import {
   type PinRecord,
   SHARD_OWNER,
   type StoredRequest,
-  type Visibility,
 } from '@pinset/interface'
-import { decidedVisibilityOf, mergeRequests, requestIdOf, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, mergeRequests, requestIdOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
@@ -47,9 +46,8 @@ export function requestToStore(
   row: PinRow | undefined,
   replaced: StoredRequest | undefined,
 ): StoredRequest {
-  // A doubt never changes a pin that exists.
-  const asked = row === undefined ? given.visibility : decidedVisibilityOf(given)
-  const visibility = asked ?? (replaced ? replaced.visibility : row && visibilityFor(given.owner, row))
+  const visibility = given.visibility ?? (replaced ? replaced.visibility : row && visibilityFor(given.owner, row))
+  const isForeign = visibility === undefined && row !== undefined && isForeignIn(given.mode, row) ? true : undefined
 
   // A client of IPFS Cluster that changes the options of a pin knows nothing of its version.
   const kept = given.createdMs === 0 && replaced !== undefined ? replaced : given
@@ -60,17 +58,19 @@ export function requestToStore(
   // oxfmt-ignore
   return {
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
-    visibility, owner, createdMs, successor,
+    visibility, isForeign, owner, createdMs, successor,
     causedByKeep: successor === undefined ? undefined : given.causedByKeep,
     version: given.version || kept.version,
     isPartial: given.isPartial || kept.isPartial,
   }
 }
 
-/**
- * If only other owners have published the CID, the request gets no visibility. That counts as public too, but records
- * no wish of this owner.
- */
+/** A report about a direct pin says nothing about the blocks below it. */
+export function isForeignIn(mode: StoredRequest['mode'], { requests }: PinRow): boolean {
+  return requests.some(({ isForeign }) => isForeign) && (mode === 'direct' || modeOf(requests) === 'recursive')
+}
+
+/** If only other owners have published the CID, the request gets no visibility. So they can take their upload back. */
 function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] {
   const own = row.requests.filter((request) => request.owner === owner)
   const { visibility } = mergeRequests(own.length > 0 ? own : row.requests, row)
@@ -78,8 +78,8 @@ function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] 
 }
 
 /**
- * Whether only the first block is public, and `given` would publish the others without asking for it. A direct pin
- * without a visibility has content from outside, so it may become recursive, but not through a private request.
+ * Whether only the first block is public, and `given` would publish the others without asking for it. A foreign
+ * direct pin may become recursive, but not through a private request. It then needs a new report.
  */
 export function publishesMore(given: LoggedRequest, row: PinRow, replaced: StoredRequest | undefined): boolean {
   if (given.mode === 'direct' || given.visibility === 'public' || modeOf(row.requests) === 'recursive') return false
@@ -87,7 +87,7 @@ export function publishesMore(given: LoggedRequest, row: PinRow, replaced: Store
   const hidden = given.visibility === 'private' ? replaced : undefined
   const published = row.requests.filter((each) => each !== hidden && visibilityOf(each) === 'public')
   const visibility = given.visibility ?? (replaced ? replaced.visibility : visibilityFor(given.owner, row))
-  return published.some((each) => each.visibility === 'public' || visibilityOf({ visibility }) === 'private')
+  return published.some((each) => each.visibility === 'public' || visibility === 'private')
 }
 
 /** Whether `given` asks to publish only the first block of a private recursive pin. A pin has one visibility. */
@@ -105,7 +105,9 @@ export function withRequest(
 ): Omit<PinRow, 'modifiedIndex'> {
   const chosen = given.allocations.toSorted()
   if (row === undefined) return { requests: [request], allocations: chosen, bytes: given.bytes }
-  const others = row.requests.filter((each) => each !== replaced)
+  const staying = row.requests.filter((each) => each !== replaced)
+  const addsBlocks = request.mode === 'recursive' && modeOf(row.requests) === 'direct'
+  const others = addsBlocks ? staying.map((each) => ({ ...each, isForeign: undefined })) : staying
   const requests = [...others, request]
   const needed = mostPeers(others)
   // The leader has chosen peers for this request alone. The stronger request has the first choice.
@@ -156,14 +158,24 @@ export function withUpdate(
   return { ...row, requests, bytes, allocations: allocations.slice(0, mostPeers(requests)).sort() }
 }
 
-/** A request that becomes public gets no visibility, like each pin from outside. */
-export function withDecision(row: PinRow, decision: Visibility): PinRow {
-  const visibility = decision === 'private' ? decision : undefined
-  return { ...row, requests: row.requests.map((each) => (isUndecided(each) ? { ...each, visibility } : each)) }
-}
+/**
+ * The row after a report about its content, or the same row if nothing changes. A private pin stays private.
+ *
+ * @param mayHide - whether this request may get the visibility `private`.
+ */
+export function withProvenance(
+  row: PinRow,
+  provenance: LoggedUpdate['provenance'],
+  mayHide: (request: StoredRequest) => boolean,
+): PinRow {
+  if (provenance === undefined || !row.requests.some(awaitsProvenance)) return row
+  if (provenance === 'foreign' && mergeRequests(row.requests, row).visibility === 'private') return row
 
-export function isUndecided({ visibility }: StoredRequest): boolean {
-  return visibility === 'undecided'
+  const settle = (request: StoredRequest): StoredRequest => {
+    if (provenance === 'foreign') return { ...request, isForeign: true }
+    return mayHide(request) ? { ...request, visibility: 'private' } : request
+  }
+  return { ...row, requests: row.requests.map((each) => (awaitsProvenance(each) ? settle(each) : each)) }
 }
 
 /**

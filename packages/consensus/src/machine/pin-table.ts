@@ -10,9 +10,8 @@ import {
   SHARD_OWNER,
   type StoredRequest,
   type UnpinOutcome,
-  type Visibility,
 } from '@pinset/interface'
-import { cidOfRequestId, isRemovalOutdated, mergeRequests, ownedBy, requestIdOf } from '@pinset/model'
+import { cidOfRequestId, isRemovalOutdated, mergeRequests, ownedBy, requestIdOf, rootsOfShard } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
 import { logField } from '@pinset/replica/internal'
@@ -35,13 +34,13 @@ import {
   requestToStore,
   selectedBy,
 } from './pin-row.ts'
-import { isUndecided, withDecision, withoutRequests, withRequest, withShards, withUpdate } from './pin-row.ts'
+import { withoutRequests, withProvenance, withRequest, withShards, withUpdate } from './pin-row.ts'
 import { REFUSALS, refused } from './refusals.ts'
 import { chooseShards, lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
-import { countPin, notePrivateRemoval, noteShardChange } from './totals.ts'
+import { countPin, noteShardChange } from './totals.ts'
 import { VersionCounter } from './version-counter.ts'
 
-/** A record has changed, but not its requests or allocations. */
+/** A holder has reported a size or an upload. Neither changes who gets or keeps the content. */
 export type PinReport = PinChange & { readonly kind: 'report'; readonly revision: number }
 
 const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
@@ -207,28 +206,44 @@ export class PinWriter {
     return { kind: 'done' }
   }
 
-  /** Records what the cluster itself has found out or decided about a pin. */
-  update(update: LoggedUpdate): void {
-    if (update.decision !== undefined) this.#decide(update.cid, update.decision)
+  /** Records what the cluster itself has found out or decided about a pin. False: `ifMode` is not met. */
+  update(update: LoggedUpdate): boolean {
+    const { cid, provenance, ifMode } = update
+    const row = this.get(cid)
+    if (row === undefined) return true
 
-    const row = this.get(update.cid)
-    if (row === undefined) return
+    const before = recordOfRow(row)
+    if (ifMode !== undefined && ifMode !== before.pin.mode) return false
 
-    const updated = withUpdate(row, update, this.#context.membership)
+    const reported = withProvenance(row, provenance, this.#mayHide)
+    const updated = withUpdate(reported, update, this.#context.membership)
     const isMoved = row.allocations.join() !== updated.allocations.join()
-    const next = isMoved ? this.#withIndexes(row, updated) : { ...row, bytes: updated.bytes }
-    this.#write(update.cid, next, recordOfRow(row), recordOfRow(next), isMoved ? [] : null)
+    const next = isMoved ? this.#withIndexes(row, updated) : { ...reported, bytes: updated.bytes }
+    const isPublished = provenance === 'foreign' && reported !== row
+
+    const after = recordOfRow(next)
+    if (reported !== row) this.#writeShards(this.#planShards(before, after))
+    this.#write(cid, next, before, after, isMoved || isPublished ? [] : null)
+    if (reported !== row) this.#updateRoots(after, provenance)
+    return true
   }
 
-  #decide(cid: CID, decision: Visibility): void {
-    const row = this.get(cid)
-    const owners = new Set(row?.requests.filter(isUndecided).map(({ owner }) => owner))
-    if (row === undefined || owners.size === 0) return
+  /** A shard gets its visibility from its root. And a private version would take the site of a public name down. */
+  readonly #mayHide = (request: StoredRequest): boolean =>
+    request.owner !== SHARD_OWNER && this.names.settingsOf(request)?.visibility !== 'public'
 
-    const next = this.#withIndexes(row, withDecision(row, decision))
-    const [before, after] = [recordOfRow(row), recordOfRow(next)]
-    this.#writeShards(this.#planShards(before, after))
-    this.#write(cid, next, before, after, [...owners])
+  /** Nobody holds a root. It is foreign when all its shards are, and uploaded when its top is. */
+  #updateRoots(shard: PinRecord, provenance: LoggedUpdate['provenance']): void {
+    const isForeign = (cid: CID): boolean => this.get(cid)?.requests.some((each) => each.isForeign) === true
+
+    for (const cid of rootsOfShard(shard)) {
+      const shards = this.get(cid)?.shards
+      const isProven = provenance === 'foreign' ? shards?.every(isForeign) : shards?.[0]?.equals(shard.pin.cid)
+      if (isProven !== true) continue
+
+      noteShardChange(this.#context.rows, this.#context.index)
+      this.update({ cid, provenance, allocations: [] })
+    }
   }
 
   #planShards(before?: PinRecord, after?: PinRecord, placed?: readonly LoggedRequest[]): readonly ShardChange[] {
@@ -283,7 +298,7 @@ export class PinWriter {
     return selectedBy({ cid: other, owner, requestId }, other.equals(cid) ? next : this.get(other)).length > 0
   }
 
-  /** @param owners - whose requests have changed. Null: only the size has changed, which is a `PinReport`. */
+  /** @param owners - whose requests have changed. Null: the change is only a `PinReport`. */
   #write(
     cid: CID,
     next: PinRow | undefined,
@@ -298,7 +313,6 @@ export class PinWriter {
     countUsage(rows, before, after, owners ?? [])
     if (before !== undefined) countPin(rows, before, -1)
     if (after !== undefined) countPin(rows, after, 1)
-    else if (before !== undefined) notePrivateRemoval(rows, before.pin, this.#context.timeMs)
     if (owners === null) return this.#onChange({ kind: 'report', revision, cid, record: after, before, isReport: true })
 
     const { actor, holder, isUpload } = this.#command

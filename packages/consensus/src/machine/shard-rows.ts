@@ -9,7 +9,7 @@ import { cidKey, cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { encodeRequest, type LoggedRequest } from '../codec/pin-codec.ts'
-import { type PinRow, withoutRequests, withRequest } from './pin-row.ts'
+import { isForeignIn, type PinRow, withoutRequests, withRequest } from './pin-row.ts'
 
 export interface ShardChange {
   readonly cid: CID
@@ -60,7 +60,10 @@ export function planShardChanges(
     if (at >= listed.length) return row && present ? { cid, row, next: withoutRequests(row, [present]) } : []
 
     const { origins } = placed === undefined ? (present ?? root) : root
-    const request = { ...createRequest(root, cid, { isTop: at === 0 }), origins }
+    // The top always needs a report, because only a report makes the root foreign.
+    const isReported = at === 0 ? present?.isForeign : row && isForeignIn('recursive', row)
+    const isForeign = (root.visibility === undefined && isReported) || root.isForeign
+    const request = { ...createRequest(root, cid, { isTop: at === 0 }), origins, isForeign }
     const isSame = present !== undefined && Buffer.compare(encodeRequest(present), encodeRequest(request)) === 0
     if (isSame && !isUpload) return []
 
@@ -91,8 +94,7 @@ function createRequest(root: Pin, cid: CID, { isTop }: { readonly isTop: boolean
     name: cidText(root.cid),
     replicationFactorMin: isTop ? -1 : root.replicationFactorMin,
     replicationFactorMax: isTop ? -1 : root.replicationFactorMax,
-    // Only the root gets a decision.
-    visibility: root.visibility === 'undecided' ? 'private' : root.visibility,
+    visibility: root.visibility,
     createdMs: 1,
     version: 0,
     isPartial: false,

@@ -1,5 +1,5 @@
 /** The number and the size of the pins, so that nobody has to count them. */
-import { type Pin, PIN_LIMITS, type PinRecord, type PrivatePinCount } from '@pinset/interface'
+import type { PinRecord } from '@pinset/interface'
 import { isShard } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
@@ -8,7 +8,6 @@ import * as z from 'zod'
 /** The key for the pins that all peers hold. */
 const EVERYWHERE = ''
 const MAX_SUMS = 2048
-const MAX_REMOVALS = 512
 
 const sum = z.object({
   peerId: field.text({ max: 128 }),
@@ -16,16 +15,12 @@ const sum = z.object({
   bytes: field.int(),
   unknownSizes: field.int(),
 })
-const privateCount = z.object({ peerId: sum.shape.peerId, holders: field.int(), pins: field.int({ min: 1 }) })
-const privateRemoval = z.object({ peerId: sum.shape.peerId, holders: field.int(), timeMs: field.int() })
 const totalsRow = createCodec(
   'totals row',
   pb.TotalsRow,
   z.object({
     pins: field.int(),
     sums: field.list(sum, MAX_SUMS),
-    privatePins: field.list(privateCount, MAX_SUMS * PIN_LIMITS.maxReplicationFactor),
-    privateRemovals: field.list(privateRemoval, MAX_REMOVALS),
     shards: field.int(),
     shardsIndex: field.int(),
   }),
@@ -38,8 +33,6 @@ export const TOTALS: Table<Totals> = { name: 'totals', inMemory: true, encodeLat
 export const NO_TOTALS: Totals = Object.freeze({
   pins: 0,
   sums: [],
-  privatePins: [],
-  privateRemovals: [],
   shards: 0,
   shardsIndex: 0,
 })
@@ -51,7 +44,7 @@ export function findSum({ sums }: Totals, peerId = EVERYWHERE): ValueOf<typeof s
 
 /** Adds a pin to the totals, or takes it away. */
 export function countPin(rows: Rows, record: PinRecord, by: 1 | -1): void {
-  const { allocations, bytes, visibility } = record.pin
+  const { allocations, bytes } = record.pin
   const totals = rows.get(TOTALS, '') ?? NO_TOTALS
   if (record.pin.shards !== undefined) return rows.set(TOTALS, '', { ...totals, pins: totals.pins + by })
 
@@ -65,48 +58,14 @@ export function countPin(rows: Rows, record: PinRecord, by: 1 | -1): void {
   }
   sums.sort(byPeerId)
 
-  const privatePins =
-    visibility === 'private' ? countPrivatePin(totals.privatePins, allocations, by) : totals.privatePins
-  const { privateRemovals, shardsIndex } = totals
+  const { shardsIndex } = totals
   const shards = totals.shards + (isShard(record) ? by : 0)
-  rows.set(TOTALS, '', { pins: totals.pins + by, sums, privatePins, privateRemovals, shards, shardsIndex })
+  rows.set(TOTALS, '', { pins: totals.pins + by, sums, shards, shardsIndex })
 }
 
 /** This entry changes shards that its command may not name. */
 export function noteShardChange(rows: Rows, shardsIndex: number): void {
   rows.set(TOTALS, '', { ...(rows.get(TOTALS, '') ?? NO_TOTALS), shardsIndex })
-}
-
-/** The holders of a private pin keep its blocks after its removal. A pin without a size has had no complete copy. */
-export function notePrivateRemoval(rows: Rows, { allocations, bytes, shards, visibility }: Pin, timeMs: number): void {
-  if (visibility !== 'private' || bytes === undefined || shards !== undefined) return
-
-  const totals = rows.get(TOTALS, '') ?? NO_TOTALS
-  const holders = allocations.length
-  const peerIds: readonly string[] = holders === 0 ? [EVERYWHERE] : allocations
-  const others = totals.privateRemovals.filter((each) => each.holders !== holders || !peerIds.includes(each.peerId))
-  const privateRemovals = [...others, ...peerIds.map((peerId) => ({ peerId, holders, timeMs }))].slice(-MAX_REMOVALS)
-  rows.set(TOTALS, '', { ...totals, privateRemovals })
-}
-
-/** The counts with one private pin more or less. */
-export function countPrivatePin(
-  counts: readonly PrivatePinCount[],
-  allocations: readonly string[],
-  by: 1 | -1,
-): readonly PrivatePinCount[] {
-  const peerIds = new Set(allocations)
-  const holders = peerIds.size
-  if (holders === 0) peerIds.add(EVERYWHERE)
-
-  const next = counts.filter((each) => each.holders !== holders || !peerIds.has(each.peerId))
-  for (const peerId of peerIds) {
-    const before = counts.find((each) => each.holders === holders && each.peerId === peerId)
-    const pins = (before?.pins ?? 0) + by
-    if (pins > 0) next.push({ peerId, holders, pins })
-  }
-
-  return next.sort((a, b) => a.holders - b.holders || byPeerId(a, b))
 }
 
 function byPeerId(a: { readonly peerId: string }, b: { readonly peerId: string }): number {

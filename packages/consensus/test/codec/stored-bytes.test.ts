@@ -42,8 +42,6 @@ describe('stored bytes', () => {
       TOTALS.encode({
         pins: 1,
         sums: [{ peerId: 'a', pins: 1, bytes: 2, unknownSizes: 3 }],
-        privatePins: [],
-        privateRemovals: [],
         shards: 0,
         shardsIndex: 0,
       }),

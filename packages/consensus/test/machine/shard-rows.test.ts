@@ -88,12 +88,16 @@ describe('the shards of a pin', () => {
     expect(visibilities(machine)).toEqual(['private', 'private', 'private'])
   })
 
-  it('are private until their root is decided', () => {
-    const machine = benchWithRoot({ visibility: 'undecided' })
-    expect(visibilities(machine)).toEqual(['private', 'private', 'private'])
+  it('make their root foreign only together', () => {
+    const machine = benchWithRoot({ visibility: undefined })
 
-    const updates = [{ cid: cidOf(ROOT), allocations: [], decision: 'public' }] as const
-    machine.run({ ...envelope(++serial), request: { kind: 'update-many', updates } })
+    for (const cid of record(machine, ROOT)?.pin.shards ?? []) {
+      expect(record(machine, ROOT)?.pin.isForeign).toBeUndefined()
+      const updates = [{ cid, allocations: [], provenance: 'foreign' }] as const
+      machine.run({ ...envelope(++serial), request: { kind: 'update-many', updates } })
+    }
+
+    expect(record(machine, ROOT)?.pin.isForeign).toBe(true)
     expect(visibilities(machine)).toEqual(['public', 'public', 'public'])
   })
 

@@ -38,7 +38,7 @@ export const PIN_OPTIONS = {
   'expire-in': named('expireInMs', about('How long the pin stays', DURATION)),
   origins: about('Addresses of IPFS nodes that have the content, or gateways as `https://HOST`', values(ORIGIN)),
   visibility: about(
-    'Whether IPFS nodes outside of the cluster get the content. Default: as in the version before; otherwise private if the content was added',
+    'Whether IPFS nodes outside of the cluster get the content. Default: as in the version before; otherwise public only if the content comes from outside',
     VISIBILITY,
   ),
   'allow-secrets': about('If the content becomes public, skip the check for files such as `.env`', FLAG),

@@ -254,7 +254,7 @@ export const CONTENT = {
         number(0, Number.MAX_SAFE_INTEGER),
       ),
       'upload-id': about(
-        'A random UUID, the same for all CAR files of one upload. The last file has the roots, which must link to all blocks of the upload. If pins exist already, it is empty',
+        'A random UUID, the same for all CAR files of one upload. They then go to the same peers',
         UUID,
       ),
       ...ADD_OPTIONS,

@@ -66,6 +66,8 @@ export interface StoredRequest extends PinRequest {
   /** The number among the versions of its name, from 1. 0: the request has no name. */
   readonly version: number
   readonly isPartial: boolean
+  /** See `Pin.isForeign`. Only a request without a visibility has it. */
+  readonly isForeign?: boolean | undefined
   readonly bytes?: undefined
 }
 
@@ -100,7 +102,7 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
-  /** A member that has the whole content now, so that others need not ask. Only the log keeps it. */
+  /** The member that others ask first for the content. Except for an upload, this is a guess. Only the log keeps it. */
   readonly holder?: PeerId | undefined
   /** Sets `Pin.shards`, unless the pin has some. They must cover the DAG, so they must not come from a user. */
   readonly shards?: readonly Shard[] | undefined

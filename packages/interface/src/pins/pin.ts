@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from '../peer.ts'
-import type { PinVisibility, Visibility } from '../visibility.ts'
+import type { Visibility } from '../visibility.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
 export type PinMode = 'recursive' | 'direct'
@@ -31,10 +31,10 @@ export interface PinOptions {
    */
   readonly origins: readonly MultiaddrText[]
   /**
-   * Missing in a request: an existing pin keeps its visibility. A new pin is private if its content was added to the
-   * cluster, and public if it comes from outside. Missing in the pinset: public, as in IPFS Cluster.
+   * Missing in a request: an existing pin keeps its visibility. A new pin is private until a holder reports that its
+   * content came from outside; see `Pin.isForeign`.
    */
-  readonly visibility?: PinVisibility | undefined
+  readonly visibility?: Visibility | undefined
   /** If this request makes content public, skip the check for files such as `.env`. This option is not stored. */
   readonly allowSecrets?: boolean | undefined
 }
@@ -51,6 +51,8 @@ export interface Pin extends PinOptions {
   readonly timestampMs: number
   /** The size of the blocks, as in `CompleteCopy`. Missing until a peer has reported it. */
   readonly bytes?: number | undefined
+  /** Outsiders have sent all its blocks, so the pin is public without a `visibility`. Only the cluster sets this. */
+  readonly isForeign?: boolean | undefined
   /** The pins that keep the content; the first one is the top. With shards, this pin is allocated to nobody. */
   readonly shards?: readonly CID[] | undefined
 }
@@ -62,8 +64,13 @@ export interface PinUpdate {
   readonly bytes?: number | undefined
   /** Missing or empty: the allocations stay. */
   readonly allocations?: readonly PeerId[] | undefined
-  /** The visibility for the undecided requests of the pin. Other requests do not change. */
-  readonly decision?: Visibility | undefined
+  /**
+   * Where the content came from. The requests without a visibility get `isForeign`, or become private. `modifiedIndex`
+   * stays, and only `foreign` causes an event.
+   */
+  readonly provenance?: 'foreign' | 'uploaded' | undefined
+  /** The update is refused if the pin has another mode by now. A size or a provenance is true only for one mode. */
+  readonly ifMode?: PinMode | undefined
 }
 
 /** The options of a pin if the user chooses nothing. The cluster then decides how many peers hold the pin. */

@@ -113,24 +113,8 @@ export type PinSelection =
    * effect.
    */
   | { readonly by: 'due'; readonly beforeMs: number }
-  /** Pins that have a request with the visibility `undecided`. Uses an index. */
-  | { readonly by: 'undecided' }
   /** Pins that have shards. Reads one key of an index for each shard. */
   | { readonly by: 'sharded' }
-
-/** The number of private pins that are allocated to one peer, and have the same number of holders. */
-export interface PrivatePinCount {
-  /** Empty: the pins that all peers hold. Then `holders` is 0. */
-  readonly peerId: string
-  readonly holders: number
-  readonly pins: number
-}
-
-/** The last removal of a private pin that was allocated to one peer, and had this number of holders. */
-export interface PrivateRemoval extends Omit<PrivatePinCount, 'pins'> {
-  /** Unix milliseconds. */
-  readonly timeMs: number
-}
 
 /** The options of `PinsetView.pins`. */
 export interface PinsOptions extends AbortOptions {
@@ -285,10 +269,6 @@ export interface Consensus extends Replication {
   ): Promise<Committed<ChangeOutcome | ConflictOutcome>>
   /** Changes the quota of an owner. A quota below the usage removes nothing. Throws the same errors as `logPin`. */
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
-  /** Counts the private pins of each peer. Undecided pins do not count. Reads only memory. */
-  privatePins(): readonly PrivatePinCount[]
-  /** Says which peers may still have the blocks of removed private pins. Reads only memory. */
-  privateRemovals(): readonly PrivateRemoval[]
   /**
    * True after a restore or a recovery, until somebody resumes the cluster. Its state may lack changes, so it must sign
    * nothing, serve no outsider, and delete nothing by itself. Reads only memory.

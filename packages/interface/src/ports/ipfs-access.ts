@@ -2,15 +2,15 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from '../options.ts'
-import type { PinMode } from '../pins/pin.ts'
+import type { Pin, PinMode } from '../pins/pin.ts'
 import type { PinsetPosition } from './consensus.ts'
 
 /**
  * What the pinset says about a CID.
  *
+ * - `foreign`: a public pin whose blocks all came from outside. The node remembers that beyond its removal.
  * - `unpinned`: a private pin was removed. The node remembers that.
- * - `foreign`: the CID is not pinned, and no member has it as private content. So the node may look for it outside.
- * - `not-public`: the CID has no decided pin, and its past is unknown. The node forgets only its public pin.
+ * - `not-public`: anything else. The node forgets only its public pin.
  */
 export interface IpfsRoot {
   readonly cid: CID
@@ -44,29 +44,18 @@ export interface SetRootsOptions extends AbortOptions {
 }
 
 /**
- * What a node knows about a block.
+ * What a node knows about the source of one block. The first value that is true counts.
  *
- * - `in-private-pin`: the block is below a pin that is not public, or below a removed private pin.
- * - `foreign`: it came from outside, or was in a removed public pin.
- * - `private`: the node has or had the block, and nothing says that the block is public.
- * - `undecided`: the same, but the node has not got all public pins yet.
+ * - `foreign`: an outsider has sent its bytes, or it is in a foreign pin.
+ * - `public`: it is in a public pin.
+ * - `uploaded`: somebody has uploaded it to this node.
+ * - `exposed`: outsiders know its CID, because a foreign block links to it, or because the node may search for it.
+ * - `private`: the node has or had the block, or a link to it.
  */
-export type Provenance = 'in-private-pin' | 'private' | 'foreign' | 'unknown' | 'undecided'
+export type Provenance = (typeof PROVENANCES)[number]
 
-/** The limit for the blocks in one `BlockList`, and how long a complete list stays valid. */
-export const BLOCK_LIST_LIMITS = { maxBlocks: 4096, validMs: 500 } as const
-
-/** One page of all blocks that a node has, had or has seen a link to. The provenance of other blocks is `unknown`. */
-export interface BlockList {
-  /** The CRC-32 of each multihash. */
-  readonly checksums: readonly number[]
-  /** The next page begins after this position. */
-  readonly position: string
-  /**
-   * No block is left. For `validMs`, the node stores only the blocks of pins: uploads and reads from other nodes wait.
-   */
-  readonly isComplete: boolean
-}
+/** All values of `Provenance`, the strongest first. */
+export const PROVENANCES = ['foreign', 'public', 'uploaded', 'exposed', 'private', 'unknown'] as const
 
 /** Only the built-in node has this port. After its start, nothing is public until the part `first` or `last`. */
 export interface IpfsAccess {
@@ -82,16 +71,23 @@ export interface IpfsAccess {
   resume(options?: AbortOptions): Promise<void>
   /** Replaces these rows of `Denylist.rows`. An empty text removes a row. */
   setDenyRows(rows: readonly (readonly [key: string, text: string])[], options?: AbortOptions): Promise<void>
-  /** One value for each CID, in order. Asks no other node. */
-  provenance(cids: readonly CID[], options?: AbortOptions): Promise<readonly Provenance[]>
-  /**
-   * Returns the next page of the blocks that the node knows.
-   *
-   * @param after - the position of the last page. With any other text, the list begins again.
-   */
-  listBlocks(after: string, options?: AbortOptions): Promise<BlockList>
   /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. */
   publicPins(cid: CID, options?: AbortOptions): Promise<readonly CID[]>
-  /** Blocks that somebody reads, and that no member sends. Waits up to ten seconds for one. */
-  undecided(options?: AbortOptions): Promise<readonly CID[]>
+  /**
+   * The CIDs for which the node wants to ask outsiders, and has no permit. Waits up to ten seconds for one. The CIDs of
+   * the last call count as refused from now on, unless they have got a permit.
+   */
+  takeSearchRequests(options?: AbortOptions): Promise<readonly CID[]>
+  /** Lets the node send these CIDs to outsiders, until they get private pins. A permit publishes no byte. */
+  permitSearch(cids: readonly CID[], options?: AbortOptions): Promise<void>
+  /** For each pin: some of its blocks that are not foreign. Empty: the copy is complete, and all its blocks are. */
+  findUnproven(pins: readonly Pick<Pin, 'cid' | 'mode'>[], options?: AbortOptions): Promise<readonly (readonly CID[])[]>
+  /** Records that another member knows these blocks as foreign. */
+  markForeign(cids: readonly CID[], options?: AbortOptions): Promise<void>
+  /**
+   * Gets the unproven blocks of a complete copy from outsiders again, along the links of foreign blocks.
+   *
+   * @throws {IpfsError} when no outsider has sent a block for a while.
+   */
+  fetchUnproven(pin: Pick<Pin, 'cid' | 'mode' | 'origins'>, options?: AbortOptions): Promise<void>
 }

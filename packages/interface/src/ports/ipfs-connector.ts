@@ -217,6 +217,8 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
    * the node may have some of them, so it refuses only when it would have to delete something in vain.
    */
   readonly expectedBytes?: number | undefined
+  /** An outsider has sent these CAR files, so a pin without a visibility publishes them. No API passes this on. */
+  readonly isForeign?: boolean | undefined
   /** Gets the stream of all blocks on its way to the IPFS node, and passes it on. It may throw to end the upload. */
   readonly meter?: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
   /** Called once, when the IPFS node has stored all blocks. */
@@ -227,8 +229,6 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
 
 /** The options of `Cluster.createImportStream`. */
 export interface ImportOptions extends AddOptions {
-  /** The caller will not pin the content. So the stream begins when all members would keep a pin of it private. */
-  readonly noPin?: boolean
   /**
    * The options that the pins of the roots will get. With a replication factor, the blocks may go to other members.
    * Then pin each root with its `AddedEntry.placement`.
@@ -242,10 +242,8 @@ export interface ImportOptions extends AddOptions {
    * @default shards only for content that fits on too few members
    */
   readonly shardBytes?: number | undefined
-  /** The same for all CAR files of one upload. The last file has the roots or is empty; pins then cover all parts. */
+  /** The same for all CAR files of one upload. They then go to the same members. */
   readonly uploadId?: string | undefined
-  /** The blocks are not from a user, so the peer tells the cluster nothing about them. No API passes this on. */
-  readonly isFeature?: boolean
   /**
    * Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the
    * stream does so at its end.
@@ -266,7 +264,7 @@ export interface Lease {
 }
 
 /** The blocks of one upload. */
-export interface BlockImport extends Pick<AddOptions, 'expectedBytes'> {
+export interface BlockImport extends Pick<AddOptions, 'expectedBytes' | 'isForeign'> {
   /** CAR sections, without a header. A chunk is valid until the next one is asked for. */
   readonly sections: AsyncIterable<Uint8Array>
   /** Read after the last section. */

@@ -6,7 +6,7 @@ import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
 import type { Pin, PinMode } from '../pins/pin.ts'
 import type { CompleteCopy, PinProgress } from '../status.ts'
-import type { AccessChanges } from './ipfs-access.ts'
+import type { AccessChanges, Provenance } from './ipfs-access.ts'
 
 /** The fields of a pin that an IPFS node needs. */
 export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>
@@ -150,6 +150,8 @@ export interface DagStat {
   readonly estimatedBytes?: number | undefined
   /** The exact size of a complete DAG. Each block counts once, as in `ipfs dag stat`. */
   readonly bytes?: number | undefined
+  /** Of the first block, if the question needs it. A Kubo cannot tell. */
+  readonly provenance?: Provenance | undefined
 }
 
 /** The options of `IpfsCopies.stat`. */
@@ -160,7 +162,7 @@ export interface StatOptions extends AbortOptions {
    *
    * @default 'root'
    */
-  readonly needs?: 'root' | 'completeness' | 'size' | undefined
+  readonly needs?: 'root' | 'provenance' | 'completeness' | 'size' | undefined
 }
 
 /** The health of the blocks of a node. */

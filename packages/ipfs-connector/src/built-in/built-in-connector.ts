@@ -106,10 +106,13 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     },
     resume: (options) => this.#call('resume', {}, options),
     setDenyRows: (rows, options) => this.#call('setDenyRows', { rows }, options),
-    provenance: (cids, options) => this.#call('provenance', { cids }, options),
-    listBlocks: (after, options) => this.#call('listBlocks', { after }, options),
     publicPins: (cid, options) => this.#call('publicPins', { cid }, options),
-    undecided: (options) => this.#call('undecided', {}, options),
+    takeSearchRequests: (options) => this.#call('takeSearchRequests', {}, options),
+    permitSearch: (cids, options) => this.#call('permitSearch', { cids }, options),
+    findUnproven: (pins, options) =>
+      this.#call('findUnproven', { pins: pins.map(({ cid, mode }) => ({ cid, mode })) }, options),
+    markForeign: (cids, options) => this.#call('markForeign', { cids }, options),
+    fetchUnproven: ({ cid, mode, origins }, options) => this.#call('fetchUnproven', { cid, mode, origins }, options),
   }
 
   // ---- pins ----
@@ -236,9 +239,9 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
    * An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes
    * nothing until then.
    */
-  async #import({ sections, roots, expectedBytes, signal }: BlockImport): Promise<ImportedBlocks> {
+  async #import({ sections, roots, expectedBytes, isForeign, signal }: BlockImport): Promise<ImportedBlocks> {
     const { stallMs, abandonedMs } = this.limits
-    const request = { lease: randomUUID(), expectedBytes }
+    const request = { lease: randomUUID(), expectedBytes, isForeign }
 
     async function* car(): AsyncGenerator<Uint8Array> {
       yield carHeader([])

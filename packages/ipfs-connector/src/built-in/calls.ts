@@ -4,7 +4,6 @@
  */
 import type {
   AccessChanges,
-  BlockList,
   CompleteCopy,
   DagStat,
   ExpectedSize,
@@ -22,7 +21,6 @@ import type {
   PinMode,
   PinProgress,
   PinsetPosition,
-  Provenance,
   StatOptions,
   VerifyOptions,
 } from '@pinset/interface'
@@ -115,16 +113,22 @@ export interface NodeCalls {
   /**
    * Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`.
    */
-  importBlocks(request: { readonly lease: string; readonly expectedBytes?: number | undefined }): ImportStats
+  importBlocks(request: {
+    readonly lease: string
+    readonly expectedBytes?: number | undefined
+    readonly isForeign?: boolean | undefined
+  }): ImportStats
   release(request: { readonly leases: readonly string[] }): void
 
   beginRoots(request: object): PinsetPosition | undefined
   resume(request: object): void
   setDenyRows(request: { readonly rows: readonly (readonly [string, string])[] }): void
-  provenance(request: Cids): readonly Provenance[]
-  listBlocks(request: { readonly after: string }): BlockList
   publicPins(request: { readonly cid: CID }): readonly CID[]
-  undecided(request: object): readonly CID[]
+  takeSearchRequests(request: object): readonly CID[]
+  permitSearch(request: Cids): void
+  findUnproven(request: Pins): readonly (readonly CID[])[]
+  markForeign(request: Cids): void
+  fetchUnproven(request: NodePin): void
 }
 
 export type CallName = keyof NodeCalls

@@ -98,7 +98,7 @@ export async function importAndLease(
 /** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
 async function* addCars(
   entries: AsyncIterable<AddEntry>,
-  { gather, mayGather = () => true, joinsRoots = false }: IpfsAddOptions,
+  { gather, mayGather = () => true, joinsRoots = false, isForeign }: IpfsAddOptions,
   store: Store,
 ): AsyncGenerator<AddedEntry> {
   using unlinked = new UnlinkedBlocks()
@@ -115,7 +115,7 @@ async function* addCars(
   }
 
   const upload = { roots: () => roots.map(({ cid }) => cid), isComplete: false }
-  const { blockBytes } = await store({ ...upload, sections: sections() }).catch((error: unknown) => {
+  const { blockBytes } = await store({ ...upload, isForeign, sections: sections() }).catch((error: unknown) => {
     if (gather === undefined || !mayGather() || !(error instanceof IncompleteDagError)) throw error
     return store({ ...upload, sections: gathered() })
   })

@@ -128,7 +128,7 @@ export class KuboBlocks {
     const block = await this.read(cid, signal).catch(missingIfRefused)
     if (typeof block === 'string') return { has: 'nothing' }
 
-    const bytes = needs === 'root' ? undefined : await this.size(cid, 'recursive', signal)
+    const bytes = needs === 'root' || needs === 'provenance' ? undefined : await this.size(cid, 'recursive', signal)
     return { has: bytes === undefined ? 'root' : 'all', estimatedBytes: await readDeclaredBytes(cid, block), bytes }
   }
 

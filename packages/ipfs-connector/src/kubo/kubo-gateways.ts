@@ -1,7 +1,6 @@
 /** Brings verified blocks from the gateways of a pin into a Kubo, which cannot be told to use a gateway. */
 import { type Block, carSection, CidSet, RAW } from '@pinset/dag'
 import { type FetchedPin, NotArrivedError, SourceError } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
 import { type GatewayAddress, type GatewayClient, parseGateway } from '@pinset/sources'
 
 import type { KuboCopiesComponents } from './kubo-copies.ts'
@@ -16,7 +15,7 @@ export function findGateways({
   origins = [],
   visibility,
 }: Pick<FetchedPin, 'origins' | 'visibility'>): GatewayAddress[] {
-  return visibilityOf({ visibility }) === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
+  return visibility === 'private' ? [] : origins.flatMap((origin) => parseGateway(origin) ?? [])
 }
 
 /** Gets one block from Kubo, its neighbours or the gateways of a pin. Undefined if it has not come in two seconds. */

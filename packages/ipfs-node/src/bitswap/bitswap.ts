@@ -4,8 +4,9 @@
  * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and does not limit its memory.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
-import { checkHash, findEmptyBlock, multihashKey, multihashOf } from '@pinset/dag'
+import { checkHash, findEmptyBlock, isLeaf, multihashKey, multihashOf } from '@pinset/dag'
 import { type Logger, toError } from '@pinset/interface'
+import { attempt } from '@pinset/model'
 import type { FairQueue } from '@pinset/resources'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
@@ -55,14 +56,16 @@ export class Bitswap {
 
   constructor(components: BitswapComponents, init: { readonly search: Search }) {
     this.#components = components
-    const { libp2p, access, logger } = components
+    const { libp2p, access, store, logger } = components
     const onDead = (name: string): void => {
       const id = this.#peers.get(name)?.id
       if (id === undefined) return
       logger.info('An IPFS node no longer answers; the connection is closed.', { ipfsPeer: name })
       for (const connection of libp2p.getConnections(id)) connection.abort(new Error('the peer does not answer'))
     }
-    this.#wants = new Wants({ peers: this.#sources, access }, { ...init, onDead })
+    // Without its mark, a block only stays private. So a full disk must not fail a read.
+    const onForeign = (cid: CID): void => attempt(() => store.markForeign([cid]))
+    this.#wants = new Wants({ peers: this.#sources, access }, { ...init, onDead, onForeign })
     this.gateways = new Gateways({ ...components, wants: this.#wants, sources: this.#sources })
   }
 
@@ -112,7 +115,14 @@ export class Bitswap {
 
     const bytes = findEmptyBlock(cid) ?? (await this.#wants.get(cid, options.session, options.signal))
     await options.transfer.put(cid, bytes)
+    // Outsiders may be asked for its links as soon as the index has them.
+    if (!isLeaf(cid, bytes)) await options.transfer.flush()
     return bytes
+  }
+
+  /** Waits until a node sends a block that is stored already. */
+  async getAgain(cid: CID, session: Session, signal: AbortSignal): Promise<void> {
+    await session.limit(() => this.#wants.get(cid, session, signal))
   }
 
   /** See `Wants.askHas`. */
@@ -192,7 +202,7 @@ export class Bitswap {
       const { code, length } = readHashFunction(prefix)
       const multihash = multihashOf(code, data, length)
       if (multihash === undefined) throw new NodeError('a block has an unknown hash function')
-      this.#wants.receiveBlock(name, multihashKey(multihash), data)
+      this.#wants.receiveBlock(name, multihashKey(multihash), data, message)
     }
     for (const { cid, kind } of message.presences) this.#wants.receivePresence(name, cid, kind === HAVE)
     const { wantList } = message

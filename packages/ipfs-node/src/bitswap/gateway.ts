@@ -95,7 +95,11 @@ export class Gateway implements BlockSource {
    *
    * @throws {Error} if the response is too slow, broken or malformed, or a block cannot be stored.
    */
-  async pull(root: CID, store: Pick<BlockStore, 'size'>, { transfer, signal, onBlock }: PullOptions): Promise<void> {
+  async pull(
+    root: CID,
+    store: Pick<BlockStore, 'markForeign' | 'size'>,
+    { transfer, signal, onBlock }: PullOptions,
+  ): Promise<void> {
     const ended = new AbortController()
     let recentBytes = 0
     let wastedBytes = 0
@@ -112,9 +116,12 @@ export class Gateway implements BlockSource {
         const isNew = store.size(cid) === undefined
         wastedBytes += isNew ? -bytes.byteLength : bytes.byteLength
         if (wastedBytes > MAX_WASTED_BYTES) return
-        if (!isNew) continue
+        if (!isNew) {
+          store.markForeign([cid])
+          continue
+        }
 
-        await transfer.put(cid, bytes)
+        await transfer.put(cid, bytes, 'foreign')
         onBlock(bytes.byteLength)
         recentBytes += bytes.byteLength
         this.#events.onUse()

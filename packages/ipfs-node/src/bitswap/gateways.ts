@@ -26,7 +26,7 @@ export interface GatewaysComponents {
   readonly wants: Pick<Wants, 'connected' | 'disconnected' | 'receiveBlock' | 'receivePresence'>
   /** The sources that `wants` asks. The gateways are added here. */
   readonly sources: Map<string, BlockSource>
-  readonly store: Pick<BlockStore, 'size' | 'isComplete'>
+  readonly store: Pick<BlockStore, 'size' | 'isComplete' | 'markForeign'>
   readonly logger: Logger
 }
 

@@ -30,6 +30,7 @@ export interface BitswapMessage {
   readonly wantList: { readonly entries: readonly WantEntry[]; readonly isFull: boolean } | null
   readonly blocks: readonly Block[]
   readonly presences: readonly Presence[]
+  readonly isForMember?: boolean
 }
 
 /** Without zod, which would go on after the first wrong item. Any node on the internet can send these messages. */
@@ -37,7 +38,7 @@ export const bitswapMessage = createPlainCodec(
   'a Bitswap message',
   skipUnknownFields(pb.BitswapMessage),
   {
-    decode: ({ wantList, blocks, presences }): BitswapMessage => ({
+    decode: ({ wantList, blocks, presences, isForMember }): BitswapMessage => ({
       wantList: wantList && {
         entries: wantList.entries.map(({ cid, priority, isCancelled, kind, sendDontHave }) => {
           return { cid: toCid(cid), priority, isCancelled, kind, sendDontHave }
@@ -46,11 +47,13 @@ export const bitswapMessage = createPlainCodec(
       },
       blocks: blocks.map(({ prefix, data }) => ({ prefix, data })),
       presences: presences.map(({ cid, kind }) => ({ cid: toCid(cid), kind })),
+      ...(isForMember && { isForMember }),
     }),
-    encode: ({ wantList, blocks, presences }) => ({
+    encode: ({ wantList, blocks, presences, isForMember = false }) => ({
       wantList: wantList && { ...wantList, entries: wantList.entries.map(withCidBytes) },
       blocks: [...blocks],
       presences: presences.map(withCidBytes),
+      isForMember,
     }),
   },
   { checkBytes },

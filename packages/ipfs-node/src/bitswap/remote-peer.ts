@@ -287,7 +287,8 @@ export class RemotePeer {
     const blocks = this.#blocks.splice(0, count)
 
     const wantList = entries.length === 0 ? null : { entries: entries.map(([, entry]) => entry), isFull: false }
-    return { wantList, blocks, presences }
+    const isForMember = count > 0 && this.#components.access.isMember(this.id.toString())
+    return { wantList, blocks, presences, isForMember }
   }
 
   async #write(message: BitswapMessage): Promise<void> {

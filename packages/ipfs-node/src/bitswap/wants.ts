@@ -1,3 +1,4 @@
+import { waitBriefly } from '@pinset/resources'
 /**
  * Gets blocks from connected IPFS nodes.
  *
@@ -46,6 +47,8 @@ export class Session {
   readonly pin: CID | 'upload' | undefined
   /** See `FetchedPin.shardOf`. */
   readonly shardOf: CID | undefined
+  /** The blocks are stored, and only an outsider can prove that they are foreign. */
+  skipsMembers = false
 
   constructor(pin?: CID | 'upload', shardOf?: CID) {
     this.shardOf = shardOf
@@ -85,7 +88,7 @@ type Listener = (peer: string, key: string, has: boolean) => void
  */
 export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 
-export type WantsAccess = Pick<Access, 'addUndecided' | 'isMember' | 'mayAskOutsiders'>
+export type WantsAccess = Pick<Access, 'isMember' | 'mayAskOutsiders' | 'requestSearch'>
 
 /** This says nothing about the pin: after a start, the node does not know yet which pins are public. */
 const ONLY_MEMBERS = 'only members were asked'
@@ -110,6 +113,8 @@ const QUERY_AGAIN_MS = 10_000
 /** Connected peers that work well have answered by then. */
 const FIRST_SEARCH_MS = 400
 const SEARCH_AGAIN_MS = 60_000
+/** A question to an origin waits this long for the permits of its CIDs. */
+const PERMIT_MS = 1_000
 
 export class Wants {
   readonly #peers: ReadonlyMap<string, BlockSource>
@@ -120,18 +125,23 @@ export class Wants {
   readonly #listeners = new Set<Listener>()
   readonly #search: Search
   readonly #onDead: (peer: string) => void
+  readonly #onForeign: (cid: CID) => void
   readonly #stopped = new AbortController()
   #timer: ReturnType<typeof setInterval> | undefined
 
-  /** @param init.onDead - called when a peer was asked but has sent nothing for a long time. */
+  /**
+   * @param init.onDead - called when a peer was asked but has sent nothing for a long time.
+   * @param init.onForeign - called when an outsider has sent a wanted block.
+   */
   constructor(
     components: { readonly peers: ReadonlyMap<string, BlockSource>; readonly access: WantsAccess },
-    init: { readonly search: Search; readonly onDead: (peer: string) => void },
+    init: { readonly search: Search; readonly onDead: (peer: string) => void; readonly onForeign: (cid: CID) => void },
   ) {
     this.#peers = components.peers
     this.#access = components.access
     this.#search = init.search
     this.#onDead = init.onDead
+    this.#onForeign = init.onForeign
   }
 
   /** Waits until a node sends the block, or a signal is aborted. */
@@ -168,15 +178,19 @@ export class Wants {
   }
 
   /**
-   * Asks one peer in one message which roots of pins it has. An outsider hears only of public pins.
+   * Asks one peer in one message which roots of pins it has. An outsider hears of no private content.
    *
    * @returns the roots that the peer has confirmed before the signal was aborted.
    */
   async askHas(name: string, roots: readonly CID[], signal: AbortSignal): Promise<CID[]> {
+    const isAllowed = (cid: CID): boolean => this.#access.isMember(name) || this.#access.mayAskOutsiders(cid, cid)
+    const requests = roots.flatMap((cid) => (isAllowed(cid) ? [] : this.#access.requestSearch(cid, cid)))
+    if (requests.length > 0) await waitBriefly(Promise.all(requests), PERMIT_MS)
+
     const peer = this.#peers.get(name)
     if (peer === undefined || signal.aborted) return []
 
-    const allowed = roots.filter((cid) => this.#access.isMember(name) || this.#access.mayAskOutsiders(cid, cid))
+    const allowed = roots.filter(isAllowed)
     const asked = new Map(allowed.map((cid) => [blockKey(cid), cid]))
     const answers = new Map<string, boolean>()
     const answered = Promise.withResolvers<void>()
@@ -202,10 +216,13 @@ export class Wants {
   }
 
   /** Gives a block to its callers. The bytes must already be checked against the multihash in `key`. */
-  receiveBlock(peer: string, key: string, bytes: Uint8Array): void {
+  receiveBlock(peer: string, key: string, bytes: Uint8Array, { isForMember = false } = {}): void {
     for (const listener of this.#listeners) listener(peer, key, true)
     const want = this.#wants.get(key)
     if (want === undefined || !this.#mayAsk(peer, want)) return
+
+    // This node may not have heard of a new or returning member yet.
+    if (!isForMember && !this.#access.isMember(peer)) this.#onForeign(want.cid)
 
     want.session.havers.add(peer)
     const sender = this.#peers.get(peer)
@@ -271,6 +288,7 @@ export class Wants {
   askAgain(): void {
     for (const want of this.#wants.values()) {
       if (want.asked === undefined) this.#ask(want, performance.now())
+      this.#searchIfDue(want, performance.now())
     }
   }
 
@@ -292,11 +310,16 @@ export class Wants {
   }
 
   #mayAsk(peer: string, want: Want): boolean {
-    return this.#access.isMember(peer) || this.#mayAskOutsiders(want)
+    return this.#access.isMember(peer) ? !want.session.skipsMembers : this.#mayAskOutsiders(want)
   }
 
-  #mayAskOutsiders({ cid, session }: Want): boolean {
-    return session.pin !== 'upload' && this.#access.mayAskOutsiders(cid, session.pin)
+  /** Requests a permit if there is none. `askAgain` follows when it has come. */
+  #mayAskOutsiders({ cid, session: { pin } }: Want): boolean {
+    if (pin === 'upload') return false
+    if (this.#access.mayAskOutsiders(cid, pin)) return true
+
+    void this.#access.requestSearch(cid, pin)
+    return false
   }
 
   #ask(want: Want, nowMs: number): void {
@@ -331,6 +354,8 @@ export class Wants {
       if (!this.#access.isMember(name)) {
         isPublic ??= this.#mayAskOutsiders(want)
         if (!isPublic) continue
+      } else if (want.session.skipsMembers) {
+        continue
       }
       want.queried.set(name, nowMs)
       peer.want(want.cid, WANT_HAVE)
@@ -347,10 +372,7 @@ export class Wants {
 
       this.#withdraw(want, nowMs)
       this.#ask(want, nowMs)
-      if (want.asked !== undefined || this.#waiting.has(want) || nowMs < want.searchAtMs) continue
-      if (this.#mayAskOutsiders(want)) void this.#searchFor(want)
-      else if (want.session.pin === undefined) this.#access.addUndecided(want.cid)
-      else want.session.searched = ONLY_MEMBERS
+      this.#searchIfDue(want, nowMs)
     }
 
     for (const [name, peer] of this.#peers) {
@@ -380,6 +402,13 @@ export class Wants {
     want.queried.set(want.asked.peer, nowMs)
     this.#peers.get(want.asked.peer)?.cancel(want.cid)
     this.#release(want)
+  }
+
+  #searchIfDue(want: Want, nowMs: number): void {
+    if (want.asked !== undefined || this.#waiting.has(want) || nowMs < want.searchAtMs) return
+
+    if (this.#mayAskOutsiders(want)) void this.#searchFor(want)
+    else want.session.searched = ONLY_MEMBERS
   }
 
   async #searchFor(want: Want): Promise<void> {

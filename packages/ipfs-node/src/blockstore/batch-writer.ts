@@ -5,7 +5,8 @@ import type { CID } from 'multiformats/cid'
 import { setTimeout } from 'node:timers/promises'
 
 import { NodeError } from '../errors.ts'
-import type { BlockDisk } from './block-disk.ts'
+import type { BlockDisk, NewBlock } from './block-disk.ts'
+import type { Source } from './block-index.ts'
 import type { DiskCheck } from './disk-check.ts'
 import type { StoreSpace } from './store-space.ts'
 import { isStalled, type Transfers, type TransferState } from './transfers.ts'
@@ -41,7 +42,7 @@ interface Store {
 }
 
 interface Batch extends PromiseWithResolvers<void> {
-  blocks: (Block & { readonly transfer: TransferState })[]
+  blocks: (NewBlock & { readonly transfer: TransferState })[]
   bytes: number
 }
 
@@ -59,7 +60,7 @@ export class BatchWriter {
   }
 
   /** See `Transfer.put`. */
-  async put(transfer: TransferState, cid: CID, bytes: Uint8Array): Promise<void> {
+  async put(transfer: TransferState, cid: CID, bytes: Uint8Array, source?: Source): Promise<void> {
     throwIfFailed(transfer)
     if (bytes.byteLength > MAX_BLOCK_BYTES) {
       throw new NodeError(`block ${cid.toString()} is over 2MiB: big blocks can't be exchanged with other peers`)
@@ -67,7 +68,7 @@ export class BatchWriter {
 
     this.#batch ??= this.#nextBatch()
     const batch = this.#batch
-    batch.blocks.push({ cid, bytes, transfer })
+    batch.blocks.push({ cid, bytes, source, transfer })
     batch.bytes += bytes.byteLength + WAITING_BYTES
     transfer.receivedBytes += bytes.byteLength
     transfer.written = batch.promise

@@ -12,7 +12,7 @@ import type { CID } from 'multiformats/cid'
 import { stat } from 'node:fs/promises'
 import pLimit from 'p-limit'
 
-import { BlockIndex, cidOfRow, INLINE, type PackRow, type StoredRow } from './block-index.ts'
+import { BlockIndex, cidOfRow, INLINE, type PackRow, type Source, SOURCES, type StoredRow } from './block-index.ts'
 import type { Database } from './database.ts'
 import { endOf, type Location, packBytes, PackFiles } from './pack-files.ts'
 
@@ -28,6 +28,8 @@ const MOVE_BYTES = 1 << 20
 /** A step of compaction blocks the event loop for some milliseconds. */
 const MOVE_BLOCKS = 1024
 const DATE_RESOLUTION_MS = 2_000
+
+export type NewBlock = Block & { readonly source?: Source | undefined }
 
 export class BlockDisk {
   readonly index: BlockIndex
@@ -121,7 +123,7 @@ export class BlockDisk {
    *
    * @param onIndexed - gets the ids of the rows before garbage collection can see them.
    */
-  async write(blocks: readonly Block[], onIndexed: (ids: readonly number[]) => void): Promise<void> {
+  async write(blocks: readonly NewBlock[], onIndexed: (ids: readonly number[]) => void): Promise<void> {
     await this.#oneAtATime(async () => {
       const start = this.#files.current?.bytes ?? 0
       const written = new Map<string, Location>()
@@ -140,7 +142,9 @@ export class BlockDisk {
           const key = multihashKey(block.cid.multihash)
           const location = block.cid.multihash.code === IDENTITY ? INLINE : unused.get(key)
           unused.delete(key)
-          return this.index.add(block.cid, location, linksOf(block))
+          const id = this.index.add(block.cid, location, linksOf(block))
+          if (block.source !== undefined) this.index.raiseSource(id, SOURCES[block.source])
+          return id
         })
       })
 

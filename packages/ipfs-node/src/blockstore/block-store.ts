@@ -16,7 +16,7 @@ import pLimit from 'p-limit'
 
 import { BatchWriter, type BatchWriterInit } from './batch-writer.ts'
 import { BlockDisk } from './block-disk.ts'
-import type { BlockIndex, StoredRow } from './block-index.ts'
+import { type BlockIndex, type Source, SOURCES, type StoredRow } from './block-index.ts'
 import { Database } from './database.ts'
 import { DiskCheck } from './disk-check.ts'
 import { StoreSpace, type StoreSpaceInit } from './store-space.ts'
@@ -42,7 +42,7 @@ export interface Transfer {
    * @throws {NoSpaceError} when an earlier block did not fit.
    * @throws {Error} when an earlier write has failed, or other fetches need the room.
    */
-  put(cid: CID, bytes: Uint8Array): Promise<void>
+  put(cid: CID, bytes: Uint8Array, source?: Source): Promise<void>
   /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
   flush(): Promise<void>
   /** Announces the size of an upload. If it cannot fit, nothing is deleted for it. */
@@ -187,7 +187,7 @@ export class BlockStore {
     const { transfers, writer } = this
     const transfer = transfers.begin(roots)
     return {
-      put: (cid, bytes) => writer.put(transfer, cid, bytes),
+      put: (cid, bytes, source) => writer.put(transfer, cid, bytes, source),
       flush: () => writer.flush(transfer),
       expect(totalBytes) {
         transfer.claim = { kind: 'expected', totalBytes }
@@ -205,6 +205,13 @@ export class BlockStore {
       endAsPinned: () => transfers.endAsPinned(transfer),
       [Symbol.dispose]: () => transfers.end(transfer),
     }
+  }
+
+  /** Records that outsiders have these blocks. They may be stored already, or arrive later. */
+  markForeign(cids: readonly CID[]): void {
+    this.db.batch(() => {
+      for (const cid of cids) this.index.raiseSource(this.index.reserve(cid).id, SOURCES.foreign)
+    })
   }
 
   /** Whether a running transfer needs this row. */

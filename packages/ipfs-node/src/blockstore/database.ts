@@ -15,7 +15,7 @@ import { setImmediate } from 'node:timers/promises'
 import { NodeError } from '../errors.ts'
 
 /** An index with another number is rebuilt. */
-const FORMAT = 4
+const FORMAT = 5
 const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE;
   PRAGMA auto_vacuum = INCREMENTAL;
@@ -54,6 +54,7 @@ const SCHEMA = `
     checkedMs INTEGER NOT NULL DEFAULT 0,
     leasedMs INTEGER NOT NULL DEFAULT 0,
     hadPin INTEGER NOT NULL DEFAULT 0,
+    source INTEGER NOT NULL DEFAULT 0,
     UNIQUE (multihash, codec)
   );
   CREATE INDEX IF NOT EXISTS blocksByPack ON blocks (pack, start) WHERE pack IS NOT NULL;
@@ -74,10 +75,11 @@ const SCHEMA = `
     multihash BLOB NOT NULL,
     codec REAL NOT NULL,
     kind TEXT NOT NULL,
-    isRecursive INTEGER NOT NULL
+    isRecursive INTEGER NOT NULL,
+    isForeign INTEGER NOT NULL
   );
   CREATE INDEX IF NOT EXISTS rootsByMultihash ON roots (multihash);
-  CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (id) WHERE kind <> 'public';
+  CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (kind, id) WHERE kind <> 'public';
   CREATE TABLE IF NOT EXISTS rootsPosition (id INTEGER PRIMARY KEY, history TEXT NOT NULL, revision INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, ms INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS pinChanges (
@@ -174,8 +176,8 @@ export class Database {
   }
 
   /**
-   * The id for a new row of `blocks` or `roots`. `BlockLists` needs ids that only grow, and SQLite uses the ids of
-   * deleted rows again.
+   * The id for a new row of `blocks` or `roots`. The search for leases needs ids that only grow, and SQLite uses the
+   * ids of deleted rows again.
    */
   nextId(): number {
     this.#lastId += 1

@@ -15,6 +15,7 @@ import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { Session } from '../bitswap/wants.ts'
+import type { Source } from '../blockstore/block-index.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { Location } from '../blockstore/pack-files.ts'
 import type { IpfsNode } from '../node.ts'
@@ -72,12 +73,11 @@ export function createBlockHandlers(
     release(request) {
       for (const lease of request.leases) leases.release(lease)
     },
-    async importBlocks({ lease, expectedBytes }, call) {
+    async importBlocks({ lease, expectedBytes, isForeign = false }, call) {
       // The upload may wait for space, and a collection takes longer in a larger store.
       call.report(() => (node.garbage.isCollecting ? {} : undefined))
       if (expectedBytes !== undefined) await store.space.admitUpload(expectedBytes)
 
-      using _ = await node.blockLists.admitBlocks()
       using transfer = store.begin()
       if (expectedBytes !== undefined) transfer.expect(expectedBytes)
 
@@ -86,7 +86,7 @@ export function createBlockHandlers(
         const car = call.read((found) => {
           roots = found
         })
-        const stats = await storeCar(node, transfer, car)
+        const stats = await storeCar(store, transfer, car, isForeign ? 'foreign' : 'uploaded')
         leases.add(lease, roots)
         // A read or a failed sync may find new damage in the meantime.
         do {
@@ -122,7 +122,7 @@ async function findLargeBlocks(store: BlockStore, cids: readonly CID[]): Promise
 
 /** Fetched blocks are safe from garbage collection until the call ends. */
 async function sendBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
-  const { store, bitswap, blockLists } = node
+  const { store, bitswap } = node
   const { cids, waitMs, offline, onlyMembers, mode } = request
   using transfer = beginRead(store)
   const session = new Session(onlyMembers ? 'upload' : undefined)
@@ -137,7 +137,6 @@ async function sendBlocks(node: IpfsNode, request: CallRequest<'readBlocks'>, ca
     // This read records the damage.
     const stored = await store.get(cid)
     if (stored !== undefined || offline) return stored
-    using _ = await blockLists.admitBlocks()
     return await bitswap.get(cid, { transfer, session, signal })
   }
 
@@ -163,9 +162,10 @@ function beginRead(store: BlockStore): Transfer {
 }
 
 async function storeCar(
-  { access, store }: IpfsNode,
+  store: BlockStore,
   transfer: Transfer,
   car: AsyncIterable<Uint8Array>,
+  source: Source,
 ): Promise<ImportStats> {
   const stats = { blocks: 0, blockBytes: 0 }
   for await (const { cid, bytes } of (await readCar(car)).blocks) {
@@ -178,10 +178,9 @@ async function storeCar(
 
     stats.blocks += 1
     stats.blockBytes += bytes.byteLength
-    access.forgetForeign(cid)
     // `put` replaces a stored block only if its damage is known.
     if (store.size(cid) !== undefined) await store.checkBlocks([cid])
-    await transfer.put(cid, bytes)
+    await transfer.put(cid, bytes, source)
     if (bytes.byteLength < LARGE_BYTES) continue
 
     transfer.flush().then(

@@ -9,7 +9,7 @@ import {
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
 } from '@pinset/interface'
-import { attempt, parseCid } from '@pinset/model'
+import { parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
@@ -17,10 +17,18 @@ import { checkPeerStart } from '../newest-revision.ts'
 import type { IpfsNode } from '../node.ts'
 import { parsePeerAddress } from '../routing/peering.ts'
 import type { Handlers } from './call-server.ts'
+import { fetchUnproven, findUnproven } from './unproven-blocks.ts'
 
-type AccessCalls = 'beginRoots' | 'resume' | 'setDenyRows' | 'provenance' | 'listBlocks' | 'publicPins' | 'undecided'
-
-const UNDECIDED_WAIT_MS = 10_000
+type AccessCalls =
+  | 'beginRoots'
+  | 'resume'
+  | 'setDenyRows'
+  | 'publicPins'
+  | 'takeSearchRequests'
+  | 'permitSearch'
+  | 'findUnproven'
+  | 'markForeign'
+  | 'fetchUnproven'
 
 export function createStoreHandlers(
   node: IpfsNode,
@@ -115,15 +123,23 @@ export function createSwarmHandlers(
   }
 }
 
-export function createAccessHandlers({ access, blockLists }: IpfsNode): Handlers<AccessCalls> {
+export function createAccessHandlers(node: IpfsNode): Handlers<AccessCalls> {
+  const { access, store } = node
   return {
     beginRoots: () => access.beginRoots(),
     resume: () => access.resume(),
     setDenyRows: ({ rows }) => access.changeDenyRows(rows),
-    provenance: ({ cids }) => cids.map((cid) => access.provenance(cid)),
-    listBlocks: ({ after }) => blockLists.list(after),
     publicPins: ({ cid }) => access.publicPins(cid),
-    undecided: async (_, { signal }) =>
-      (await access.takeUndecided(UNDECIDED_WAIT_MS, signal)).flatMap((text) => attempt(() => parseCid(text)) ?? []),
+    takeSearchRequests: (_, { signal }) => access.searchRequests.take(signal),
+    permitSearch: ({ cids }) => access.permitSearch(cids),
+    markForeign: ({ cids }) => store.markForeign(cids),
+    findUnproven({ pins }, call) {
+      call.report()
+      return findUnproven(node, pins, call.signal)
+    },
+    fetchUnproven(pin, call) {
+      call.report()
+      return fetchUnproven(node, pin, call.signal)
+    },
   }
 }

@@ -10,6 +10,7 @@ import {
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
+import { isPublicRoot } from '../access.ts'
 import { noteRevision } from '../newest-revision.ts'
 import type { IpfsNode } from '../node.ts'
 import { dagSize, storedBytes } from '../pins/dag-size.ts'
@@ -66,7 +67,7 @@ function changeAccess({ access, reprovider }: IpfsNode, changes: AccessChanges, 
   // The pins of a listing are not new, and are announced with all others.
   if (part !== 'changes') return
   for (const { cid, state } of roots) {
-    if (state === 'public') reprovider?.announce(cid)
+    if (isPublicRoot({ state })) reprovider?.announce(cid)
   }
 }
 
@@ -131,6 +132,7 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
     },
     ownPins: ({ owner, after }) => pins.table.page(owner, after, PAGE_PINS),
     async stat({ cids, needs }, call) {
+      if (needs === 'provenance') return cids.map((cid) => statProvenance(node, cid))
       if (needs === 'size') call.report()
       // Members ask about the same missing blocks again and again, so these must cost little.
       const stored = cids.filter((cid) => store.size(cid) !== undefined)
@@ -199,6 +201,10 @@ async function statDag({ store }: IpfsNode, cid: CID, { needs, signal }: StatOpt
 
   const bytes = await dagSize(store, { cid, isRecursive: true }, { signal })
   return { has: bytes === undefined ? 'root' : 'all', estimatedBytes, bytes }
+}
+
+function statProvenance({ access, store }: IpfsNode, cid: CID): DagStat {
+  return { has: store.size(cid) === undefined ? 'nothing' : 'root', provenance: access.provenance(cid) }
 }
 
 function findOwn({ pins }: IpfsNode, cid: CID, owner: string): Pin | undefined {

@@ -13,7 +13,9 @@ import * as z from 'zod'
 import { UpgradeRequiredError } from '../codec/limits.ts'
 
 export const VERSION_FILE = 'version.json'
-const versions = z.object({ formats: z.int(), machine: z.int() })
+/** Version 1 has changed before the first release. A directory of an earlier draft is refused. */
+const DRAFT = 2
+const versions = z.object({ formats: z.int(), machine: z.int(), draft: z.int().optional() })
 type Versions = z.output<typeof versions>
 
 /**
@@ -78,35 +80,44 @@ export async function openDirectoryVersion(
  * Returns the versions of a directory, and changes nothing.
  *
  * @throws {UpgradeRequiredError} when the directory has data of a newer version.
- * @throws {InvalidRequestError} when the file is damaged, or a build without this file has made the database.
+ * @throws {InvalidRequestError} when the file is damaged, or a build before the first release has made the database.
  */
 export async function checkDirectoryVersion(directory: string, version: number, advise?: Advise): Promise<Versions> {
   const environment = new LevelEnvironment(directory)
   const content = await environment.readFile(VERSION_FILE)
   if (content === null) {
     if (!(await hasStorage(environment))) return { formats: 1, machine: 1 }
-
-    const fact = `nothing was changed: ${directory} has no ${VERSION_FILE}, so a build before the first release has made it. Move its data with a backup`
-    throw diagnosedError(InvalidRequestError, fact, { code: 'older-directory', directory }, advise)
+    throw olderDirectory(directory, `has no ${VERSION_FILE}`, advise)
   }
 
-  const stored = parseVersions(content, directory, version)
-  if (stored.formats <= FORMAT_VERSION && stored.machine <= version) return stored
+  const { draft, ...stored } = parseVersions(content, directory, version)
+  if (stored.formats <= FORMAT_VERSION && stored.machine <= version) {
+    if (draft !== DRAFT) throw olderDirectory(directory, 'has older formats', advise)
+    return stored
+  }
 
   throw new UpgradeRequiredError(
     `nothing was changed, because a newer release has used its new formats in ${directory}; install that release or a newer one, and try again`,
   )
 }
 
+function olderDirectory(directory: string, sign: string, advise: Advise | undefined): Error {
+  const fact = `nothing was changed: ${directory} ${sign}, so a build before the first release has made it. Move its data with a backup`
+  return diagnosedError(InvalidRequestError, fact, { code: 'older-directory', directory }, advise)
+}
+
 function parseVersions(content: Uint8Array, directory: string, machine: number): Versions {
   try {
     return versions.parse(JSON.parse(new TextDecoder().decode(content)))
   } catch (cause) {
-    const advice = `if no newer release has run here, write ${JSON.stringify({ formats: FORMAT_VERSION, machine })} into it`
+    const advice = `if no newer release has run here, write ${JSON.stringify({ formats: FORMAT_VERSION, machine, draft: DRAFT })} into it`
     throw new InvalidRequestError(`${join(directory, VERSION_FILE)} is damaged; ${advice}`, { cause })
   }
 }
 
 async function writeVersions(directory: string, next: Versions): Promise<void> {
-  await new LevelEnvironment(directory).writeFile(VERSION_FILE, Buffer.from(`${JSON.stringify(next)}\n`))
+  await new LevelEnvironment(directory).writeFile(
+    VERSION_FILE,
+    Buffer.from(`${JSON.stringify({ ...next, draft: DRAFT })}\n`),
+  )
 }

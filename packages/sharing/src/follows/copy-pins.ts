@@ -14,6 +14,8 @@ const VERIFY_PAUSE_MS = 100
 export interface LackingPin extends Pick<Pin, 'cid' | 'mode' | 'bytes'> {
   /** This poll has recorded the pin, so it is not overdue. */
   readonly isNew: boolean
+  /** The source gives this content to everybody, so its blocks count as foreign. */
+  readonly isPublic: boolean
 }
 
 interface BlockSource extends Pick<Source, 'title' | 'getBlock'> {
@@ -42,18 +44,20 @@ export async function copyPins(
 
   const due: LackingPin[] = []
   const source = { title, getBlock: async (cid: CID, pin: CID) => await meter.read(cid, pin, getBlock) }
-  const destination: Destination = {
+  const destination: Omit<Destination, 'store'> = {
     retry: (cids, options) => peer.cluster.retry(cids, { ...options, signal }),
     has: (cids, options) => peer.cluster.content.has(cids, { ...options, signal }),
     find: async (cid) => (await peer.consensus.find([cid], { signal })).records[0]?.pin,
-    store: (car, route) => poll.store(car, route),
     storage: async () => (await peer.cluster.id({ signal })).storage ?? undefined,
   }
 
   /** Pins are copied together. After an error, each is copied alone, to find the pin that has caused it. */
   async function copy(some: readonly LackingPin[]): Promise<void> {
+    const isForeign = some.every(({ isPublic }) => isPublic)
+    const store: Destination['store'] = (car, route) => poll.store(car, { ...route, isForeign })
+
     try {
-      const { failures } = await copyContent(source, some, destination)
+      const { failures } = await copyContent(source, some, { ...destination, store })
       for (const [cid, reason] of failures) poll.skip(cid, reason)
 
       for (const pin of some.filter(({ cid }) => !failures.has(cid.toString()))) {
@@ -69,7 +73,10 @@ export async function copyPins(
     }
   }
 
-  for await (const batch of inBatches(pins, MAX_CIDS_ASKED)) await copy(batch)
+  // The copy skips stored blocks. So public pins come first, or a block that they share with others would stay private.
+  for (const group of [pins.filter(({ isPublic }) => isPublic), pins.filter(({ isPublic }) => !isPublic)]) {
+    for await (const batch of inBatches(group, MAX_CIDS_ASKED)) await copy(batch)
+  }
   poll.overdue = await countUnverified(poll, due)
 }
 

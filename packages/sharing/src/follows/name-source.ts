@@ -35,7 +35,8 @@ export function resolveSource({ ipfs }: PeerParts, follow: Addresses, options: R
 }
 
 /** Reads each block from the gateways of the follow, or else from the IPFS node. */
-export async function openBlocks({ peer, follow, signal }: Poll, root: CID): Promise<DagReader> {
+export async function openBlocks(poll: Poll, root: CID): Promise<DagReader> {
+  const { peer, follow, signal } = poll
   const node = await peer.cluster.content.open(root, { signal })
   const gateways = listGateways(follow).flatMap((origin) => parseGateway(origin) ?? [])
   if (gateways.length === 0) return node
@@ -50,7 +51,9 @@ export async function openBlocks({ peer, follow, signal }: Poll, root: CID): Pro
         const limit = new AbortController()
         using _ = setTimeout(() => limit.abort(new SourceError(`${gateway.url} is too slow`)), BLOCK_MS)
         try {
-          return await client.block(gateway, cid, AbortSignal.any([signal, limit.signal]))
+          const bytes = await client.block(gateway, cid, AbortSignal.any([signal, limit.signal]))
+          poll.fromGateways.add(bytes)
+          return bytes
         } catch (error) {
           failure = error
           // The next blocks try this gateway last.

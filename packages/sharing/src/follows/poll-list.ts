@@ -99,11 +99,11 @@ class ListPoll {
     const free = { pins: (maxPins ?? Infinity) - pins, bytes: (maxBytes ?? Infinity) - bytes }
 
     for await (const batch of inBatches(this.#read(), MAX_CIDS_ASKED)) {
-      const cids = batch.map(({ cid }) => cid)
+      const cids = batch.map(({ request }) => request.cid)
       const { records } = await peer.consensus.find(cids, { signal })
       const lacking = new Set((await peer.cluster.retry(cids, { dryRun: true, signal })).map(cidKey))
 
-      for (const [at, request] of batch.entries()) {
+      for (const [at, { request, isPublic }] of batch.entries()) {
         const { cid, mode } = request
         const record = records[at]
         const isNew = findPresent(request, record) === undefined
@@ -115,7 +115,13 @@ class ListPoll {
         const isLacking = lacking.has(cidKey(cid))
         if (isLacking) {
           const known = record?.pin.mode === mode ? record.pin.bytes : undefined
-          this.#lacking.set(listedKey(request), { cid, mode, isNew, ...(known !== undefined && { bytes: known }) })
+          this.#lacking.set(listedKey(request), {
+            cid,
+            mode,
+            isNew,
+            isPublic,
+            ...(known !== undefined && { bytes: known }),
+          })
           this.#noteIncomplete(request)
         }
 
@@ -140,7 +146,7 @@ class ListPoll {
    *
    * @param free - the rest of the quota. The call subtracts a new pin from it.
    */
-  #admit({ cid, visibility }: PinRequest, isNew: boolean, free: { pins: number; readonly bytes: number }): boolean {
+  #admit({ cid }: PinRequest, isNew: boolean, free: { pins: number; readonly bytes: number }): boolean {
     const skip = (reason: string): false => {
       this.#poll.skip(cid, reason)
       return false
@@ -148,7 +154,6 @@ class ListPoll {
 
     if (readDenylist(this.#poll.peer.consensus).denies(cid)) return false
     if (!isNew) return true
-    if (visibility === 'undecided') return skip('the source has undecided pins; run `pinset status` there')
     if (free.pins <= 0) return skip(OVER_PINS)
     if (free.bytes <= 0) return skip(OVER_BYTES)
 
@@ -162,7 +167,7 @@ class ListPoll {
   }
 
   /** Each pin of the list, once. Ends without an error if the list breaks off, so the earlier pins are recorded. */
-  async *#read(): AsyncGenerator<ListedPin> {
+  async *#read(): AsyncGenerator<{ readonly request: ListedPin } & Pick<LackingPin, 'isPublic'>> {
     const maxListed = Math.min((this.#poll.follow.maxPins || Infinity) + MAX_OVER_QUOTA, MAX_LISTED)
     let count = 0
 
@@ -181,7 +186,9 @@ class ListPoll {
         if (this.#listed.has(key)) continue
 
         this.#listed.add(key)
-        yield request
+        // Only a Pinset has a history. Its pins without a visibility may be uploads.
+        const usual = this.#source.readHistory === undefined ? 'public' : 'private'
+        yield { request, isPublic: (listed.visibility ?? usual) === 'public' }
       }
     } catch (error) {
       this.#failure = messageOf(error)

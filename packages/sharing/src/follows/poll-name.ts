@@ -2,7 +2,6 @@
  * One poll of a followed name. A new value becomes the next version, and retention removes old versions once it is
  * verified.
  */
-import { isHidden } from '@pinset/cluster'
 import { type Block, type GetBlock, IDENTITY } from '@pinset/dag'
 import {
   type Consensus,
@@ -13,7 +12,7 @@ import {
   RefusedError,
   SourceError,
 } from '@pinset/interface'
-import { cidText, listRequests, parseCid, visibilityOf } from '@pinset/model'
+import { cidText, listRequests, parseCid } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
 import { resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -84,13 +83,13 @@ async function copyVersion(poll: Poll, cid: CID, getBlock: GetBlock, { isNew }: 
   const pin = (await peer.consensus.find(lacking, { signal })).records[0]?.pin
   if (pin === undefined) return
 
-  const needsCopy = visibilityOf(pin) !== 'public' && listGateways(follow).some((origin) => parseGateway(origin))
+  const needsCopy = pin.visibility === 'private' && listGateways(follow).some((origin) => parseGateway(origin))
   const source = {
     title: withoutQuery(follow.source),
     ...(needsCopy && { getBlock: async (block: CID) => await getBlock(block) }),
     probe: () => resolveSource(peer, follow, { signal }),
   }
-  await copyPins(poll, source, [{ ...pin, isNew }])
+  await copyPins(poll, source, [{ ...pin, isNew, isPublic: false }])
 }
 
 /** Returns the newest committed version of a name, or undefined if it has none. Needs a quorum. */
@@ -113,12 +112,8 @@ async function hasVisibility({ peer, follow, signal }: Poll): Promise<boolean> {
 
 /** A new value may be private content of this cluster. No gateway is asked for it, and no source may publish it. */
 async function checkNotPrivate({ peer, signal }: Poll, cid: CID): Promise<void> {
-  const findings = await peer.privateContent.check([cid], { signal })
-  if (!findings.some(isHidden)) return
-
-  throw new RefusedError(
-    `${cid.toString()} is private here, or a peer with private pins is off; start all peers, or check the source`,
-  )
+  const [mayLeave = false] = await peer.privateContent.mayLeave([cid], { signal })
+  if (!mayLeave) throw new RefusedError(`${cid.toString()} is private here; check the source`)
 }
 
 /** @returns the CID at the end of the path, and the blocks before it. */

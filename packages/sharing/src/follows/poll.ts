@@ -2,6 +2,7 @@
 import { followOwner } from '@pinset/endpoints'
 import {
   type AbortOptions,
+  type ImportOptions,
   type NameRecord,
   type OwnerUsage,
   type PinRecord,
@@ -11,7 +12,7 @@ import {
   SourceError,
   type StoredRequest,
 } from '@pinset/interface'
-import { countText, decidedVisibilityOf, inBatches } from '@pinset/model'
+import { countText, inBatches } from '@pinset/model'
 import type { Table } from '@pinset/replica'
 import type { Destination } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
@@ -41,6 +42,8 @@ const WENT_BACK =
 
 /** One poll of one follow. Its writes to the follow's tables throw `RefusedError` after a change of the follow. */
 export class Poll {
+  /** The blocks of `openBlocks` that a gateway has sent. The others may be private content of this cluster. */
+  readonly fromGateways = new WeakSet<Uint8Array>()
   readonly peer: PeerParts
   readonly follow: Omit<StoredFollow, 'seen'>
   readonly owner: string
@@ -99,10 +102,13 @@ export class Poll {
     return all
   }
 
-  /** Stores a CAR file without roots. */
-  async store(...[content, route]: Parameters<Destination['store']>): Promise<void> {
+  /** Stores a CAR file without roots. See `AddOptions.isForeign`. */
+  async store(
+    content: Parameters<Destination['store']>[0],
+    given: Pick<ImportOptions, 'expectedBytes' | 'isForeign' | 'pin'>,
+  ): Promise<void> {
     const { peer, signal } = this
-    const options = { ...route, format: 'car', isFeature: true, signal } as const
+    const options = { ...given, format: 'car', signal } as const
     await Array.fromAsync(peer.cluster.createImportStream([{ path: '', content }], options))
   }
 
@@ -202,7 +208,7 @@ export function findChange(
   if (present === undefined) return [listed]
 
   const mode = listed.mode === 'recursive' ? listed.mode : present.mode
-  const visibility = decidedVisibilityOf(listed) ?? present.visibility
+  const visibility = listed.visibility ?? present.visibility
   const isSame = mode === present.mode && visibility === present.visibility
   const needsOrigin = isLacking && listed.origins.some((origin) => !present.origins.includes(origin))
   return isSame && !needsOrigin ? [] : [{ ...present, mode, visibility, origins: listed.origins }]

@@ -96,7 +96,9 @@ async function pinPath(poll: Poll, path: readonly Block[]): Promise<void> {
   const lacking = await peer.cluster.retry(cids, { dryRun: true, signal })
   if (lacking.length === 0) return
 
-  await poll.store([carHeader([]), ...path.flatMap((block) => carSection(block))])
+  // The other blocks came from the members.
+  const foreign = path.filter(({ bytes }) => poll.fromGateways.has(bytes))
+  await poll.store([carHeader([]), ...foreign.flatMap((block) => carSection(block))], { isForeign: true })
   await peer.cluster.retry(cids, { signal })
 }
 

@@ -98,7 +98,6 @@ export class ListVersions {
       const content = [carHeader(roots), ...joinSmall(sections.splice(0))]
       const options: ImportOptions = {
         format: 'car',
-        isFeature: true,
         signal,
         onProtected: (lease) => void leases.push(lease),
       }

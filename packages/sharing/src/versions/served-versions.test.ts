@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { FakeIpfs } from '../../../cluster/test/fakes/fake-ipfs.ts'
-import { cidOf, memberOf, pinOf, withReports } from '../../../cluster/test/fakes/samples.ts'
+import { cidOf, memberOf, publicPinOf as pinOf, withReports } from '../../../cluster/test/fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../../cluster/test/solo-consensus.ts'
 import { createKey } from '../ipns/keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATIONS } from '../ipns/publication-table.ts'

@@ -7,7 +7,7 @@ import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } 
 import { followChanges } from '@pinset/consensus/internal'
 import type { DomainStatus } from '@pinset/endpoints'
 import type { Consensus, ListedRequest, OwnedName, PeerId, Pin, PinChange, Rpc, Startable } from '@pinset/interface'
-import { cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
 import { nameCommand } from './name-command.ts'
@@ -168,7 +168,7 @@ export class ServedVersions implements Startable {
     if (settings?.visibility === 'public') return versions
 
     // Only a public name is served. A private newest version stays, so that the problem can name it.
-    return versions.slice(0, 1).filter((newest) => isWhole(newest) && visibilityOf(newest) === 'private')
+    return versions.slice(0, 1).filter((newest) => isWhole(newest) && newest.visibility === 'private')
   }
 
   async #newestWithCopy(versions: readonly ListedRequest[], chosenMs: number): Promise<ListedRequest | undefined> {
@@ -253,10 +253,10 @@ function isUsable(version: ListedRequest): boolean {
   return isWhole(version) && msUntilExpiry(version) > 0
 }
 
-/** A private version hides the older ones, wherever its copies are. */
+/** A private version hides the older ones, wherever its copies are. A version that waits for its report does not. */
 function untilPrivate(usable: readonly ListedRequest[]): readonly ListedRequest[] {
-  const hidden = usable.findIndex((version) => visibilityOf(version) === 'private')
-  return hidden === -1 ? usable : usable.slice(0, hidden)
+  const hidden = usable.findIndex((version) => version.visibility === 'private')
+  return (hidden === -1 ? usable : usable.slice(0, hidden)).filter((version) => visibilityOf(version) === 'public')
 }
 
 function forget(cached: CachedName | undefined): void {
@@ -285,10 +285,13 @@ function problemOf(
   if (newest === undefined) {
     return `the name has no version, or is not public any more; ${nameCommand('undelete', name)} brings a removed version back, ${nextSteps(name)}`
   }
-  if (usable !== undefined && visibilityOf(usable) === 'private') {
+  if (usable !== undefined && usable.visibility === 'private') {
     return `version ${usable.version} is private; to serve another version, first run ${nameCommand('rollback', name, 'VERSION')}, then ${nameCommand('pin set --public', name)}. The second command alone publishes the private version. ${nameCommand('unpublish', name)} ends the site`
   }
 
+  if (usable !== undefined && usable.bytes !== null && awaitsProvenance(usable)) {
+    return `version ${usable.version} is not known to come from outside of the cluster; ${nameCommand('pin set --public', name)} publishes it`
+  }
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
   if (chosen === newest) return ''
   if (msUntilExpiry(newest) <= 0) return `version ${newest.version} has expired; add a new version`

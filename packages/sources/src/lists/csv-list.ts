@@ -54,6 +54,6 @@ function createRowReader(header: string): (row: string) => string {
     const [cid, name, date, visibility = ''] = places.map((at) => values[at]?.trim())
     const pin = { cid, name, timestamp: readForeignDate(date) }
     // Other columns are ignored, but ignoring this one would publish the content.
-    return JSON.stringify(/^(?:private|undecided)$/iu.test(visibility) ? { ...pin, visibility: 'private' } : pin)
+    return JSON.stringify(/^private$/iu.test(visibility) ? { ...pin, visibility: 'private' } : pin)
   }
 }

@@ -1,14 +1,12 @@
 import type { PeerId } from '@pinset/interface'
 import { waitBriefly } from '@pinset/resources'
 
-const RESPONSE_MS = 1_000
-
 /** Asks members while a write waits. A slow member is skipped until its call has ended, so it delays few writes. */
 export class QuickPoll {
   readonly #overdue = new Set<PeerId>()
   readonly #responseMs: number
 
-  constructor(responseMs = RESPONSE_MS) {
+  constructor(responseMs: number) {
     this.#responseMs = responseMs
   }
 

@@ -1,0 +1,236 @@
+/** A pin without a visibility publishes only what outsiders have sent, and asks nobody before the log. */
+import type { Pin } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { randomBytes } from 'node:crypto'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import type { Block } from '../../packages/dag/src/index.ts'
+import { serve } from '../../packages/sources/test/web-server.ts'
+import { blocksToCar, cidText, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { recordCalls } from '../peers/overrides.ts'
+
+/** A gateway with these blocks. It notes each CID that it hears of. */
+async function startOutsider(given: readonly Block[]) {
+  const [blocks, heard] = [[...given], new Set<string>()]
+  const server = await serve(({ pathname, searchParams }) => {
+    const cid = pathname.replace('/ipfs/', '')
+    heard.add(cid)
+    return (searchParams.get('format') === 'raw' && blocks.find((block) => String(block.cid) === cid)?.bytes) || 404
+  })
+  return { ...server, blocks, heard, origins: [server.url] }
+}
+
+const findPin = async ({ cluster }: TestPeer, cid: string): Promise<Pin | undefined> =>
+  (await cluster.find([CID.parse(cid)])).records[0]?.pin
+const untilPrivate = (peer: TestPeer, cid: string): Promise<void> =>
+  until(async () => (await findPin(peer, cid))?.visibility === 'private')
+const isServed = async (peer: TestPeer, cid: string): Promise<boolean> =>
+  (await peer.visit(`/ipfs/${cid}?format=raw`)).status === 200 || peer.node.access.isPublic(CID.parse(cid))
+const storePart = (peer: TestPeer, blocks: readonly Block[]): Promise<unknown> =>
+  peer.admin.addCar([blocksToCar([], blocks)], { pin: { replicationFactorMin: -1, replicationFactorMax: -1 } })
+
+describe('a pin without a visibility', () => {
+  let peer: TestPeer
+  beforeAll(async () => {
+    peer = await startPeer()
+  })
+  afterAll(() => peer.stop())
+
+  it('is public as soon as it is pinned, if its content came from outside', async () => {
+    const { cid, blocks } = await folderToCar({ 'a/b': 'of a stranger', empty: '' })
+    using outsider = await startOutsider(blocks)
+
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await peer.untilPinned(cid)
+
+    expect((await peer.visit(`/ipfs/${cid}/a/b`)).text).toBe('of a stranger')
+    expect((await peer.admin.get(cid))?.pin).toMatchObject({ isForeign: true })
+  })
+
+  it.each(['name=later&visibility=private', 'name=', 'no-pin=true'])(
+    'does not publish a later upload with %s',
+    async (query) => {
+      const files = { diary: query }
+      const { cid } = await folderToCar(files)
+      await peer.admin.pin(cid)
+
+      await peer.add('root', query, files)
+      await peer.untilPinned(cid)
+
+      expect(await isServed(peer, cid)).toBe(false)
+      await untilPrivate(peer, cid)
+    },
+  )
+
+  it('hides an upload that a foreign folder links to, until an outsider sends it too @long', async () => {
+    const { '': upload, file = '' } = await peer.add('root', 'name=wrapped', { file: 'wrapped' })
+    const { cid, blocks } = await folderToCar({ 'upload/file': 'wrapped' })
+    using outsider = await startOutsider(blocks.slice(-1))
+
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await peer.untilPinned(cid)
+    expect([await isServed(peer, cid), await isServed(peer, file)]).toEqual([false, false])
+    await until(() => outsider.heard.has(upload))
+    expect(outsider.heard).not.toContain(file)
+
+    outsider.blocks.push(...blocks)
+    await until(() => isServed(peer, file))
+  })
+
+  it('does not keep the public upload of another owner public', async () => {
+    const { '': cid } = await peer.add('alice', 'visibility=public', { page: 'taken back' })
+    await peer.client('bob').pin(cid)
+    await peer.untilPinned(cid)
+
+    await peer.client('alice').unpin(cid)
+
+    expect((await peer.visit(`/ipfs/${cid}/page`)).status).toBe(404)
+    await untilPrivate(peer, cid)
+  })
+
+  it('does not publish the upload below a foreign first block @long', async () => {
+    const { file = '' } = await peer.add('root', 'name=below', { file: 'below a direct pin' })
+    const { cid, blocks } = await folderToCar({ other: 'below a direct pin' })
+    using outsider = await startOutsider(blocks.slice(-1))
+    await peer.admin.pin(cid, { mode: 'direct', origins: outsider.origins })
+    await until(() => isServed(peer, cid))
+
+    await peer.admin.pin(cid, { name: 'whole' })
+    await peer.untilPinned(cid)
+
+    expect(await isServed(peer, file)).toBe(false)
+  })
+
+  it('takes no provenance from a list', async () => {
+    const { file: cid = '' } = await peer.add('root', 'name=listed', { file: 'claimed' })
+    await peer.ask('root', 'POST /pins', { body: `${JSON.stringify({ cid, foreign: true })}\n` })
+    expect(await findPin(peer, cid)).toMatchObject({ visibility: 'private' })
+  })
+
+  it('leaves the site of its public name up until its content has come @long', async () => {
+    const visit = async (): Promise<string> => (await peer.visit('/', { headers: { host: 'site.test' } })).text
+    await peer.untilPinned((await peer.add('root', 'name=site', { 'index.html': 'first' }))[''])
+    await peer.admin.publish('site', { domain: 'site.test' })
+    const files = { 'index.html': 'second' }
+    const { cid, blocks } = await folderToCar(files)
+
+    await peer.admin.pin(cid, { name: 'site' })
+    await storePart(peer, blocks)
+    await peer.untilPinned(cid)
+    expect([await visit(), await isServed(peer, cid)]).toEqual(['first', false])
+
+    await peer.add('root', 'name=site', files)
+    await until(async () => (await visit()) === 'second')
+  })
+
+  it('still tells foreign blocks from uploads after the index is rebuilt @long', async () => {
+    const { file: uploaded = '' } = await peer.add('root', 'name=rebuilt', { file: 'before the rebuild' })
+    const { cid, blocks } = await folderToCar({ file: 'foreign before the rebuild' })
+    const foreign = String(blocks[0]?.cid)
+    using outsider = await startOutsider(blocks)
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await until(() => isServed(peer, cid))
+    outsider.blocks.length = 0
+
+    await peer.restart({ whileStopped: () => rm(join(peer.directory, 'ipfs', 'blocks', 'index.sqlite')) })
+    await until(() => peer.node.access.isPublic(CID.parse(foreign)))
+    for (const each of [uploaded, foreign]) await peer.admin.pin(each, { origins: outsider.origins })
+
+    await untilPrivate(peer, uploaded)
+    await until(async () => (await findPin(peer, foreign))?.isForeign === true)
+    expect(outsider.heard).not.toContain(uploaded)
+  })
+})
+
+describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, () => {
+  const stack = new AsyncDisposableStack()
+  let [first, second, holder] = [] as unknown as [TestPeer, TestPeer, TestPeer]
+  beforeAll(async () => {
+    ;[first, second = first, holder = first] = stack.use(await startCluster(3)).peers
+  }, 120_000)
+  afterAll(() => stack.disposeAsync())
+
+  const onlyOn = ({ peerId }: TestPeer) => ({
+    replicationFactorMin: 1,
+    replicationFactorMax: 1,
+    userAllocations: [peerId],
+  })
+
+  it('asks no node before the log, and no upload writes to the log before its pin', async () => {
+    const questions = [first, second, holder].map(({ node }) => recordCalls(node.access, 'provenance'))
+    const { revision } = await first.cluster.find([], { consistency: 'linearizable' })
+    await storePart(first, (await folderToCar({ a: 'unannounced' })).blocks)
+
+    const cid = await cidText('nobody is asked')
+    const written = await first.admin.pin(cid)
+
+    expect([written.revision, questions.flat()]).toEqual([revision + 1, []])
+    await first.admin.unpin(cid)
+  })
+
+  it('tells its origin nothing about a block that only the upload on another member links to', async () => {
+    const { blocks } = await folderToCar({ file: 'never sent' })
+    const cid = String(blocks[0]?.cid)
+    await storePart(holder, blocks.slice(1))
+    using outsider = await startOutsider([])
+
+    await first.admin.pin(cid, { ...onlyOn(first), origins: outsider.origins })
+
+    await untilPrivate(first, cid)
+    expect(outsider.heard).not.toContain(cid)
+  })
+
+  it('is public if another member has got the blocks from outside', async () => {
+    const { cid, blocks } = await folderToCar({ 'inner/file': 'passed on' })
+    const inner = String(blocks[1]?.cid)
+    using outsider = await startOutsider(blocks)
+    await first.admin.pin(cid, { ...onlyOn(first), origins: outsider.origins })
+    await until(() => isServed(first, cid))
+    outsider.blocks.length = 0
+
+    await second.admin.pin(inner, onlyOn(second))
+
+    await until(async () => (await findPin(second, inner))?.isForeign === true)
+    expect(await isServed(second, inner)).toBe(true)
+  })
+
+  it('gets foreign content while a peer with an interrupted upload is off, and publishes no byte of the upload', async () => {
+    const [upload, foreign] = await Promise.all([folderToCar({ a: 'interrupted' }), folderToCar({ a: 'meanwhile' })])
+    const inner = String(upload.blocks[0]?.cid)
+    await storePart(holder, upload.blocks)
+    using outsider = await startOutsider(foreign.blocks)
+
+    await holder.restart({
+      async whileStopped() {
+        await first.admin.pin(foreign.cid, { origins: outsider.origins })
+        await until(() => isServed(first, foreign.cid))
+
+        await first.admin.pin(inner, { origins: outsider.origins })
+        await until(() => outsider.heard.has(inner))
+        // Nobody can check it for secrets now.
+        expect((await first.admin.pin(upload.cid, { visibility: 'public' })).pin.visibility).toBeUndefined()
+      },
+    })
+
+    for (const cid of [inner, upload.cid]) {
+      await untilPrivate(first, cid)
+      expect(await isServed(first, cid)).toBe(false)
+    }
+  })
+
+  it('is public with shards', async () => {
+    await using cluster = await startCluster(3, { settings: { 'ipfs.storageMax': '6MB' } })
+    const [peer] = cluster.peers
+    const files = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`${at % 4}/${at}`, randomBytes(200_000)]))
+    const { cid, blocks } = await folderToCar(files)
+    using outsider = await startOutsider(blocks)
+
+    await peer.admin.pin(cid, { replicationFactorMin: 1, replicationFactorMax: 1, origins: outsider.origins })
+
+    await until(async () => (await findPin(peer, cid))?.isForeign === true)
+    expect((await findPin(peer, cid))?.shards).toBeDefined()
+    expect((await peer.visit(`/ipfs/${cid}/3/39`)).status).toBe(200)
+  })
+})
