@@ -272,10 +272,9 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     const [open] = await blocksOf((await post('/add?visibility=public', formOf('open'))).cid)
     // The removed member tells its node that it may ask everybody.
     const pinOf = (text = '', mode: PinMode = 'recursive'): WantedPin => ({ cid: CID.parse(text), mode, name: '' })
-    await node.access.setRoots(
-      [root, inner, open].map((text) => ({ ...pinOf(text), state: 'public' })),
-      'first',
-    )
+    await node.apply({
+      access: { roots: [root, inner, open].map((text) => ({ ...pinOf(text), state: 'public' })), part: 'first' },
+    })
     const member = await nodeOf(a)
     await node.setSiblings([{ ...member, tunnel: member.addresses[0]?.replace(/\/p2p\/.*/u, '') ?? '' }])
     expect(await fetchPins(node, [pinOf(open)], { signal: AbortSignal.timeout(60_000) })).toMatchObject([

@@ -6,9 +6,9 @@ const file = 'test/end-to-end/deny.test.ts'
 export const denialMutants: readonly Mutant[] = [
   {
     id: 'content-deny-forgets-a-restarted-node',
-    file: 'packages/cluster/src/privacy/public-roots.ts',
-    find: 'this.#denyRows = new Map()',
-    replace: '',
+    file: 'packages/cluster/src/privacy/node-access.ts',
+    find: 'const session = createSession(instance)',
+    replace: 'const session = { ...createSession(instance), denyRows: readDenylist(this.#components.consensus).rows }',
     harm: 'After a crash, the IPFS node gives denied blocks to everybody.',
     test: { file, name: 'no block by Bitswap' },
   },

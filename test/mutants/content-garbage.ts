@@ -56,7 +56,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-misses-the-newest-pin',
     file: wantedRoots,
-    find: "if (change.kind === 'pin') keep(change.pin)",
+    find: 'if (record !== undefined && isReport !== true) keep(record.pin)',
     replace: '',
     harm: 'Content is deleted just after its pin was acknowledged.',
     test: { file: collections, name: 'while the peer looks it up' },

@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 const cluster = 'packages/cluster/src'
 const node = 'packages/ipfs-node/src'
 const access = { file: 'packages/ipfs-node/test/access.test.ts' }
-const restart = { file: 'packages/cluster/test/public-roots-restart.test.ts' }
+const restart = { file: 'packages/cluster/test/node-access-restart.test.ts' }
 const rules = 'test/rules/provenance.test.ts'
 const machine = { file: 'packages/consensus/test/machine/provenance.test.ts' }
 const gateway = { file: 'packages/cluster/test/public-content.test.ts' }
@@ -92,25 +92,25 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-missed-removal-is-foreign',
-    file: `${cluster}/privacy/public-roots.ts`,
-    find: "state: 'not-public'",
-    replace: "state: 'foreign'",
+    file: `${cluster}/privacy/root-state.ts`,
+    find: "? 'unpinned' : 'not-public'",
+    replace: "? 'unpinned' : 'foreign'",
     harm: 'Outsiders learn the CID of a private pin that was removed while the node was off.',
     test: restart,
   },
   {
     id: 'content-privacy-position-before-the-pages',
-    file: `${cluster}/privacy/public-roots.ts`,
-    find: ' && this.#isQueueEmpty',
-    replace: '',
+    file: `${cluster}/privacy/node-access.ts`,
+    find: "{ roots: this.#page, part: 'next' }",
+    replace: "{ roots: this.#page, part: 'next', position: this.#components.consensus.position() }",
     harm: 'After a crash, a node never gets the changes that were waiting.',
     test: restart,
   },
   {
     id: 'content-privacy-stored-pins-ignore-the-hold',
-    file: `${cluster}/privacy/public-roots.ts`,
-    find: "'last', { isOnHold: this.#isOnHold, signal }",
-    replace: "'last', { signal }",
+    file: `${cluster}/privacy/node-access.ts`,
+    find: "'last', isOnHold: this.#isOnHold",
+    replace: "'last'",
     harm: 'A node that restarts during a hold serves outsiders.',
     test: restart,
   },
@@ -149,11 +149,11 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-old-pinset-is-published',
-    file: `${cluster}/privacy/public-roots.ts`,
-    find: 'ready ??= components.consensus.ready({ signal })',
-    replace: 'void ready',
+    file: 'packages/cluster/src/tracker/node-writer.ts',
+    find: 'jobs.hasCaughtUp ? await access',
+    replace: 'jobs ? await access',
     harm: 'A peer that was away publishes a pin that has become private.',
-    test: { file: 'packages/cluster/test/public-roots.test.ts', name: 'before the peer has caught up' },
+    test: { file: 'packages/cluster/test/node-access.test.ts', name: 'before the peer has caught up' },
   },
   {
     id: 'content-privacy-skipped-line-ends-old-version',

@@ -83,7 +83,7 @@ export const releaseMutants: readonly Mutant[] = [
     id: 'content-hand-over-after-an-error',
     file: `${cluster}/tracker/hand-over.ts`,
     find: '      signal.throwIfAborted()\n',
-    replace: '      return unpin(context, batch.map(({ row }) => row), signal)\n',
+    replace: '      return unpin(context, batch.map(({ pin }) => pin.cid), signal) as never\n',
     harm: 'A peer that cannot check the other copies deletes its own.',
     test: handOver,
   },
@@ -98,7 +98,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-forgets-an-upload',
     file: `${cluster}/tracker/cursor.ts`,
-    find: ' || isUploaded(pin.cid)',
+    find: ' || isUploaded(cid)',
     replace: '',
     harm: 'A peer does not keep an upload for the allocated peers, although it has the only copy.',
     test: handOver,
@@ -201,8 +201,8 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removal-trusts-a-silent-member',
-    file: `${cluster}/tracker/sources.ts`,
-    find: 'isCertain && row.search',
+    file: `${cluster}/tracker/transitions.ts`,
+    find: 'event.isCertain && row.search',
     replace: 'row.search',
     harm: 'A dead peer with the only copy looks like a peer without any.',
     test: { file: 'packages/cluster/test/never-found.test.ts' },

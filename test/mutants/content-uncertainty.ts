@@ -83,7 +83,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-upload-trusts-a-copy-on-its-way-out',
     file: `${cluster}/tracker/uploads.ts`,
-    find: 'hasPin && (row.mode',
+    find: '(isComplete(row) && row.mode',
     replace: '(row.mode',
     harm: 'A lease ends while the older pin of its content is being removed.',
     test: uploads,

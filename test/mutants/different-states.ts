@@ -89,12 +89,12 @@ export const differentStateMutants: readonly Mutant[] = [
   },
   {
     id: 'c-states-node-publishes',
-    file: 'packages/cluster/src/privacy/public-roots.ts',
+    file: 'packages/cluster/src/privacy/node-access.ts',
     find: 'if (consensus.isDiverged())',
     replace: 'if (false)',
-    and: [{ file: 'packages/cluster/src/privacy/public-roots.ts', find: ' || consensus.isDiverged()', replace: '' }],
+    and: [{ file: 'packages/cluster/src/privacy/node-access.ts', find: ' || consensus.isDiverged()', replace: '' }],
     harm: 'The IPFS node serves content that the other voters have denied.',
-    test: { file: 'packages/cluster/test/public-roots.test.ts', name: 'differs' },
+    test: { file: 'packages/cluster/test/node-access.test.ts', name: 'differs' },
   },
   {
     id: 'c-states-backups-are-replaced',

@@ -23,7 +23,8 @@ import { Readable } from 'node:stream'
 import { afterAll, afterEach, beforeEach, onTestFinished } from 'vitest'
 
 import { type Api, type ApiInit, createApi } from '../../packages/api/src/index.ts'
-import { Jobs } from '../../packages/cluster/src/tracker/jobs.ts'
+import { CopyStore } from '../../packages/cluster/src/tracker/copy-store.ts'
+import { postponed } from '../../packages/cluster/src/tracker/jobs.ts'
 import type { Block } from '../../packages/dag/src/index.ts'
 import { cidOf, type Files, folderToCar } from './content.ts'
 import { type RawResponse, send } from './http.ts'
@@ -331,14 +332,15 @@ export function asVoters(members: ClusterStatus['members'], reachable: number): 
 
 /** After a failure of this CID, the peers pause for a day instead of a second. */
 function postponeRetries(cid: CID): void {
-  const fail = Reflect.get(Jobs.prototype, 'fail')
-  Jobs.prototype.fail = function (row, ...reason) {
-    const change = fail.call(this, row, ...reason)
-    return row.cid.equals(cid) ? { ...change, dueMs: (change.dueMs ?? 0) + DAY_MS } : change
+  const finish = Reflect.get(CopyStore.prototype, 'finish')
+  CopyStore.prototype.finish = async function (tasks, events) {
+    const event = events[tasks.findIndex((task) => task.cid.equals(cid))]
+    const hasFailed = event !== undefined && 'failure' in event && event.failure !== undefined
+    await Promise.all([finish.call(this, tasks, events), hasFailed && this.send([{ cid, event: postponed(DAY_MS) }])])
   }
 
   onTestFinished(() => {
-    Jobs.prototype.fail = fail
+    CopyStore.prototype.finish = finish
   })
 }
 

@@ -42,7 +42,8 @@ describe('a small pin whose peer has the content @long', async () => {
       fetch.mockClear()
       pins += 1
       await other.untilPinned(await PINS[kind](`${kind} ${pins}`))
-      return pinStored.mock.calls.length === 0
+      // A fetch pins its blocks at its end.
+      return (fetch.mock.invocationCallOrder[0] ?? Infinity) < (pinStored.mock.invocationCallOrder[0] ?? Infinity)
     })
 
     expect(fetch).toHaveBeenCalledExactlyOnceWith(

@@ -32,7 +32,7 @@ import {
   VERIFY,
 } from './rpc/methods.ts'
 import { countPins } from './status/count-pins.ts'
-import { keptByKubo } from './tracker/batches.ts'
+import { keptByKubo } from './tracker/node-writer.ts'
 
 const KUBO_WAIT_MS = 2_000
 /** The time limit for `askBack`. It is short, because the caller waits for its own response meanwhile. */

@@ -115,6 +115,7 @@ describe('PinTracker: reports', () => {
   describe('reports failures', () => {
     it('reports in every status that its disk has failed, and does not disturb the rest of the peer', async () => {
       limitPages(30)
+      ipfs.immediate = false
       const pins = Array.from({ length: 3_000 }, (_, n) => pinOf(`p ${n}`))
       await consensus.putAll(pins)
       await startTracker()
@@ -129,6 +130,7 @@ describe('PinTracker: reports', () => {
 
     it('pins stored content before a garbage collection, also if its table cannot be written', async () => {
       limitPages(30)
+      ipfs.immediate = false
       await startTracker()
       await tracker.reconciled(new AbortController().signal)
       await pinSome(3_000, 'filler')

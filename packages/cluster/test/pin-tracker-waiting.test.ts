@@ -115,9 +115,9 @@ describe('PinTracker', () => {
       await consensus.silently(() => consensus.put(first))
       const { revision } = consensus
       const changes = Array.from({ length: 100_001 }, (_, n) => {
-        return { kind: 'unpin', revision, cid: CID.createV1(n, first.cid.multihash), name: '' } as const
+        return { cid: CID.createV1(n, first.cid.multihash), record: undefined }
       })
-      consensus.emit('pin:apply', { revision, changes })
+      consensus.emit('record:apply', { revision, changes })
       expect(tracker.isBehind).toBe(true)
       await consensus.put(last)
       for (const pin of [first, last]) await becomes(pin, 'pinned')

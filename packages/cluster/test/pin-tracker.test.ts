@@ -155,8 +155,6 @@ describe('PinTracker', () => {
       const [removed, moved] = ['removed', 'moved'].map((name) => ({ ...pinOf(name), bytes: 1 })) as [Pin, Pin]
       for (const pin of [removed, moved]) await consensus.put(pin)
       for (const pin of [removed, moved]) await becomes(pin, 'pinned')
-      // Only the rows tell of these pins now.
-      vi.spyOn(ipfs, 'ownPins').mockImplementation(async function* () {})
       await consensus.asSnapshot(async () => {
         await consensus.logUnpin(removed.cid)
         await consensus.put({ ...moved, allocations: [memberOf('other').peerId] })
@@ -166,6 +164,17 @@ describe('PinTracker', () => {
       await eventually(async () =>
         expect(await responseFor(moved)).toMatchObject({ status: 'unpin_queued', copy: { state: 'complete' } }),
       )
+    })
+
+    it('stops fetching what a snapshot has removed', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      const pin = pinOf('removed')
+      await consensus.put(pin)
+      await becomes(pin, 'pinning')
+
+      await consensus.asSnapshot(() => consensus.logUnpin(pin.cid))
+      await becomes(pin, 'unpinned')
     })
 
     it('lets the IPFS node collect garbage only after a preparation that has succeeded', async () => {
@@ -238,8 +247,8 @@ describe('PinTracker', () => {
     })
 
     it('pins a CID again that is missing on a Kubo', async () => {
-      ipfs.policy = KUBO_POLICY
-      await startTracker({ reconcileIntervalMs: 5 })
+      ipfs.policy = { ...KUBO_POLICY, comparePauseMs: 5 }
+      await startTracker()
       const pin = pinOf('a')
       await consensus.put(pin)
       await becomes(pin, 'pinned')
@@ -248,12 +257,12 @@ describe('PinTracker', () => {
     })
 
     it('does not ask the IPFS node about pins that the tracker already works on', async () => {
-      ipfs.policy = KUBO_POLICY
+      ipfs.policy = { ...KUBO_POLICY, comparePauseMs: 5 }
       const asking = vi.spyOn(ipfs, 'copies')
       const [here, missing] = [pinOf('here'), pinOf('missing')]
       ipfs.immediate = false
       ipfs.local.add(here.cid.toString())
-      await startTracker({ reconcileIntervalMs: 5 })
+      await startTracker()
       // The comparison after a start asks about all pins.
       await tracker.reconciled(new AbortController().signal)
       for (const pin of [here, missing]) await consensus.put(pin)

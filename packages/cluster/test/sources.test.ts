@@ -3,6 +3,8 @@ import type { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { STAT } from '../src/rpc/methods.ts'
+import { stepOf } from '../src/tracker/copy-row.ts'
+import { CopyStore } from '../src/tracker/copy-store.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
@@ -18,6 +20,7 @@ import {
   stopTracker,
   tracker,
   useTracker,
+  watchWrites,
 } from './tracker-fixture.ts'
 
 useTracker()
@@ -131,7 +134,7 @@ describe('PinTracker: what somebody has comes first', () => {
       if (cids.length > 0) throw new Error('too slow')
       return { node: { id: 'bob', usedBytes: 0 }, dags: [] }
     })
-    using skip = vi.spyOn(CopyTable.prototype, 'skip')
+    using skip = vi.spyOn(CopyStore.prototype, 'skip')
     await startTracker(STUCK)
     await consensus.put(pinOf('a'))
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(8))
@@ -152,14 +155,14 @@ describe('PinTracker: what somebody has comes first', () => {
     await eventually(() => expect(rpc.calls.length).toBeGreaterThan(calls + 50))
     expect(countAsked()).toBe(asked)
 
-    using change = vi.spyOn(CopyTable.prototype, 'change')
+    using write = vi.spyOn(CopyTable.prototype, 'write')
     // The pause after the last sweep has passed.
     const now = performance.now.bind(performance)
     using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + 600_000)
     const found = pinOf('dead 1000')
     ipfs.available.add(found.cid.toString())
     await becomes(found, 'pinned')
-    expect(change.mock.calls.flatMap(([rows]) => rows)).toHaveLength(1)
+    expect(new Set(write.mock.calls.flatMap(([rows]) => [...(rows?.keys() ?? [])])).size).toBe(1)
   })
 
   it.each([
@@ -168,13 +171,13 @@ describe('PinTracker: what somebody has comes first', () => {
   ] as const)('makes no first search if %s', async (_, isAlone, visibility) => {
     respond('small')
     ipfs.isAlone = isAlone
-    using add = vi.spyOn(CopyTable.prototype, 'add')
+    using written = watchWrites()
     await startTracker(STUCK)
     await eventually(() => expect(tracker.isBehind).toBe(false))
 
     await consensus.put(pinOf('a', { visibility }))
     await eventually(() => expect(ipfs.fetching.size).toBe(1))
-    expect(add.mock.calls.flatMap(([rows]) => rows)).toMatchObject([{ queue: 'silent' }])
+    expect(new Set(written.rows().map((row) => row && stepOf(row)))).toEqual(new Set(['search']))
   })
 
   describe('a list of absent pins', () => {
@@ -322,15 +325,16 @@ describe('PinTracker: what somebody has comes first', () => {
     }
     await eventually(() => expect([ipfs.pinned.size, ipfs.fetching.size]).toEqual([1, 2]))
 
-    // The rows of the table wait, so the next pin overtakes the complete one.
-    using _ = vi.spyOn(CopyTable.prototype, 'waitMs').mockReturnValue(Infinity)
-    using add = vi.spyOn(CopyTable.prototype, 'add')
-    await consensus.logUnpin(removed.cid)
+    // The complete pin gets no size, so only its reservation counts.
+    vi.spyOn(consensus, 'logUpdates').mockRejectedValue(new Error('no leader'))
+    await consensus.logUnpins([stuck.cid, removed.cid])
+    await becomes(removed, 'unpinned')
+    ipfs.bytes.set(next.cid.toString(), bytes)
     rpc.respondStat(BOB.peerId, () => ({ has: 'all', estimatedBytes: 1, bytes }))
     ipfs.available.add(next.cid.toString())
     await consensus.put({ ...next, owner: 'alice' })
 
-    await eventually(() => expect(add.mock.calls.flatMap(([rows]) => rows)).toHaveLength(1))
+    await becomes(next, pinned === 2 ? 'pinned' : 'pin_error')
     expect(ipfs.pinned.size).toBe(pinned)
   })
 

@@ -7,7 +7,8 @@ import { findUnapplied } from '../../consensus/src/unapplied.ts'
 import { KUBO_POLICY } from '../../ipfs-connector/src/kubo/kubo-connector.ts'
 import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
 import type { PinTrackerInit } from '../src/tracker/context.ts'
-import { CopyTable } from '../src/tracker/copy-table.ts'
+import { CopyStore } from '../src/tracker/copy-store.ts'
+import { CopyTable, rowKey } from '../src/tracker/copy-table.ts'
 import { BATCH_ROWS } from '../src/tracker/jobs.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
@@ -23,6 +24,7 @@ import {
   stopTracker,
   tracker,
   useTracker,
+  watchWrites,
 } from './tracker-fixture.ts'
 
 useTracker()
@@ -58,9 +60,9 @@ async function untilAllPinned(count: number): Promise<void> {
 
 /** Call this while the tracker is stopped. */
 async function readTable(): Promise<{ readonly rows: number; readonly isCompared: boolean }> {
-  const table = new CopyTable({ directory, onChange() {}, onInterrupt() {}, onFailure() {} })
+  const table = new CopyTable(directory, () => {})
   await table.open()
-  const rows = (await Array.fromAsync(table.pages())).flat().length
+  const rows = table.counts.reduce((sum, count) => sum + count.rows, 0)
   await table.close()
   return { rows, isCompared: table.notes.nodePins !== undefined }
 }
@@ -71,15 +73,43 @@ describe('a pin that succeeds', () => {
     for (const { cid } of pins) ipfs.local.add(cid.toString())
     await startQuietly()
     const [pinStored, find] = [vi.spyOn(ipfs, 'pinStored'), vi.spyOn(consensus, 'find')]
-    using begin = vi.spyOn(CopyTable.prototype, 'begin')
-    using add = vi.spyOn(CopyTable.prototype, 'add')
+    using written = watchWrites()
 
     await putTogether(pins)
     await untilAllPinned(600)
 
     expect(pinStored.mock.calls.flatMap(([batch]) => batch)).toHaveLength(600)
     expect(pinStored.mock.calls.length).toBeLessThanOrEqual(3)
-    expect([...begin.mock.calls, ...add.mock.calls, ...find.mock.calls].flatMap(([list]) => [...list])).toEqual([])
+    expect([...written.rows(), ...find.mock.calls.flatMap(([cids]) => cids)]).toEqual([])
+  })
+
+  it('needs no row for a snapshot, a report, a move to this peer or an unpin', async () => {
+    addBob(1)
+    await startQuietly({ reportTurnMs: 1, isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+    const pins = Array.from({ length: 100 }, (_, n) => pinOf(`file ${n}`))
+    using written = watchWrites()
+
+    await consensus.asSnapshot(() => consensus.putAll(pins))
+    await consensus.put(pinOf('moved', { allocations: [BOB.peerId] }))
+    await consensus.put(pinOf('moved'))
+    await eventually(async () =>
+      expect((await consensus.allPins()).filter(({ bytes }) => bytes === 1)).toHaveLength(101),
+    )
+
+    await consensus.logUnpins(pins.map(({ cid }) => cid))
+    await untilAllPinned(1)
+    expect([ipfs.pinned.size, written.rows()]).toEqual([1, []])
+  })
+
+  it('needs no question if the member that had the last pin has it', async () => {
+    addBob(1)
+    await startQuietly()
+    for (const pin of sizedPins(3)) {
+      ipfs.available.add(pin.cid.toString())
+      await consensus.put(pin)
+      await becomes(pin, 'pinned')
+    }
+    expect(rpc.calls).toHaveLength(1)
   })
 
   it('is fetched in a batch that its bytes limit, also if it is a photo', async () => {
@@ -96,17 +126,17 @@ describe('a pin that succeeds', () => {
   })
 
   it.each([
-    ['no row if the node has an index', true, 0],
-    ['a row with a Kubo', false, 3],
-  ])('leaves %s, and its status has the last check', async (_, hasIndex, rows) => {
-    if (!hasIndex) ipfs.policy = KUBO_POLICY
+    ['the built-in node', false],
+    ['a Kubo', true],
+  ])('leaves no row with %s, and its status has the last check', async (_, isKubo) => {
+    if (isKubo) ipfs.policy = KUBO_POLICY
     await startQuietly()
     await consensus.putAll(sizedPins(3))
     await untilAllPinned(3)
 
     expect((await responseFor(pinOf('file 0'))).copy?.checkedMs).toBeGreaterThan(0)
     await stopTracker()
-    expect(await readTable()).toMatchObject({ rows })
+    expect(await readTable()).toMatchObject({ rows: 0 })
   })
 
   it('is repaired when a status finds that the node has lost it', async () => {
@@ -174,9 +204,9 @@ describe('a new pin whose batch still runs', () => {
     await consensus.put(later)
     await becomes(later, 'pinned')
 
-    // The table gets nothing more, as in a crash.
-    const begin = vi.spyOn(CopyTable.prototype, 'begin').mockResolvedValue()
-    await stopTracker().finally(() => begin.mockRestore())
+    // The table gets no more rows, as in a crash.
+    const persist = vi.spyOn(CopyStore.prototype, 'persist').mockResolvedValue()
+    await stopTracker().finally(() => persist.mockRestore())
     vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
     await startTracker()
 
@@ -200,9 +230,8 @@ describe('an absent pin that is removed and pinned again while the changes gathe
     await consensus.put(pinOf('another'))
     await eventually(() => expect(timers).toHaveBeenCalledWith(400, expect.anything()))
 
-    using finish = vi.spyOn(CopyTable.prototype, 'finish')
     await consensus.logUnpin(pin.cid)
-    await eventually(() => expect(finish.mock.calls.flat(3)).toContain(null))
+    await becomes(pin, 'unpinned')
     await consensus.put(pin)
 
     expect(await tracker.complete([pin.cid])).toEqual([])
@@ -219,9 +248,9 @@ describe('an absent pin whose removal is applied again after a crash', () => {
     await stopTracker()
 
     // The removal has reached the log and the table, but not the stored pinset.
-    const table = new CopyTable({ directory, onChange() {}, onInterrupt() {}, onFailure() {} })
+    const table = new CopyTable(directory, () => {})
     await table.open()
-    for await (const rows of table.pages()) await table.finish(rows.map((row) => [row, null]))
+    await table.write(new Map([[rowKey(pin.cid), undefined]]))
     await table.close()
     const unapplied = await findUnapplied([], async (visit) => {
       visit({ request: { kind: 'unpin', removal: { cid: pin.cid } } } as Parameters<typeof visit>[0])
@@ -249,7 +278,7 @@ describe('a start', () => {
 
   async function fillAndStop(): Promise<void> {
     ipfs.pinChanges = NOTED
-    using note = vi.spyOn(CopyTable.prototype, 'note')
+    using note = vi.spyOn(CopyStore.prototype, 'note')
     await startQuietly()
     await consensus.putAll(PINS)
     await untilAllPinned(PINS.length)
@@ -276,6 +305,7 @@ describe('a start', () => {
 
   it.each([
     ['an older index', { ...NOTED, atStart: 6 }],
+    ['an empty disk', { indexId: 'new', atStart: 0, now: 0 }],
     ['a rebuilt index', { ...NOTED, indexId: 'another' }],
   ])('compares all pins if the node has %s', async (_, pinChanges) => {
     await fillAndStop()
@@ -315,6 +345,23 @@ describe('a start', () => {
     await untilAllPinned(PINS.length)
     expect(tracker.oldestCheckMs).not.toBeNull()
     expect(state).not.toHaveBeenCalled()
+  })
+})
+
+describe('a snapshot whose batch still runs', () => {
+  it('is listed again after a crash', async () => {
+    addBob(1)
+    ipfs.immediate = false
+    await startQuietly({ firstSliceMs: 3_600_000 })
+    await consensus.asSnapshot(() => consensus.putAll(sizedPins(3)))
+    await eventually(() => expect([ipfs.fetching.size, tracker.isBehind]).toEqual([3, false]))
+
+    const persist = vi.spyOn(CopyStore.prototype, 'persist').mockResolvedValue()
+    await stopTracker().finally(() => persist.mockRestore())
+    vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
+    await startTracker()
+
+    await eventually(() => expect(ipfs.fetching.size).toBe(3))
   })
 })
 

@@ -7,9 +7,10 @@ import { afterEach, beforeEach, expect, vi } from 'vitest'
 
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import type { PinInfoResponse } from '../src/rpc/methods.ts'
-import type { PinTrackerInit } from '../src/tracker/context.ts'
+import type { PinTrackerComponents, PinTrackerInit } from '../src/tracker/context.ts'
+import type { Row } from '../src/tracker/copy-row.ts'
+import { CopyStore } from '../src/tracker/copy-store.ts'
 import { CopyTable } from '../src/tracker/copy-table.ts'
-import { NewPins } from '../src/tracker/new-pins.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { SqliteThread, type Statement } from '../src/tracker/sqlite-thread.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
@@ -60,9 +61,15 @@ export function limitPages(pages: number): () => void {
 
 /** No step takes a row, until the caller disposes of the result. */
 export function stallQueues(): Disposable {
-  const spies = [vi.spyOn(CopyTable.prototype, 'waitMs'), vi.spyOn(NewPins.prototype, 'waitMs')]
-  for (const spy of spies) spy.mockReturnValue(Infinity)
-  return { [Symbol.dispose]: () => spies.forEach((spy) => spy.mockRestore()) }
+  return vi.spyOn(CopyStore.prototype, 'waitMs').mockReturnValue(Infinity)
+}
+
+/** Collects the rows that the tracker writes to its table, until the caller disposes of the result. */
+export function watchWrites(): Disposable & { readonly rows: () => readonly (Row | undefined)[] } {
+  const write = vi.spyOn(CopyTable.prototype, 'write')
+  const rows = (): readonly (Row | undefined)[] =>
+    write.mock.calls.flatMap(([written]) => [...(written?.values() ?? [])])
+  return { rows, [Symbol.dispose]: () => write.mockRestore() }
 }
 
 function createTracker(init: Partial<PinTrackerInit> = {}, logger: Logger = silentLogger): void {
@@ -77,6 +84,19 @@ export async function startTracker(init?: Partial<PinTrackerInit>, logger?: Logg
   createTracker(init, logger)
   await watch.start()
   await tracker.start()
+}
+
+/** Starts a tracker that holds no pin, and so gives its node only changes of access. */
+export async function startForAccess(
+  components: Pick<PinTrackerComponents, 'access' | 'consensus' | 'ipfs' | 'watch'>,
+): Promise<Pick<PinTracker, 'pace' | 'stop'>> {
+  const folder = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
+  const started = new PinTracker(
+    { ...components, rpc: new FakeRpc(), logger: silentLogger },
+    { directory: folder, concurrency: 1, isAllocatedHere: () => false },
+  )
+  await started.start()
+  return { pace: started.pace, stop: () => started.stop().then(() => rm(folder, { recursive: true, force: true })) }
 }
 
 export async function stopTracker(): Promise<void> {

@@ -78,7 +78,7 @@ export class ChangeFeed {
     this.#deliver = deliver
   }
 
-  /** Follows the changes after this position, or the whole pinset. A consumer that has dropped changes calls it again. */
+  /** Follows the changes after this position, or the whole pinset. Call it again after dropping changes. */
   seek(after: PinsetPosition | undefined): void {
     const { events } = this.#consensus
     if (this.#unsubscribe.length === 0) {

@@ -276,6 +276,10 @@ function toPinChange(change: PinsetChange | PinReport): PinChange {
   if (change.kind === 'report') return change
   if (change.kind === 'unpin') return { cid: change.cid, record: undefined, before: change.before }
 
-  const { pin, requests = [], revision, before, holder, isUpload } = change
+  const { pin, requests = [], revision, before, holder, isUpload, owners } = change
+  // Users get an event for a report that publishes a pin, although its revision stays.
+  if (before !== undefined && owners?.length === 0 && before.pin.allocations.join() === pin.allocations.join()) {
+    return { cid: pin.cid, record: { ...before, pin, requests }, before, isReport: true }
+  }
   return { cid: pin.cid, record: { pin, requests, modifiedIndex: revision }, before, holder, isUpload }
 }

@@ -205,7 +205,7 @@ export class Access {
   }
 
   /**
-   * See `IpfsAccess.setRoots`.
+   * See `AccessChanges`.
    *
    * @param revision - the revision that the peer has applied by now.
    */

@@ -54,7 +54,7 @@ export interface NodeSettings {
    */
   readonly awaitReconciliation?: boolean
   /**
-   * Keep content from outsiders. The calls `setSiblings` and `setRoots` name the members and the public pins.
+   * Keep content from outsiders. The calls `setSiblings` and `apply` name the members and the public pins.
    *
    * @default false
    */

@@ -19,7 +19,7 @@ const setRoots = (
   cid: string,
   part: 'first' | 'changes' = 'changes',
   mode: PinMode = 'recursive',
-): Promise<void> => ipfs.access.setRoots([{ cid: CID.parse(cid), state, mode }], part)
+): Promise<unknown> => ipfs.apply({ access: { roots: [{ cid: CID.parse(cid), state, mode }], part } })
 
 /** Which of these blocks a new outsider gets. It asks for them before `control`, which is public. */
 async function served(node: TestNode, cids: readonly string[]): Promise<readonly boolean[]> {
@@ -148,7 +148,7 @@ describe('a private node', () => {
     expect(before.running?.access.provenance(CID.parse(cid))).toBe('public')
     await before.running?.close()
     const node = await nodes.start({ directory: before.directory, isPrivate: true })
-    await node.ipfs.access.setRoots([], 'first')
+    await node.ipfs.apply({ access: { roots: [], part: 'first' } })
     expect(node.running?.access.provenance(CID.parse(cid))).toBe('uploaded')
     expect(await served(node, [cid])).toEqual([false])
   })
@@ -156,16 +156,18 @@ describe('a private node', () => {
   it('takes no position and stays closed if it has restarted since the peer began', async () => {
     const before = await nodes.start({ isPrivate: true })
     const [cid, position] = [CID.parse(await before.add('public')), { history: 'one', revision: 5 }]
-    await before.ipfs.access.setRoots([{ cid, state: 'public', mode: 'recursive' }], 'first', { position })
+    await before.ipfs.apply({
+      access: { roots: [{ cid, state: 'public', mode: 'recursive' }], part: 'first', position },
+    })
     await before.running?.close()
     const { ipfs, running } = await nodes.start({ directory: before.directory, isPrivate: true })
 
-    await ipfs.access.setRoots([], 'last', { position: { ...position, revision: 9 } })
+    await ipfs.apply({ access: { roots: [], part: 'last', position: { ...position, revision: 9 } } })
     expect(running?.access.isPublic(cid)).toBe(false)
     expect(await ipfs.access.beginRoots()).toEqual(position)
     expect(running?.access.isPublic(cid)).toBe(false)
 
-    await ipfs.access.setRoots([], 'last')
+    await ipfs.apply({ access: { roots: [], part: 'last' } })
     expect(running?.access.isPublic(cid)).toBe(true)
   })
 

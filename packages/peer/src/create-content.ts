@@ -10,7 +10,7 @@ import {
   PoolContent,
   PrivateContent,
   PublicContent,
-  PublicRoots,
+  NodeAccess,
   watchSiblings,
 } from '@pinset/cluster'
 import { OFF } from '@pinset/config'
@@ -52,8 +52,6 @@ export interface Content {
   /** Decides which CIDs the built-in node may search for. Undefined with Kubo. */
   readonly permits: Startable | undefined
   readonly publicContent: PublicContent
-  /** Undefined with Kubo, which gives every block to everybody. */
-  readonly roots: PublicRoots | undefined
 }
 
 /** The caller starts and stops the parts. Only the connector to the IPFS node is added to `owned`. */
@@ -85,6 +83,7 @@ export async function createContent(
   const privateContent = new PrivateContent({ consensus, reports, rpc }, { isKeptHere: access !== undefined })
   const reporter = new CopyReporter({ consensus, ipfs, access, privateContent, logger })
   const permits = access && permitSearches({ consensus, access, watch, privateContent, reporter, logger })
+  const roots = access && new NodeAccess({ consensus, ipfs, access, watch, logger })
 
   const { every, bytesPerSecond } = config.scrub
   const tracker = new PinTracker(
@@ -96,6 +95,7 @@ export async function createContent(
       ipfsConnections,
       reports,
       reporter,
+      access: roots,
       logger,
       findRemovedSizes: (cids, options) => findRemovedSizes(consensus, cids, options),
     },
@@ -107,7 +107,6 @@ export async function createContent(
     },
   )
 
-  const roots = access && new PublicRoots({ consensus, access, watch, pace: tracker.pace, logger })
   const poolContent = new PoolContent({ consensus, ipfs, rpc, bulk: transport.bulk })
   const publicContent = new PublicContent({
     consensus,
@@ -130,7 +129,6 @@ export async function createContent(
     reporter,
     permits,
     publicContent,
-    roots,
   }
 }
 

@@ -171,7 +171,7 @@ async function createClusterParts(
   owned: Owned,
 ): Promise<ClusterParts> {
   const { transport, consensus, rpc } = core
-  const { ipfs, poolContent, watch, ipfsConnections, siblings, tracker, privateContent, publicContent, roots } = content
+  const { ipfs, poolContent, watch, ipfsConnections, siblings, tracker, privateContent, publicContent } = content
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
 
   const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
@@ -262,7 +262,6 @@ async function createClusterParts(
     pool,
     cluster,
     members,
-    ...(roots ? [roots] : []),
     ...(content.permits ? [content.permits] : []),
     ...features.workers,
   ]

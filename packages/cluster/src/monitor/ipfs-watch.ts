@@ -141,6 +141,11 @@ export class IpfsWatch implements Startable {
     }, SOON_MS).unref()
   }
 
+  /** Like `checkSoon`, unless the node is slow to measure its storage. */
+  checkStorageSoon(): void {
+    if (this.#components.ipfs.policy.isStorageCheap) this.checkSoon()
+  }
+
   /** Checks the node now, and returns the result. Concurrent calls share one check. */
   async check(): Promise<IpfsHealth> {
     this.#checking ??= this.#checkAndNotify().finally(() => {

@@ -31,8 +31,8 @@ import { catchUp } from '../catch-up.ts'
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
+import type { NodeAccess } from './node-access.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
-import type { PublicRoots } from './public-roots.ts'
 import { PublicTops } from './public-tops.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
@@ -43,7 +43,7 @@ export interface PublicContentComponents extends MemberSearchComponents {
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   /** Undefined without `access`. */
-  readonly roots?: Pick<PublicRoots, 'flush' | 'hasDenyRules' | 'settle'> | undefined
+  readonly roots?: Pick<NodeAccess, 'flush' | 'hasDenyRules' | 'settle'> | undefined
   readonly content: Pick<IpfsContent, 'open'>
   readonly watch?: Pick<IpfsWatch, 'check' | 'error'>
   /** Remembers a removal across restarts, although the log of this peer may lack it. */

@@ -1,276 +1,234 @@
-/** The steps that pin, fetch and unpin many CIDs with one call to the IPFS node. */
-import { type CompleteCopy, DivergedError, type PinProgress } from '@pinset/interface'
-import { fetchPins, pinStored, unpinAll } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+/**
+ * The downloads of many small pins from members. A pin that fails gets an attempt of its own, which reports the reason.
+ *
+ * A batch is limited by its bytes. This limit follows the speed of the network, so a batch usually takes a few seconds,
+ * and at most nine checks of its progress.
+ */
+import type { AppliedBatch, ApplyOptions, CompleteCopy, PinToMake } from '@pinset/interface'
+import { pinStored } from '@pinset/model'
 import { setImmediate } from 'node:timers/promises'
 
-import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
-import type { Row, RowChange } from './copy-row.ts'
-import { BATCH_ROWS, type Job, type JobContext, selectFitting, type Step } from './jobs.ts'
-import type { NewPins } from './new-pins.ts'
+import { type BatchSource, desiredOf, type Row, sourceOf } from './copy-row.ts'
+import { BATCH_ROWS, completed, type Job, type JobContext, type Results } from './jobs.ts'
 import type { Sources } from './sources.ts'
+import type { CopyEvent } from './transitions.ts'
 
+/** A batch that is ready for `IpfsCopies.apply`. */
+interface Download {
+  readonly pins: readonly PinToMake[]
+  readonly options: ApplyOptions
+  /** Watches the download in the background, and gives its rows back. Undefined: the call has failed. */
+  observe(fetched: AppliedBatch['fetched'] | undefined): void
+}
+
+interface Running {
+  readonly batch: readonly Job[]
+  readonly pins: readonly PinToMake[]
+  readonly cut: AbortController
+  reportedBytes: number
+}
+
+type BatchContext = JobContext & { readonly sources: Sources }
+
+export const MISS: CopyEvent = { kind: 'failed', reason: 'miss' }
+const ALONE: CopyEvent = { kind: 'failed', reason: 'batch' }
+
+/** One batch uses the network while another one waits for its first response, or for the disk. */
+const PARALLEL_BATCHES = 2
 const BATCH_BYTES = { min: 256 << 10, first: 8 << 20, max: 64 << 20 }
 /** Between two checks, at least this part of a batch has to arrive. */
 const MIN_PROGRESS_SHARE = 1 / 4
 /** A batch may bring this multiple of its estimated bytes. */
 const MAX_OVERRUN_FACTOR = 2
 const CUT = new Error('the batch is too slow or too large')
+const REMOVED = new Error('a pin of the batch is not wanted any more')
 
-interface FetchedBatch {
-  /** For each pin: its copy, if it is complete. */
-  readonly copies: readonly (CompleteCopy | undefined)[]
-  /** The call has failed, or was ended early. */
-  readonly wasCut: boolean
-  readonly arrivedBytes: number
-}
+export class Batches {
+  readonly #context: BatchContext
+  readonly #running = new Set<Promise<void>>()
+  readonly #checkMs: number
+  #maxBytes = BATCH_BYTES.first
 
-/**
- * Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed
- * pins.
- */
-export async function pinAndUnpin(context: JobContext, newPins: NewPins, signal: AbortSignal): Promise<void> {
-  const { jobs, table } = context
-  const [pins, unpins] = await Promise.all([
-    table.take('new', BATCH_ROWS),
-    jobs.hasCaughtUp ? table.take('unpin', BATCH_ROWS) : [],
-  ])
-  const pin: Step = (batch, running) => pinNew(context, batch, running)
-
-  try {
-    await newPins.runDue('new', signal, pin)
-  } finally {
-    // Each run reads the pinset, so an unpin never rests on a pinset from before the pins.
-    try {
-      await jobs.run(pins, signal, pin)
-    } finally {
-      await jobs.run(unpins, signal, pin, (rows) => unpin(context, rows, signal))
-    }
-  }
-}
-
-async function pinNew(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<readonly RowChange[]> {
-  const { ipfs, jobs, logger, quotas, table } = context
-  const areLimited = await quotas.areLimited(batch.map(({ record }) => record))
-  const sources = findHolders(
-    context,
-    batch.filter((_, at) => areLimited[at] === false),
-  )
-
-  // A complete copy stays pinned, also if its owner has a quota.
-  const allowed = batch.filter(
-    (job, at) => !sources.has(job) && (areLimited[at] === false || job.row.mode === 'recursive'),
-  )
-  const pins = allowed.map((job) => jobs.toMake(job))
-  // After an error, each pin gets an attempt of its own, which reports the reason.
-  const giveUp = (err: unknown): [] => {
-    signal.throwIfAborted()
-    logger.debug('Cannot pin stored content', { err })
-    return []
-  }
-  const found = pins.length === 0 ? [] : await pinStored(ipfs, pins, { signal }).catch(giveUp)
-
-  const copies = new Map(found.map((copy, at) => [allowed[at], copy]))
-  return batch.map((job) => {
-    const source = sources.get(job)
-    if (source !== undefined) return { queue: 'batch', search: 'unknown', ...source }
-
-    const copy = copies.get(job)
-    // The node keeps all blocks of a pin that has become direct, until the peer has caught up.
-    if (job.pin.mode === 'direct' && !jobs.hasCaughtUp && mayBeRecursive(job.row, copy)) {
-      return { dueMs: table.nowMs + 1_000 }
-    }
-
-    return copy === undefined ? { queue: 'ask' } : jobs.complete(job, copy)
-  })
-}
-
-/**
- * The sources of the small new pins whose holder is another member with a working node, by its last report. The fetch
- * of such a pin needs no call before it, and also finds stored content.
- */
-function findHolders(
-  { consensus, jobs, reports }: JobContext,
-  batch: readonly Job[],
-): ReadonlyMap<Job, Pick<Row, 'source' | 'sourceBytes'>> {
-  const sources = new Map<Job, Pick<Row, 'source' | 'sourceBytes'>>()
-  const named = batch.filter(({ holder }) => holder !== undefined && holder !== jobs.peerId)
-  // A peer that catches up sees old holders.
-  if (named.length === 0 || !jobs.hasCaughtUp) return sources
-
-  const reachable = consensus.status().members.filter((member) => member.reachable)
-  const reported = new Map(reports?.current.map(({ peerId, ipfs }) => [peerId, ipfs?.id]))
-  const nodes = new Map(reachable.map(({ peerId }) => [peerId, reported.get(peerId)]))
-  for (const job of named) {
-    const source = job.holder && nodes.get(job.holder)
-    const sourceBytes = job.pin.bytes ?? Infinity
-    if (source !== undefined && sourceBytes <= SMALL_PIN_BYTES) sources.set(job, { source, sourceBytes })
-  }
-  return sources
-}
-
-/** After a missed change, a row of the table does not know the mode of the copy that the node has. */
-function mayBeRecursive({ id, mode }: Row, copy: CompleteCopy | undefined): boolean {
-  const isInTable = id > 0
-  return mode === 'recursive' || (mode === null && isInTable && copy !== undefined)
-}
-
-/**
- * The step for the queue `batch`. A pin that fails gets an attempt of its own, which reports the reason.
- *
- * A batch is limited by its bytes. This limit follows the speed of the network, so a batch usually takes a few
- * seconds, and at most nine checks of its progress. The pins of a batch that was cut get another batch if some were
- * completed, or if data came and a smaller batch can follow. If a source has completed no pin of such a batch, the
- * members are asked again about its waiting pins.
- */
-export function createFetcher(
-  context: JobContext,
-  { doubted }: Pick<Sources, 'doubted'>,
-): { readonly step: Step; readonly maxBytes: () => number } {
-  const { jobs, settings } = context
-  const checkMs = 2 * settings.firstSliceMs
-  let maxBytes = BATCH_BYTES.first
-
-  const adjustLimit = (bytes: number, arrivedBytes: number, checks: number): void => {
-    // A dead source says nothing about the network.
-    if (arrivedBytes === 0) return
-
-    const bytesPerCheck = Math.max(arrivedBytes / Math.max(1, checks), BATCH_BYTES.min)
-    if (bytesPerCheck < bytes / 2) maxBytes = Math.min(maxBytes, bytesPerCheck)
-    else if (checks < 1 / 3 && bytes > maxBytes / 2) maxBytes = Math.min(maxBytes * 2, BATCH_BYTES.max)
+  constructor(context: BatchContext) {
+    this.#context = context
+    this.#checkMs = 2 * context.settings.firstSliceMs
   }
 
-  const step: Step = async (due, signal) => {
-    const changes = new Map<Job, RowChange>()
-    for (const job of due.filter(({ row }) => doubted.has(row.source))) changes.set(job, { queue: 'ask', source: '' })
-
-    const waiting = due.filter((job) => !changes.has(job)).toSorted((a, b) => a.row.dueMs - b.row.dueMs)
-    const selected = selectFitting(waiting, maxBytes)
-    for (const job of selected) changes.set(job, { queue: 'found', turns: 1 })
-    const batch = await selectWithinQuotas(context, selectWithinRoom(context, selected))
-    const bytes = sumBytes(batch)
-
-    const startMs = performance.now()
-    const { copies, wasCut, arrivedBytes } = await fetchBatch(context, batch, checkMs, signal)
-    adjustLimit(bytes, arrivedBytes, (performance.now() - startMs) / checkMs)
-
-    const canSplit = arrivedBytes > 0 && batch.length > 1 && bytes > maxBytes
-    const delivering = new Set(batch.flatMap(({ row }, at) => (copies[at] === undefined ? [] : row.source)))
-    const mayContinue = wasCut && (canSplit || delivering.size > 0)
-    for (const [at, job] of batch.entries()) {
-      const copy = copies[at]
-      if (copy !== undefined) changes.set(job, jobs.complete(job, copy))
-      else if (mayContinue) changes.delete(job)
-
-      if (wasCut && !delivering.has(job.row.source)) doubted.add(job.row.source)
-    }
-    return due.map((job) => (changes.has(job) ? (changes.get(job) ?? null) : {}))
+  /** The time until `take` has a batch. */
+  waitMs(): number {
+    return this.#running.size < PARALLEL_BATCHES ? this.#context.store.waitMs('batch') : Infinity
   }
 
-  return { step, maxBytes: () => maxBytes }
-}
+  async ended(): Promise<void> {
+    await Promise.all(this.#running)
+  }
 
-/** The other pins get attempts of their own, which check their sizes exactly. */
-function selectWithinRoom({ watch }: JobContext, batch: readonly Job[]): readonly Job[] {
-  let { roomBytes = Infinity } = watch
-  return batch.filter(({ row }) => {
-    if (row.sourceBytes > roomBytes) return false
-    roomBytes -= row.sourceBytes
-    return true
-  })
-}
+  async take(signal: AbortSignal): Promise<Download | undefined> {
+    if (this.waitMs() > 0) return undefined
 
-/** Reserves the bytes of the pins that have a quota and no size. Leaves out those that may not fit. */
-async function selectWithinQuotas({ quotas }: JobContext, batch: readonly Job[]): Promise<readonly Job[]> {
-  const areLimited = await quotas.areLimited(batch.map(({ record }) => record))
-  const sizes = batch.flatMap(({ record, row: { measuredBytes } }, at) =>
-    areLimited[at] === true && measuredBytes !== null ? [[record, measuredBytes] as const] : [],
-  )
+    const { jobs } = this.#context
+    const due = await jobs.take('batch', signal, BATCH_ROWS, this.#maxBytes)
+    const refused = await jobs.guard(
+      due.map(({ task }) => task),
+      signal,
+      () => this.#refuse(due),
+    )
+    await jobs.finish(refused)
 
-  const admitted = await quotas.admitMeasured(new Map(sizes))
-  return batch.filter(({ record }, at) => areLimited[at] === false || admitted.has(record))
-}
+    const batch = due.filter((job) => !refused.has(job))
+    if (batch.length > 0) return this.#prepare(batch, signal)
 
-/** Checks the progress every `checkMs`, and cuts the call if too little or too much has arrived. */
-async function fetchBatch(
-  { ipfs, jobs, quotas }: JobContext,
-  batch: readonly Job[],
-  checkMs: number,
-  outer: AbortSignal,
-): Promise<FetchedBatch> {
-  if (batch.length === 0) {
-    // Many steps without a call must not block the thread.
+    // Many rounds without a call must not block the thread.
     await setImmediate()
-    return { copies: [], wasCut: false, arrivedBytes: 0 }
+    return undefined
   }
 
-  const pins = batch.map((job) => jobs.toMake(job))
-  const sources = [...new Set(batch.map(({ row }) => row.source))]
-  const expectedBytes = sumBytes(batch)
+  /** The results for the jobs that cannot be in this batch. Reserves the quotas of the others. */
+  async #refuse(due: readonly Job[]): Promise<ReadonlyMap<Job, CopyEvent | undefined>> {
+    const { quotas, sources, watch } = this.#context
+    const refused = new Map<Job, CopyEvent | undefined>()
+    const isGuess = due[0] && sourceOfJob(due[0]).isGuess
 
-  let reportedBytes = 0
-  const onProgress = ({ bytes }: PinProgress): void => {
-    reportedBytes = bytes
+    let { roomBytes = Infinity } = watch
+    for (const job of due) {
+      const source = sourceOfJob(job)
+      if (sources.doubted.has(source.node)) refused.set(job, MISS)
+      else if (source.isGuess !== isGuess) refused.set(job, undefined)
+      else if (source.bytes > roomBytes) refused.set(job, giveUp(job))
+      else roomBytes -= source.bytes
+    }
+
+    const fitting = due.filter((job) => !refused.has(job))
+    const areLimited = await quotas.areLimited(fitting.map(({ record }) => record))
+    const limited = fitting.filter((_, at) => areLimited[at])
+    const sizes = limited.flatMap((job) => {
+      const { measuredBytes } = sourceOfJob(job)
+      return measuredBytes === undefined ? [] : [[job.record, measuredBytes] as const]
+    })
+
+    const admitted = await quotas.admitMeasured(new Map(sizes))
+    for (const job of limited.filter(({ record }) => !admitted.has(record))) refused.set(job, giveUp(job))
+    return refused
   }
 
-  const cut = new AbortController()
-  let checkedBytes = 0
-  const timer = setInterval(() => {
-    const isTooSlow = reportedBytes - checkedBytes <= MIN_PROGRESS_SHARE * expectedBytes
-    if (isTooSlow || reportedBytes > MAX_OVERRUN_FACTOR * expectedBytes) cut.abort(CUT)
-    checkedBytes = reportedBytes
-  }, checkMs)
+  #prepare(batch: readonly Job[], signal: AbortSignal): Download {
+    const { jobs, logger, sources, wake } = this.#context
+    const pins = batch.map((job) => jobs.toMake(job))
+    const running: Running = { batch, pins, cut: new AbortController(), reportedBytes: 0 }
 
-  const signal = AbortSignal.any([outer, cut.signal])
-  const results = await fetchPins(ipfs, pins, { sources, onProgress, signal }).catch(() => undefined)
-  clearInterval(timer)
+    const isGuess = batch.some((job) => sourceOfJob(job).isGuess)
+    const nodes = new Set(batch.map((job) => sourceOfJob(job).node))
+    if (isGuess && sources.lastSource !== undefined) nodes.add(sources.lastSource)
 
-  const copies =
-    results?.map((result) => (result instanceof Error ? undefined : result)) ??
-    (outer.aborted ? [] : await pinStored(ipfs, pins, { signal: outer }).catch(() => []))
-  await quotas.releaseMissing(pins.filter((_, at) => copies[at] === undefined))
-  outer.throwIfAborted()
+    const options: ApplyOptions = {
+      sources: [...nodes],
+      guessedBytes: isGuess ? sumBytes(batch) : undefined,
+      onProgress: ({ bytes }) => {
+        running.reportedBytes = bytes
+      },
+      signal: AbortSignal.any([signal, running.cut.signal]),
+    }
+    const observe: Download['observe'] = (fetched) => {
+      const done: Promise<void> = jobs
+        .run(batch, signal, () => this.#awaitEnd(running, fetched, signal))
+        .catch((err: unknown) => logger.debug('Cannot fetch pins from members; trying again', { err }))
+        .finally(() => {
+          this.#running.delete(done)
+          wake()
+        })
+      this.#running.add(done)
+    }
+    return { pins, options, observe }
+  }
 
-  // A Kubo reports no progress for a quick pin.
-  const completeBytes = sumBytes(batch.filter((_, at) => copies[at] !== undefined))
-  return { copies, wasCut: results === undefined, arrivedBytes: Math.max(reportedBytes, completeBytes) }
+  async #awaitEnd(
+    running: Running,
+    fetched: AppliedBatch['fetched'] | undefined,
+    signal: AbortSignal,
+  ): Promise<Results> {
+    const { ipfs, quotas } = this.#context
+    const { batch, pins, cut } = running
+    const startMs = performance.now()
+    const timer = this.#watch(running)
+    const results = await fetched?.catch(() => undefined)
+    clearInterval(timer)
+
+    const copies =
+      results?.map((result) => (result instanceof Error ? undefined : result)) ??
+      (signal.aborted ? [] : await pinStored(ipfs, pins, { signal }).catch(() => []))
+    await quotas.releaseMissing(pins.filter((_, at) => copies[at] === undefined))
+    signal.throwIfAborted()
+
+    const checks = (performance.now() - startMs) / this.#checkMs
+    const mayContinue = cut.signal.reason === REMOVED || this.#learn(running, copies, { checks, wasCut: !results })
+    return batch.map((job, at) => {
+      if (copies[at] !== undefined) return completed(job, copies[at])
+      return mayContinue ? undefined : giveUp(job)
+    })
+  }
+
+  /** Cuts the batch if one of its pins is removed, or if too little or too much arrives. */
+  #watch(running: Running): NodeJS.Timeout {
+    const { batch, cut } = running
+    const onStale = (row: Row | undefined): void => {
+      if (row === undefined || desiredOf(row) !== 'pin') cut.abort(REMOVED)
+    }
+    for (const { task } of batch) task.onStale = onStale
+
+    const expectedBytes = sumBytes(batch)
+    let checkedBytes = 0
+    return setInterval(() => {
+      const { reportedBytes } = running
+      const isTooSlow = reportedBytes - checkedBytes <= MIN_PROGRESS_SHARE * expectedBytes
+      if (isTooSlow || reportedBytes > MAX_OVERRUN_FACTOR * expectedBytes) cut.abort(CUT)
+      checkedBytes = reportedBytes
+    }, this.#checkMs)
+  }
+
+  /**
+   * Adjusts the limit of the bytes. After a cut, it doubts each source that has completed no pin.
+   *
+   * @returns whether the other pins get another batch: after a cut, if some pins were completed or the next batch is
+   *   smaller.
+   */
+  #learn(
+    { batch, reportedBytes }: Running,
+    copies: readonly (CompleteCopy | undefined)[],
+    { checks, wasCut }: { readonly checks: number; readonly wasCut: boolean },
+  ): boolean {
+    const complete = batch.filter((_, at) => copies[at] !== undefined)
+    const bytes = sumBytes(wasCut ? batch : complete)
+    // A Kubo reports no progress for a quick pin.
+    const arrivedBytes = Math.max(reportedBytes, sumBytes(complete))
+
+    // A dead source says nothing about the network.
+    if (arrivedBytes > 0) {
+      const bytesPerCheck = Math.max(arrivedBytes / Math.max(1, checks), BATCH_BYTES.min)
+      if (bytesPerCheck < bytes / 2) this.#maxBytes = Math.min(this.#maxBytes, bytesPerCheck)
+      else if (checks < 1 / 3 && bytes > this.#maxBytes / 2)
+        this.#maxBytes = Math.min(this.#maxBytes * 2, BATCH_BYTES.max)
+    }
+    if (!wasCut) return false
+
+    const delivering = new Set(complete.map((job) => sourceOfJob(job).node))
+    for (const { node } of batch.map(sourceOfJob)) {
+      if (!delivering.has(node)) this.#context.sources.doubted.add(node)
+    }
+
+    const canSplit = arrivedBytes > 0 && batch.length > 1 && bytes > this.#maxBytes
+    return canSplit || complete.length > 0
+  }
+}
+
+/** The step `batch` gets only rows with such a source. */
+function sourceOfJob({ row }: Job): BatchSource {
+  return sourceOf(row) as BatchSource
+}
+
+function giveUp(job: Job): CopyEvent {
+  return sourceOfJob(job).isGuess === true ? MISS : ALONE
 }
 
 function sumBytes(batch: readonly Job[]): number {
-  return batch.reduce((sum, { row }) => sum + row.sourceBytes, 0)
-}
-
-/**
- * Removes the pins of these rows from the node.
- *
- * @returns the change for each row.
- */
-export async function unpin(
-  { consensus, ipfs, jobs, logger }: JobContext,
-  rows: readonly Row[],
-  signal: AbortSignal,
-): Promise<readonly RowChange[]> {
-  if (consensus.isDiverged()) {
-    const error = new DivergedError(
-      'this peer has a different state, so it unpins nothing; see `pinset cluster status`',
-    )
-    return rows.map((row) => jobs.fail(row, error))
-  }
-
-  const cids = rows.map(({ cid }) => cid)
-  try {
-    const results = await unpinAll(ipfs, cids, { signal })
-    for (const cid of cids.filter((_, at) => results[at] === 'kept' && jobs.mayName('kept'))) {
-      logger.warn(`This peer does not need ${cid.toString()} any more, but ${keptByKubo(cid)}`)
-    }
-    return rows.map((row, at) => (results[at] instanceof Error ? jobs.fail(row, results[at]) : null))
-  } catch (error) {
-    signal.throwIfAborted()
-    // The node may have removed some of the pins.
-    return rows.map((row) => ({ ...jobs.fail(row, error), mode: null }))
-  }
-}
-
-export function keptByKubo(cid: CID): string {
-  return `Kubo keeps the content for a pin that Pinset did not make; to free the space, run \`ipfs pin rm ${cid.toString()}\` there`
+  return batch.reduce((sum, job) => sum + sourceOfJob(job).bytes, 0)
 }

@@ -1,7 +1,6 @@
-/** Turns the counts of the table and the running attempts into the figures that a peer reports. */
+/** Turns the counts of the store and the running attempts into the figures that a peer reports. */
 import type { PinCounts, PinStatus } from '@pinset/interface'
 
-import type { Row } from './copy-row.ts'
 import type { Count } from './copy-table.ts'
 import type { Attempt } from './pin-info.ts'
 
@@ -44,15 +43,7 @@ export function countStatuses(
   }
 }
 
-/** The counts of rows that are only in memory. They have no damage. */
-export function countRows(rows: readonly Row[]): readonly Count[] {
-  return Array.from(
-    Map.groupBy(rows, ({ status }) => status),
-    ([status, group]) => ({ status, damage: 'none', rows: group.length, pinBytes: sum(group, 'pinBytes') }),
-  )
-}
-
-export function countDamage(counts: readonly Count[]): { readonly damaged: number; readonly missing: number } {
+function countDamage(counts: readonly Count[]): { readonly damaged: number; readonly missing: number } {
   const wanted = counts.filter(({ status }) => status === 'pin_error')
   return {
     damaged: sum(wanted, 'rows', ({ damage }) => damage === 'damaged'),

@@ -1,22 +1,19 @@
 /**
- * Follows the pinset, and begins the work for each pin that has changed.
- *
- * Changes come as events. After a crash or too many events, the cursor reads them from the log. If the log lacks them,
- * as after a snapshot, it searches the whole pinset.
+ * Turns the changes of the feed into events, and knows which changes the rows still lack.
  *
  * Invariant: if a pin is allocated to this peer, is not `isNew` and has no row, then its copy is complete. This does
- * not hold while the cursor searches a state that has replaced another one.
+ * not hold while the feed lists a state that has replaced another one.
  */
-import { pinsetPages } from '@pinset/consensus/internal'
-import type { ConsensusEvents, Pin, PinMode, PinRecord, PinsetChange } from '@pinset/interface'
+import { ChangeFeed, type FeedItem } from '@pinset/consensus/internal'
+import { type Pin, PIN_STATUSES, type PinChange, type PinRecord } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { splitList } from '../rpc/methods.ts'
-import { finishedRow, type Row } from './copy-row.ts'
-import { type KeyedWork, type NewWork, rowKey } from './copy-table.ts'
-import { askForCopies, BATCH_ROWS, beganIn, type JobContext } from './jobs.ts'
-import { NewPins } from './new-pins.ts'
+import { desiredOf, isComplete, type KnownCopy, NO_COPY } from './copy-row.ts'
+import { askForCopies, BATCH_ROWS, type JobContext } from './jobs.ts'
+import type { CopyEvent } from './transitions.ts'
 
 /** For the parts that read the rows of all pins. */
 export interface RowContext extends JobContext {
@@ -26,84 +23,89 @@ export interface RowContext extends JobContext {
 interface CursorContext extends JobContext {
   /** Whether this CID is the root of an upload to this peer. */
   readonly isUploaded: (cid: CID) => boolean
-  /** Called if the log lacks changes. Then only the IPFS node knows which of its pins were removed. */
-  readonly onGap: () => void
+  /** Called with the number of changes that the store has received. */
+  readonly onChanges: (count: number) => void
+  /** Called at a reset of the feed. Then only the IPFS node knows which of its pins were removed. */
+  readonly onReset: () => void
 }
 
 /** The changes after one revision, up to another one. */
 interface Missed {
   readonly after: number
   readonly upTo: number
-  /** Even a pin with an old revision may be new, as after a snapshot, a rollback, or damage to the log. */
+  /** See `FeedItem`. */
   readonly isReplaced: boolean
 }
 
-/** With more changed pins that wait for the table, the cursor skips an event, and searches for it later. */
-const MAX_WAITING_PINS = 100_000
+/** With more changes that wait for the store, the cursor drops the next ones, and reads them again later. */
+const MAX_GATHERED = 100_000
+/** Missed changes wait this long for the work on earlier ones. A slow network must not keep the tracker behind. */
+const MAX_PAGE_WAIT_MS = 2_000
+const REPORTED: CopyEvent = { kind: 'woken', reason: 'report' }
 
 export class Cursor {
-  readonly newPins: NewPins
   readonly #context: CursorContext
-  readonly #worker: Worker
-  readonly #unsubscribe: (() => void)[] = []
+  readonly #feed: ChangeFeed
+  readonly #reader: Worker
+  readonly #saver: Worker
   /** The rows have the changes up to this revision, except those in `#missed`. */
   #revision = 0
-  #missed: Missed | null = null
+  #missed: Missed | undefined
+  /** The feed has been reset, so rows may belong to pins that were removed or moved. */
+  #hasOldRows = false
+  /** Pins of a replaced state whose revisions are old. Only the node knows whether they are new. */
+  #doubtful: PinRecord[] = []
+  /** When the last page was read, as in `performance.now()`. */
+  #lastPageMs = 0
   #appliedAtStart = 0
   /** The keys of `UnappliedEntries.pins`. Before a crash, this peer may have stored their content for other peers. */
   #unapplied = new Set<string>()
 
   constructor(context: CursorContext) {
+    const { consensus, logger, pace, store } = context
     this.#context = context
-    const { logger, pace, wake } = context
-    this.newPins = new NewPins(context, () => {
-      this.#worker.wake()
-      wake()
-    })
-    this.#worker = new Worker({ task: 'follow the pinset', logger, minRestMs: pace.gatherMs }, async (signal) => {
-      await this.#save()
-      return await this.#findMissed(signal)
-    })
+    this.#feed = new ChangeFeed(consensus, (item) => this.#receive(item))
+    this.#reader = new Worker({ task: 'read missed changes of the pinset', logger }, (signal) =>
+      this.#readMissed(signal),
+    )
+    this.#saver = new Worker({ task: 'store the cursor', logger, minRestMs: pace.gatherMs }, () =>
+      store.saveCursor().then(() => Infinity),
+    )
   }
 
   async start(): Promise<void> {
-    const { consensus, table } = this.#context
+    const { consensus, store } = this.#context
     const unapplied = await consensus.unapplied()
-    this.#unapplied = new Set(unapplied.pins()?.map(({ cid }) => rowKey(cid)))
+    const pins = unapplied.pins()?.map(({ cid }) => cid)
+    this.#unapplied = new Set(pins?.map(cidKey))
 
     // After a crash, the table may have these changes although the pinset lacks them. So a missing row proves nothing.
-    for (const key of [...this.#unapplied, ...unapplied.unpins().map(rowKey)]) {
-      this.#add({ cid: key, queue: 'new', search: 'unknown' })
-    }
+    const wanted = { ...NO_COPY, desired: 'pin' } as const
+    const event = { kind: 'changed', wanted, search: 'unknown' } as const
+    await store.send([...(pins ?? []), ...unapplied.unpins()].map((cid) => ({ cid, event })))
 
-    this.#unsubscribe.push(
-      consensus.events.on('pin:apply', (event) => this.#receive(event)),
-      consensus.events.on('snapshot:install', ({ revision }) => this.#miss(revision, { isReplaced: true })),
-    )
-
-    const { history, revision } = consensus.position()
-    this.#appliedAtStart = revision
-    this.#revision = Math.min(table.revision, revision)
+    this.#appliedAtStart = consensus.position().revision
+    this.#revision = Math.min(store.cursor.revision, this.#appliedAtStart)
     // If the table is ahead of the log, somebody may have put an older state back.
-    const isAhead = table.revision > Math.max(revision, unapplied.lastIndex)
-    const areChangesUnknown = unapplied.pins() === null
-    this.#miss(Infinity, { isReplaced: isAhead || areChangesUnknown || history !== table.notes.history })
-    await this.#worker.start()
+    const isAhead = store.cursor.revision > Math.max(this.#appliedAtStart, unapplied.lastIndex)
+    this.#seek(isAhead || pins === undefined ? undefined : store.cursor.history)
+    await Promise.all([this.#reader.start(), this.#saver.start()])
   }
 
   async stop(): Promise<void> {
-    if (this.#unsubscribe.length === 0) return
-    for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
-
-    // The newest entries may have changed no pin.
-    this.#advance(this.#context.consensus.position().revision)
-    this.moveNewPins()
-    await Promise.all([this.#save(), this.#worker.stop()])
+    this.#feed.close()
+    await Promise.all([this.#reader.stop(), this.#saver.stop()])
   }
 
-  /** The cursor has missed changes, and still searches for them. */
+  /** Call this after each change of the rows. */
+  wake(): void {
+    this.#saver.wake()
+    if (this.isBehind) this.#reader.wake()
+  }
+
+  /** The rows lack missed changes. */
   get isBehind(): boolean {
-    return this.#missed !== null
+    return this.#missed !== undefined
   }
 
   /** Whether the rows may lack the last change of this pin. Ask before you read its row. */
@@ -112,50 +114,28 @@ export class Cursor {
   }
 
   /**
-   * The row of each CID, in order, with all changes of the pinset that have come so far. It includes the rows of new
-   * pins, and a finished row for a complete copy that the table does not list.
+   * The row or the complete copy of each CID, in order, with all changes of the pinset that have come so far.
    *
    * @param records - of these CIDs, from the pinset.
    */
-  async findRows(
+  async findCopies(
     cids: readonly CID[],
     records: readonly (PinRecord | undefined)[],
-  ): Promise<readonly (Row | undefined)[]> {
-    const { table } = this.#context
+  ): Promise<readonly (KnownCopy | undefined)[]> {
+    const { store } = this.#context
     const isReplaced = this.#missed?.isReplaced === true
-    const inMemory = cids.map((cid) => this.newPins.find(rowKey(cid)))
     const followed = records.map((record) => (this.#isFollowed(record) && !this.isNew(record) ? record.pin : undefined))
-    const rows = (await table.find(cids)).map((row, at) => inMemory[at] ?? row)
-    // A table that has failed may lack any row.
-    if (table.failure !== null) return rows
+    const rows = await store.find(cids)
+    // A store that has failed may lack any row.
+    if (store.failure !== null) return rows
 
     const rowless = followed.flatMap((pin, at) => (rows[at] === undefined ? (pin ?? []) : []))
     const complete = new Set(isReplaced ? await this.#confirm(rowless) : rowless)
-    return followed.map((pin, at) =>
-      pin && complete.has(pin) ? finishedRow(pin.cid, rowKey(pin.cid), pin.mode) : rows[at],
-    )
-  }
-
-  /** Moves all new pins to the table. */
-  moveNewPins(): void {
-    for (const work of this.newPins.removeAll()) this.#add(work)
-    this.#worker.wake()
-  }
-
-  #advance(revision: number): void {
-    this.#revision = Math.max(this.#revision, revision)
-  }
-
-  /** Writes the gathered work, and the revision from which a start continues. */
-  async #save(): Promise<void> {
-    const { jobs, table } = this.#context
-    const written = Math.min(this.#missed?.after ?? this.#revision, this.newPins.settledRevision)
-    // After a power cut, the table may be ahead of the pinset. The reconciler needs to know that.
-    await table.flush(Math.max(written, jobs.hasCaughtUp ? 0 : table.revision))
+    return followed.map((pin, at) => (pin && complete.has(pin) ? { ...NO_COPY, mode: pin.mode } : rows[at]))
   }
 
   #isMissed({ modifiedIndex }: PinRecord): boolean {
-    return this.#missed !== null && modifiedIndex > this.#missed.after && modifiedIndex <= this.#missed.upTo
+    return this.#missed !== undefined && modifiedIndex > this.#missed.after && modifiedIndex <= this.#missed.upTo
   }
 
   /** Whether the pin is allocated to this peer, and its last change was not missed. */
@@ -163,166 +143,175 @@ export class Cursor {
     return record !== undefined && !this.#isMissed(record) && this.#context.settings.isAllocatedHere(record.pin)
   }
 
-  /** Those of the pins that are complete by the index of the node. None if the node does not respond. */
+  /** Those of the pins of which the node has verified copies. None if the node does not respond. */
   async #confirm(pins: readonly Pin[]): Promise<readonly Pin[]> {
-    const copies = this.#context.ipfs.policy.isStorageCheap ? await askForCopies(this.#context, pins) : undefined
-    return pins.filter((pin) => copies?.get(pin)?.state === 'complete')
+    const copies = await askForCopies(this.#context, pins)
+    return [...copies].flatMap(([pin, copy]) => (copy.state === 'complete' && copy.checkedMs > 0 ? pin : []))
   }
 
-  /** See `NewWork.completeMode`, and the invariant. */
-  #completeModeOf(before: PinRecord | undefined): PinMode | undefined {
-    return this.#missed?.isReplaced !== true && this.#isFollowed(before) ? before.pin.mode : undefined
+  /** Lets the feed repeat the changes that the rows lack. */
+  #seek(history: string | undefined): void {
+    const { after } = this.#miss({ isReplaced: false })
+    this.#feed.seek(history === undefined ? undefined : { history, revision: after })
   }
 
-  /** Runs on Raft's thread for each batch. */
-  #receive({ changes, revision }: ConsensusEvents['pin:apply']): void {
-    const { pace, table } = this.#context
-    pace.count(changes.length)
-    if (table.gathered.size + changes.length > MAX_WAITING_PINS) return this.#miss(revision)
-
-    for (const change of changes) this.#collect(change)
-    this.#advance(revision)
-    this.#worker.wake()
-  }
-
-  #collect(change: PinsetChange): void {
-    const { isUploaded, jobs, table } = this.#context
-    const key = rowKey(change.kind === 'pin' ? change.pin.cid : change.cid)
-    for (const work of this.newPins.remove(key)) this.#add(work)
-
-    const earlier = table.gathered.get(key)
-    const completeMode = earlier === undefined ? this.#completeModeOf(change.before) : earlier.completeMode
-    if (change.kind !== 'pin') return this.#add({ cid: key, queue: 'unpin', completeMode })
-
-    const { pin, requests = [], revision, before, holder, isNew, isUpload = false } = change
-    if (!this.#context.settings.isAllocatedHere(pin)) {
-      const wasMoved =
-        before !== undefined &&
-        (before.pin.allocations.join() !== pin.allocations.join() || before.pin.shards?.length !== pin.shards?.length)
-      const mayBeStored = wasMoved || isUploaded(pin.cid) || (!jobs.hasCaughtUp && this.#unapplied.has(key))
-      if (mayBeStored) this.#add({ cid: key, queue: 'hand-over', completeMode })
-      return
-    }
-
-    let search = earlier === undefined || earlier.queue === 'new' ? earlier?.search : 'unknown'
-    // A peer that catches up sees old pins as new ones.
-    if (isNew || isUpload) search = jobs.hasCaughtUp && !isUpload ? 'new' : 'unknown'
-    const isUrgent = isUpload || earlier?.isUrgent
-    const work = { cid: key, queue: 'new', pinBytes: pin.bytes, search, isUrgent, completeMode } as const
-
-    const isFirstWork = isNew && earlier === undefined
-    if (!isFirstWork || !this.newPins.add(work, { pin, requests, modifiedIndex: revision }, holder)) this.#add(work)
-  }
-
-  #add(work: KeyedWork): void {
-    this.#context.table.gathered.set(work.cid, work)
-  }
-
-  /**
-   * Drops the new pins, and searches for the changes that the table lacks.
-   *
-   * @param upTo - the last missed revision. Infinity: the revision of the pinset when the search begins.
-   */
-  #miss(upTo: number, { isReplaced = false } = {}): void {
+  #miss({ isReplaced }: Pick<Missed, 'isReplaced'>): Missed {
+    const { revision } = this.#context.consensus.position()
     const earlier = this.#missed
     this.#missed = {
-      after: Math.min(earlier?.after ?? this.#revision, this.#context.table.revision, this.newPins.settledRevision),
-      upTo: Math.max(upTo, earlier?.upTo ?? 0),
+      after: earlier?.after ?? this.#revision,
+      upTo: revision,
       isReplaced: isReplaced || earlier?.isReplaced === true,
     }
-    this.#revision = Math.min(this.#revision, upTo)
-    // A restart must not end the search.
-    if (isReplaced) void this.#context.table.note({ history: undefined })
-
-    this.newPins.removeAll()
-    this.#worker.wake()
+    this.#revision = Math.min(this.#revision, revision)
+    this.#reader.wake()
+    return this.#missed
   }
 
-  async #findMissed(signal: AbortSignal): Promise<number> {
-    const { consensus, table } = this.#context
-    const asked = this.#missed
-    if (asked === null) return Infinity
-    const { revision } = await consensus.find([], { signal })
-    const { history } = consensus.position()
-    // More changes may be missed at any time.
-    if (this.#missed !== asked) return 0
+  #receive(item: FeedItem): void {
+    if (item.kind === 'reset') return this.#reset(item)
 
-    const missed = { ...asked, upTo: Math.min(asked.upTo, revision) }
-    this.#missed = missed
-    if (missed.upTo > missed.after || missed.isReplaced) await this.#findChanges(missed, history, signal)
-    if (this.#missed !== missed) return 0
+    const { consensus, onChanges, pace, store } = this.#context
+    const { changes, source } = item
+    if (store.gathered + changes.length > MAX_GATHERED) return this.#seek(store.cursor.history)
 
-    this.#missed = null
-    // The old revision may belong to another history.
-    if (missed.isReplaced) table.revision = 0
-    this.#advance(missed.upTo)
-    await Promise.all([this.#save(), table.note({ history })])
-    return Infinity
-  }
-
-  async #findChanges(missed: Missed, history: string, signal: AbortSignal): Promise<void> {
-    const { consensus, onGap } = this.#context
-    const changed = missed.isReplaced
-      ? null
-      : await consensus.changedPins({ history, revision: missed.after }, { signal })
-
-    if (changed === null) {
-      onGap()
-      await this.#findChangedPins(signal)
-      await this.#findMisplacedRows(signal)
-    } else {
-      for (const cids of splitList(changed, BATCH_ROWS)) await this.#beginChanged(cids, missed, signal)
+    for (const change of changes) {
+      store.receive(change, source === 'live' ? this.#liveToEvent(change) : this.#missedToEvent(change, source))
     }
+    if (source === 'live') {
+      this.#revision = consensus.position().revision
+      this.#advance()
+
+      const requests = changes.filter(({ isReport }) => isReport !== true).length
+      if (requests > 0) pace.count(requests)
+    }
+
+    if (changes.length === 0) return
+    onChanges(changes.length)
+    this.#saver.wake()
   }
 
-  async #beginChanged(cids: readonly CID[], { after }: Missed, signal: AbortSignal): Promise<void> {
-    const { consensus, jobs, table } = this.#context
-    const { records } = await consensus.find(cids, { signal })
+  #reset({ isReplaced }: Pick<Missed, 'isReplaced'>): void {
+    const { onReset, store } = this.#context
+    if (isReplaced) {
+      this.#miss({ isReplaced })
+      // A restart must not end the listing.
+      store.cursor = { revision: store.cursor.revision }
+    }
 
-    const works = cids.flatMap((cid, at): NewWork | [] => {
-      const record = records[at]
-      // If only the size of a pin was recorded, there is no work.
-      if (record !== undefined && record.modifiedIndex <= after) return []
-      return { cid, queue: jobs.firstQueue(record), pinBytes: record?.pin.bytes, search: 'unknown' }
-    })
-    await table.begin(works)
+    this.#hasOldRows = true
+    this.#doubtful = []
+    void store.persist()
+    void store.saveCursor()
+    onReset()
   }
 
-  async #findChangedPins(signal: AbortSignal): Promise<void> {
-    const { consensus, jobs, table } = this.#context
-    for await (const { records } of pinsetPages(consensus, { pagePins: BATCH_ROWS, pagesPerView: 4, signal })) {
-      const rows = await this.findRows(
+  #advance(): void {
+    const { jobs, store } = this.#context
+    const { position } = this.#feed
+    if (position === undefined || this.isBehind) return
+
+    // After a power cut, the table may be ahead of the pinset. The reconciler needs to know that.
+    const isAhead = position.history === store.cursor.history && store.cursor.revision > position.revision
+    if (!isAhead || jobs.hasCaughtUp) store.cursor = position
+  }
+
+  #liveToEvent({ cid, record, before, holder, isUpload = false, isReport }: PinChange): CopyEvent | undefined {
+    const { jobs, reporter } = this.#context
+    if (record !== undefined && isReport === true) return reporter.isNeeded(record) ? undefined : REPORTED
+
+    const wanted = jobs.want(record, holder)
+    if (wanted.desired === 'hand-over' && !this.#mayStore(cid, record?.pin, before?.pin)) return undefined
+
+    // A peer that catches up sees old pins as new ones.
+    const firstSearch = jobs.hasCaughtUp && !isUpload ? 'new' : 'unknown'
+    const search = before === undefined || isUpload ? firstSearch : undefined
+    const completeMode = this.#missed?.isReplaced !== true && this.#isFollowed(before) ? before.pin.mode : undefined
+    return { kind: 'changed', wanted, isUrgent: isUpload, search, completeMode }
+  }
+
+  /** Whether the node may store blocks of a pin that is allocated to other peers. */
+  #mayStore(cid: CID, pin: Pin | undefined, before: Pin | undefined): boolean {
+    const { isUploaded, jobs } = this.#context
+    const wasMoved =
+      before !== undefined &&
+      (before.allocations.join() !== pin?.allocations.join() || before.shards?.length !== pin.shards?.length)
+    return wasMoved || isUploaded(cid) || (!jobs.hasCaughtUp && this.#unapplied.has(cidKey(cid)))
+  }
+
+  #missedToEvent({ record }: PinChange, source: 'log' | 'pinset'): CopyEvent | undefined {
+    const { jobs } = this.#context
+    const event = jobs.begin(record, { search: 'unknown' })
+    if (record === undefined) return event
+    // A report leaves the revision of a pin as it is, and causes no work.
+    if (source === 'log') return record.modifiedIndex > (this.#missed?.after ?? 0) ? event : undefined
+
+    const isAllocated = event.wanted.desired === 'pin'
+    // A crash may have lost the row of content that was uploaded here, but is allocated to other peers.
+    if (this.#isMissed(record)) return isAllocated || record.modifiedIndex <= this.#appliedAtStart ? event : undefined
+
+    if (isAllocated && this.#missed?.isReplaced === true) this.#doubtful.push(record)
+    return undefined
+  }
+
+  /** Does one step towards the present pinset. */
+  async #readMissed(signal: AbortSignal): Promise<number> {
+    const { store } = this.#context
+    if (this.#missed === undefined) return Infinity
+
+    if (this.#hasOldRows) {
+      await this.#correctOldRows(signal)
+    } else if (this.#doubtful.length > 0) {
+      await this.#checkDoubtful()
+    } else if (this.#feed.isBehind) {
+      const waitMs = this.#lastPageMs + MAX_PAGE_WAIT_MS - performance.now()
+      if (store.isCrowded && waitMs > 0) return waitMs
+
+      if (store.isCrowded) await store.persist()
+      await this.#feed.readMissed(signal)
+      this.#lastPageMs = performance.now()
+    } else {
+      this.#revision = Math.max(this.#revision, this.#missed.upTo)
+      this.#missed = undefined
+      this.#advance()
+      this.#context.wake()
+    }
+    return 0
+  }
+
+  /** Finds the rows of pins that were removed or moved. */
+  async #correctOldRows(signal: AbortSignal): Promise<void> {
+    const { consensus, jobs, store } = this.#context
+    const missed = this.#missed
+
+    for await (const page of store.pages(new Set(PIN_STATUSES), BATCH_ROWS)) {
+      const { records } = await consensus.find(
+        page.map(({ cid }) => cid),
+        { signal },
+      )
+      const events = page.map(({ cid, row }, at) => ({ cid, event: jobs.begin(records[at]), readRow: row }))
+      await store.send(events.filter(({ event, readRow }) => event.wanted.desired !== desiredOf(readRow)))
+    }
+    if (missed === this.#missed) this.#hasOldRows = false
+  }
+
+  async #checkDoubtful(): Promise<void> {
+    const { jobs, store } = this.#context
+    for (const records of splitList(this.#doubtful, BATCH_ROWS)) {
+      const copies = await this.findCopies(
         records.map(({ pin }) => pin.cid),
         records,
       )
-      const works = records.flatMap((record, at): NewWork | [] => {
-        const { pin, modifiedIndex } = record
-        const queue = jobs.firstQueue(record)
-        const work = { cid: pin.cid, queue, pinBytes: pin.bytes, search: 'unknown' } as const
-
-        // A crash may have lost the row of content that was uploaded here, but is allocated to other peers.
-        if (queue !== 'new') return this.#isMissed(record) && modifiedIndex <= this.#appliedAtStart ? work : []
-        return this.#isMissed(record) || !matchesPin(rows[at], pin) ? work : []
-      })
-      await table.begin(works)
-    }
-  }
-
-  /** Finds the rows of pins that were removed, or moved to other peers. */
-  async #findMisplacedRows(signal: AbortSignal): Promise<void> {
-    const { consensus, jobs, table } = this.#context
-    for await (const rows of table.pages()) {
-      const { records } = await consensus.find(
-        rows.map(({ cid }) => cid),
-        { signal },
+      const lacking = records.filter(({ pin }, at) => !matchesPin(copies[at], pin))
+      await store.send(
+        lacking.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { search: 'unknown' }) })),
       )
-      const works = rows.map(({ cid }, at) => ({ cid, queue: jobs.firstQueue(records[at]) }))
-      await table.begin(works.filter(({ queue }, at) => queue !== beganIn(rows[at] ?? { queue })))
     }
+    this.#doubtful = []
   }
 }
 
-/** Whether the row fetches the pin, or has the copy that the pin needs. */
-function matchesPin(row: Row | undefined, { mode }: Pin): boolean {
-  return row !== undefined && beganIn(row) === 'new' && (row.status !== 'pinned' || row.mode === mode)
+/** Whether the peer fetches the pin, or has the copy that the pin needs. */
+function matchesPin(copy: KnownCopy | undefined, { mode }: Pin): boolean {
+  return copy !== undefined && desiredOf(copy) === 'pin' && (!isComplete(copy) || copy.mode === mode)
 }

@@ -11,7 +11,8 @@ import { parseGateway } from '@pinset/sources'
 
 import { askStatus } from '../members/member-copies.ts'
 import type { Row } from './copy-row.ts'
-import type { Job, JobContext, Step } from './jobs.ts'
+import { type Job, type JobContext, postponed } from './jobs.ts'
+import type { CopyEvent } from './transitions.ts'
 
 /** The pause between two questions about a pin. It grows with the wait, so a long list causes few questions. */
 const PAUSE = { shareOfWait: 1 / 4, minMs: 250, maxMs: 120_000 }
@@ -22,21 +23,14 @@ export function needsGateway(pin: Pin): boolean {
   return pin.origins.some((origin) => parseGateway(origin) !== undefined)
 }
 
-/** Returns a step that postpones the pins that another holder fetches, and passes the other pins to `step`. */
-export function afterFirstHolder(context: JobContext, step: Step): Step {
-  return async (batch, signal) => {
-    const waiting = await findWaiting(context, batch, signal)
-    if (waiting.size === 0) return await step(batch, signal)
-
-    const ready = batch.filter((job) => !waiting.has(job))
-    const results = ready.length === 0 ? [] : await step(ready, signal)
-    const changes = new Map(ready.map((job, at) => [job, results[at]]))
-
-    return batch.map((job) => {
-      const change = changes.get(job)
-      return change === undefined ? { dueMs: context.table.nowMs + choosePauseMs(job.row) } : change
-    })
-  }
+/** The results for the jobs whose pins another holder fetches. */
+export async function postponeForFirstHolder(
+  context: JobContext,
+  batch: readonly Job[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<Job, CopyEvent>> {
+  const waiting = await findWaiting(context, batch, signal)
+  return new Map(Array.from(waiting, (job) => [job, postponed(choosePauseMs(job.row))]))
 }
 
 async function findWaiting(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<ReadonlySet<Job>> {

@@ -4,40 +4,48 @@
  *
  * An unfinished download waits for only one verified copy. Otherwise, full peers could wait for each other's room.
  */
-import { IpfsError, messageOf } from '@pinset/interface'
+import { IpfsError } from '@pinset/interface'
 import { pinStored } from '@pinset/model'
 
 import { verifyCopies } from '../release/verify-copies.ts'
-import { unpin } from './batches.ts'
-import type { RowChange, RowFields } from './copy-row.ts'
-import type { Job, JobContext } from './jobs.ts'
-import { wasNeverComplete } from './verifier.ts'
+import { hadCopy, isKeptWhole } from './copy-row.ts'
+import { type Job, type JobContext, type Results, toFailure } from './jobs.ts'
+import { unpin } from './node-writer.ts'
+import type { CopyEvent } from './transitions.ts'
 
-/** The columns that describe a complete copy. Null: the copy is incomplete. */
-type Held = Partial<RowFields> | null
+/** What the node has of a pin. A Kubo may have a whole pin that this peer has never checked. */
+type Held = 'verified' | 'unchecked' | 'incomplete'
 
-const INCOMPLETE = 'the copy is incomplete; this peer keeps it until the allocated peers have verified theirs'
+const INCOMPLETE: CopyEvent = {
+  kind: 'failed',
+  reason: 'error',
+  failure: {
+    code: 'ERR_INCOMPLETE_DAG',
+    text: 'the copy is incomplete; this peer keeps it until the allocated peers have verified theirs',
+  },
+}
 
-/** Runs one batch of the queue `hand-over`. */
+/** Runs one batch of the step `hand-over`. */
 export async function handOver(context: JobContext, signal: AbortSignal): Promise<void> {
   const { jobs, logger } = context
-  await jobs.runDue('hand-over', signal, (batch) =>
-    decide(context, batch, signal).catch((err: unknown) => {
+  const batch = await jobs.take('hand-over', signal)
+  await jobs.run(batch, signal, () =>
+    decide(context, batch, signal).catch((err: unknown): Results => {
       signal.throwIfAborted()
       logger.debug('Cannot check the pins that other peers hold now; trying again', { err })
       // Without an error, a waiting row tells other peers that this peer has a complete copy.
-      return batch.map(({ row }) => ({ ...jobs.retry(row), error: messageOf(err), errorCode: 'ERR_IPFS' as const }))
+      return batch.map(() => ({ kind: 'failed', reason: 'error', failure: toFailure(err) }))
     }),
   )
 }
 
-async function decide(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<RowChange[]> {
-  const { consensus, jobs, watch } = context
+async function decide(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<Results> {
+  const { consensus, watch } = context
   const held = await keepStored(context, batch, signal)
   const dependencies = [...held].map(([{ pin, row }, copy]) => ({
     pin,
     release: { id: row.changedMs, ageMs: () => Math.max(0, Date.now() - row.changedMs) },
-    needsOneCopy: copy === null && wasNeverComplete(row),
+    needsOneCopy: copy === 'incomplete' && !hadCopy(row) && !isKeptWhole(row),
   }))
   const verdicts = await verifyCopies(context, dependencies, { signal })
 
@@ -48,7 +56,7 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
     { signal },
   )
 
-  const changes = new Map<Job, RowChange>()
+  const events = new Map<Job, CopyEvent | undefined>()
   const released: Job[] = []
   for (const [at, [job, copy]] of [...held].entries()) {
     const verdict = verdicts[at]
@@ -59,14 +67,15 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
     if (verdict?.kind === 'verified' && isUnchanged) {
       released.push(job)
     } else {
-      changes.set(job, { ...jobs.retry(job.row), ...(copy ?? { error: INCOMPLETE, errorCode: 'ERR_INCOMPLETE_DAG' }) })
+      const mode = copy === 'verified' ? job.pin.mode : undefined
+      events.set(job, copy === 'incomplete' ? INCOMPLETE : { kind: 'failed', reason: 'unconfirmed', mode })
     }
   }
 
-  const rows = released.map(({ row }) => row)
-  const results = rows.length === 0 ? [] : await unpin(context, rows, signal)
-  for (const [at, job] of released.entries()) changes.set(job, results[at] ?? null)
-  return batch.map((job) => changes.get(job) ?? null)
+  const cids = released.map(({ pin }) => pin.cid)
+  const results = await unpin(context, cids, signal)
+  for (const [at, job] of released.entries()) events.set(job, results[at])
+  return batch.map((job) => events.get(job) ?? { kind: 'succeeded' })
 }
 
 /**
@@ -101,20 +110,14 @@ async function keepStored(
 
   const held = new Map<Job, Held>()
   for (const [at, root] of roots.entries()) {
-    if (root.state !== 'missing' && root.isOwn) held.set(lacking[at] as Job, null)
+    if (root.state !== 'missing' && root.isOwn) held.set(lacking[at] as Job, 'incomplete')
   }
   for (const [at, copy] of copies.entries()) {
     const job = batch[at] as Job
     if (copy.state === 'missing' || !copy.isOwn) continue
 
-    if (copy.state === 'damaged') {
-      held.set(job, null)
-    } else if (copy.checkedMs === 0) {
-      // A Kubo does not know an earlier check.
-      held.set(job, {})
-    } else {
-      held.set(job, { mode: job.pin.mode, bytes: copy.bytes, checkedMs: copy.checkedMs, damage: 'none' })
-    }
+    if (copy.state === 'damaged') held.set(job, 'incomplete')
+    else held.set(job, copy.checkedMs === 0 ? 'unchecked' : 'verified')
   }
   return held
 }

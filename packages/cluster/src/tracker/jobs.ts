@@ -1,9 +1,4 @@
-/**
- * What all steps of the tracker share. A job is a taken row together with its pin.
- *
- * A row says only which step comes next. A step reads the pinset again for the rows of the table, so it never acts
- * on an old pin. The rows of `NewPins` need no read, because they move to the table when their pin changes.
- */
+/** What all steps of the tracker share. A job is a taken row together with its present pin. */
 import {
   type CompleteCopy,
   type IpfsCopy,
@@ -14,21 +9,24 @@ import {
   type PinRecord,
   type PinToMake,
 } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { hash } from 'node:crypto'
 
 import type { TrackerContext } from './context.ts'
-import { type FirstQueue, type Queue, RESTING_MS, type Row, type RowChange, type RowFields } from './copy-row.ts'
+import { type Desired, desiredOf, type Failure, type Row, statusOf, type Step } from './copy-row.ts'
+import type { Task } from './copy-store.ts'
 import type { QuotaGuard } from './quota-guard.ts'
+import type { Changed, CopyEvent, Wanted } from './transitions.ts'
 
 export interface Job {
+  readonly task: Task
   readonly row: Row
   readonly record: PinRecord
   readonly pin: Pin
-  /** Only for a new pin. See `PinWriteOptions.holder`. */
-  readonly holder?: PeerId | undefined
 }
 
-/** Works on rows of the table or of `NewPins`. Returns the change for each job, in order. */
-export type Step = (jobs: readonly Job[], signal: AbortSignal) => Promise<readonly RowChange[]>
+/** One result for each job, in order. Undefined: its row stays due. */
+export type Results = readonly (CopyEvent | undefined)[]
 
 /** What every step needs. */
 export interface JobContext extends TrackerContext {
@@ -39,19 +37,12 @@ export interface JobContext extends TrackerContext {
 /** The limit for the rows of one step. */
 export const BATCH_ROWS = 512
 
-/**
- * A Kubo reads all blocks to measure a pin. So larger copies have a queue of their own, and do not delay the others.
- */
-const LARGE_BYTES = 100e6
+const UNPIN: Wanted = { desired: 'unpin', pinBytes: 0, originsId: 0, report: undefined }
+/** Users wait for a report that may publish, so no holder leaves it to others for more turns. */
+const MAX_PUBLISHING_TURN = 3
 /** In one hour, the log names at most so many pins of each kind. */
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
-/** The longest pause between searches for a resting pin, as a multiple of `maxRetryDelayMs`: six hours by default. */
-const RESTING_FACTOR = 72
-/** After a source has failed, the pause is this multiple of the time that the pin has waited. */
-const MEMBER_PAUSE_FACTOR = 4
-/** The longest pause after an origin has failed to send a pin. */
-const MAX_ORIGIN_PAUSE_MS = 30_000
 /** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
 const NODE_WAIT_MS = 3_000
 
@@ -75,130 +66,90 @@ export class Jobs {
     return this.#peerId
   }
 
-  /** Where the work for a CID begins. */
-  firstQueue(record: PinRecord | undefined): FirstQueue {
+  desire(record: PinRecord | undefined): Desired {
     if (record === undefined) return 'unpin'
-    return this.#context.settings.isAllocatedHere(record.pin) ? 'new' : 'hand-over'
+    return this.#context.settings.isAllocatedHere(record.pin) ? 'pin' : 'hand-over'
   }
 
-  /** Takes the due rows of a queue, and runs a step on them. */
-  async runDue(queue: Queue, signal: AbortSignal, step: Step): Promise<void> {
-    await this.run(await this.#context.table.take(queue, queue === 'large-size' ? 1 : BATCH_ROWS), signal, step)
+  /** @param holder - see `PinChange.holder`. */
+  want(record: PinRecord | undefined, holder?: PeerId): Wanted {
+    if (record === undefined) return UNPIN
+
+    const { bytes: pinBytes = 0, origins } = record.pin
+    const originsId = origins.length === 0 ? 0 : 1 + hash('sha256', origins.join(' '), 'buffer').readUIntBE(0, 6)
+    return { desired: this.desire(record), pinBytes, originsId, report: this.#findDuty(record, holder) }
   }
 
-  /**
-   * Runs a step on taken rows, and gives them back. A row that the pinset wants elsewhere only changes its queue.
-   * If the step throws, its rows are due again after a short pause.
-   *
-   * @param unpin - the step for CIDs that are not in the pinset.
-   */
-  async run(
-    rows: readonly Row[],
-    signal: AbortSignal,
-    step: Step,
-    unpin?: (rows: readonly Row[]) => Promise<readonly RowChange[]>,
-  ): Promise<void> {
-    if (rows.length === 0) return
+  /** The event that begins the work for a record anew. */
+  begin(record: PinRecord | undefined, options?: Pick<Changed, 'isUrgent' | 'search'>): Changed {
+    return { kind: 'changed', wanted: this.want(record), ...options }
+  }
 
-    const { consensus, table } = this.#context
-    const changes = new Map<Row, RowChange>()
-    try {
-      const { records } = await consensus.find(
-        rows.map(({ cid }) => cid),
-        { signal },
-      )
+  /** Takes due rows with their pins. A row for which the pinset wants something else begins anew instead. */
+  async take(step: Step, signal: AbortSignal, limit = BATCH_ROWS, maxBytes?: number): Promise<readonly Job[]> {
+    const { consensus, store } = this.#context
+    const tasks = await store.take(step, limit, maxBytes)
+    const unknown = tasks.filter(({ change }) => change === undefined).map(({ cid }) => cid)
+    const read = () => consensus.find(unknown, { signal })
+    const records = (unknown.length === 0 ? [] : (await this.guard(tasks, signal, read)).records).values()
 
-      const jobs: Job[] = []
-      const removed: Row[] = []
-      for (const [at, row] of rows.entries()) {
-        const record = records[at]
-        const queue = this.firstQueue(record)
-        if (queue !== beganIn(row)) changes.set(row, { ...NO_FAILURE, queue, search: 'unknown' })
-        else if (record === undefined) removed.push(row)
-        else jobs.push({ row, record, pin: record.pin })
-      }
-
-      const results = jobs.length === 0 ? [] : await step(jobs, signal)
-      for (const [at, change] of results.entries()) changes.set((jobs[at] as Job).row, change)
-
-      const removals = removed.length === 0 ? [] : await unpin?.(removed)
-      for (const [at, change] of removals?.entries() ?? []) changes.set(removed[at] as Row, change)
-    } finally {
-      const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#context.settings.retryDelayMs, 1_000) }
-      await table.finish(rows.map((row) => [row, changes.has(row) ? (changes.get(row) ?? null) : later]))
-      for (const [row, change] of changes) this.reportChange(row, change)
+    const jobs: Job[] = []
+    const misplaced = new Map<Task, CopyEvent>()
+    for (const task of tasks) {
+      const { change, row } = task
+      const record = change === undefined ? records.next().value : change.record
+      if (record !== undefined && this.desire(record) === desiredOf(row))
+        jobs.push({ task, row, record, pin: record.pin })
+      else misplaced.set(task, this.begin(record, { search: 'unknown' }))
     }
+    await store.finish([...misplaced.keys()], [...misplaced.values()])
+    return jobs
   }
 
-  /** Tells the watchers about the result of a step, if it changes the status. */
-  reportChange(row: Row, change: RowChange): void {
-    const { changed, ipfs, watch } = this.#context
-    if (!changesStatus(row, change)) return
+  /** Runs a step on taken jobs, and gives their rows back. */
+  async run(jobs: readonly Job[], signal: AbortSignal, step: () => Promise<Results>): Promise<void> {
+    const tasks = jobs.map(({ task }) => task)
+    if (tasks.length > 0) await this.#context.store.finish(tasks, await this.guard(tasks, signal, step))
+  }
 
-    changed.add(row.cid)
-    // A Kubo may need long to measure its repository.
-    if (ipfs.policy.isStorageCheap) watch.checkSoon()
+  /** Gives the rows of these jobs back. */
+  async finish(results: ReadonlyMap<Job, CopyEvent | undefined>): Promise<void> {
+    await this.#context.store.finish(
+      Array.from(results.keys(), ({ task }) => task),
+      [...results.values()],
+    )
+  }
+
+  /** If `work` throws, the rows are given back, and are due again after a short pause. */
+  async guard<Result>(tasks: readonly Task[], signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
+    try {
+      return await work()
+    } catch (err) {
+      const { settings, store } = this.#context
+      const later = postponed(Math.min(settings.retryDelayMs, 1_000))
+      await store.finish(tasks, signal.aborted ? [] : tasks.map(() => later))
+      throw err
+    }
   }
 
   /** The pin of a job, as the IPFS node needs it. */
-  toMake({ pin }: Job): PinToMake {
-    const mayWeaken = this.hasCaughtUp && !this.#context.consensus.isDiverged()
-    return { cid: pin.cid, mode: pin.mode, name: pin.name, mayWeaken }
+  toMake({ pin: { cid, mode, name } }: Job): PinToMake {
+    if (mode === 'recursive') return { cid, mode, name }
+    return { cid, mode, name, mayWeaken: this.hasCaughtUp && !this.#context.consensus.isDiverged() }
   }
 
-  // ---- results ----
+  /** Tells the watchers and the log about a transition that people want to see. */
+  announce(cid: CID, before: Row | undefined, after: Row | undefined): void {
+    const { changed, watch } = this.#context
+    const hasFailed = after?.failure !== undefined && after.attempts !== before?.attempts
+    if (hasFailed) this.#logFailure(cid, after)
 
-  /** The node has pinned a verified copy. */
-  complete({ pin, record }: Job, { bytes, checkedMs }: CompleteCopy): RowChange {
-    const needsReport = this.#context.reporter.isNeeded(record)
-    if (!needsReport && this.#context.ipfs.policy.isStorageCheap) return null
+    const isNewError = hasFailed && after.failure.text !== before?.failure?.text
+    const hasEnded = isDone(after) && !isDone(before)
+    if (!isNewError && !hasEnded) return
 
-    const queue = bytes > LARGE_BYTES ? 'large-size' : 'size'
-    const next: Partial<RowFields> = needsReport ? { queue, dueMs: this.#sizeDueMs(pin) } : { queue: null }
-    return { ...NO_FAILURE, ...next, mode: pin.mode, bytes, checkedMs, damage: 'none', search: 'unknown', turns: 0 }
-  }
-
-  /** Nothing is left to do for a complete copy. Its row is only needed if the node does not remember its last check. */
-  finished(): RowChange {
-    return this.#context.ipfs.policy.isStorageCheap ? null : { queue: null }
-  }
-
-  /** The row waits for its next attempt. The pauses grow, and those of a resting pin grow to hours. */
-  retry({ attempts, queue, askMs, damage }: Row): Partial<RowFields> {
-    const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
-    const isResting = queue === 'silent' && askMs === RESTING_MS && damage === 'none'
-    // Only a search finds what somebody has added to a Kubo.
-    const maxDelayMs =
-      isResting && this.#context.ipfs.policy.isStorageCheap ? RESTING_FACTOR * maxRetryDelayMs : maxRetryDelayMs
-
-    // The removal of a peer waits for its hand-overs, so their pauses stay a small part of the time so far.
-    const growth = queue === 'hand-over' ? 1.2 : 2
-    const delayMs = Math.min(retryDelayMs * growth ** Math.min(attempts, 30), maxDelayMs) * (0.5 + Math.random() / 2)
-    return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#context.table.nowMs + Math.ceil(delayMs) }
-  }
-
-  /** The next `RowFields.askMs` of a new pin with origins, or of a pin whose source has failed. */
-  nextAskMs({ changedMs }: Row, { origins }: Pin): number {
-    const { retryDelayMs, maxRetryDelayMs } = this.#context.settings
-    const ageMs = Date.now() - changedMs
-    const pauseMs =
-      origins.length > 0
-        ? Math.min(ageMs / 4, MAX_ORIGIN_PAUSE_MS)
-        : MEMBER_PAUSE_FACTOR * Math.max(ageMs, MEMBER_PAUSE_FACTOR * retryDelayMs)
-    return this.#context.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
-  }
-
-  /** Like `retry`, but the status shows the error. */
-  fail(row: Row, error: unknown, errorCode: PinErrorCode = 'ERR_IPFS'): Partial<RowFields> {
-    const { logger } = this.#context
-    const text = messageOf(error)
-    const failed = `Cannot ${beganIn(row) === 'new' ? 'pin' : 'unpin'} ${row.cid.toString()}`
-    if (row.attempts === 0 && this.mayName('failed')) {
-      logger.warn(`${failed} yet; \`pinset status --filter error\` shows all failures`, { error: text })
-    } else {
-      logger.debug(failed, { attempts: row.attempts + 1, error: text })
-    }
-    return { ...this.retry(row), error: text, errorCode, sinceMs: Date.now() }
+    changed.add(cid)
+    watch.checkStorageSoon()
   }
 
   /** Whether the log may name one more pin of this kind. */
@@ -209,43 +160,50 @@ export class Jobs {
     return this.#named[kind] <= MAX_NAMED
   }
 
-  /**
-   * The turn of this peer to write a size. The leader is the first of all peers, because its writes need no forwarding.
-   */
-  #sizeDueMs({ allocations }: Pin): number {
-    const { consensus, table } = this.#context
-    const { sizeTurnMs } = this.#context.settings
-    const self = this.peerId
-    const amongAll = (): number =>
-      consensus.leader() === self
-        ? 0
-        : consensus.peers().membership.members.findIndex(({ peerId }) => peerId === self) + 1
-    const position = allocations.length > 0 ? Math.max(0, allocations.indexOf(self)) : amongAll()
+  #logFailure(cid: CID, row: Row): void {
+    const { attempts, failure } = row
+    const desired = desiredOf(row)
+    // A hand-over may wait for long with an incomplete copy.
+    if (desired === 'hand-over') return
 
-    // Rounding makes many sizes due at the same time, so they share one write.
-    const stepMs = Math.ceil(sizeTurnMs / 4)
-    return Math.ceil((table.nowMs + position * sizeTurnMs) / stepMs) * stepMs
+    const { logger } = this.#context
+    const error = failure?.text
+    if (attempts > 1) {
+      logger.debug(`Cannot ${desired} ${cid.toString()}`, { attempts, error })
+    } else if (this.mayName('failed')) {
+      logger.warn(`Cannot ${desired} ${cid.toString()} yet; \`pinset status --filter error\` shows all failures`, {
+        error,
+      })
+    }
+  }
+
+  /** The peer that got the request reports first. Without it, the leader does, because its writes need no forwarding. */
+  #findDuty(record: PinRecord, holder: PeerId | undefined): Wanted['report'] {
+    const { consensus, reporter } = this.#context
+    if (!reporter.isNeeded(record)) return undefined
+
+    const { allocations } = record.pin
+    const holders =
+      allocations.length > 0 ? allocations : consensus.peers().membership.members.map(({ peerId }) => peerId)
+    const first = holder !== undefined && holders.includes(holder) ? holder : (allocations[0] ?? consensus.leader())
+    const turn = first === this.peerId ? 0 : holders.filter((each) => each !== first).indexOf(this.peerId) + 1
+
+    const mayPublish = reporter.mayPublish(record)
+    return { turn: mayPublish ? Math.min(turn, MAX_PUBLISHING_TURN) : turn, mayPublish }
   }
 }
 
-const NO_FAILURE = { attempts: 0, error: '', errorCode: null } as const
-
-/** The first queue of the work that a row is part of. A finished row counts as `new`. */
-export function beganIn({ queue }: Pick<Row, 'queue'>): FirstQueue {
-  return queue === 'hand-over' || queue === 'unpin' ? queue : 'new'
+/** The node has pinned a verified copy. */
+export function completed({ pin: { mode } }: Job, { bytes }: CompleteCopy): CopyEvent {
+  return { kind: 'succeeded', copy: { mode, bytes } }
 }
 
-/** The first items whose `sourceBytes` fit into `maxBytes`, and at least one. */
-export function selectFitting<Item extends Pick<Job, 'row'>>(
-  items: readonly Item[],
-  maxBytes: number,
-): readonly Item[] {
-  let bytes = 0
-  for (const [at, { row }] of items.entries()) {
-    bytes += row.sourceBytes
-    if (bytes > maxBytes && at > 0) return items.slice(0, at)
-  }
-  return items
+export function postponed(delayMs: number): CopyEvent {
+  return { kind: 'failed', reason: 'postponed', delayMs }
+}
+
+export function toFailure(error: unknown, code: PinErrorCode = 'ERR_IPFS'): Failure {
+  return { code, text: messageOf(error) }
 }
 
 /** What the node knows about these pins. Empty if it does not respond in time. */
@@ -259,8 +217,6 @@ export async function askForCopies(
   return new Map(copies.map((copy, at) => [pins[at] as Pin, copy]))
 }
 
-function changesStatus(row: Row, change: RowChange): boolean {
-  if (change === null) return row.status !== 'pinned'
-  if (change.mode !== undefined) return true
-  return change.error !== undefined && change.error !== '' && change.error !== row.error
+function isDone(row: Row | undefined): boolean {
+  return row === undefined || statusOf(row) === 'pinned'
 }

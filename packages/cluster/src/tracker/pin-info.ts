@@ -2,7 +2,7 @@
 import type { CompleteCopy, Copy, Pin, PinErrorCode, PinProgress } from '@pinset/interface'
 
 import type { PinInfoResponse } from '../rpc/methods.ts'
-import type { Row } from './copy-row.ts'
+import { desiredOf, isComplete, isKeptWhole, type KnownCopy, statusOf } from './copy-row.ts'
 
 /** A running attempt to fetch a pin. */
 export interface Attempt {
@@ -12,13 +12,13 @@ export interface Attempt {
 }
 
 export interface Facts {
-  readonly row: Row | undefined
+  readonly row: KnownCopy | undefined
   readonly attempt: Attempt | undefined
   /** Undefined if the pinset does not have the CID. */
   readonly pin: Pin | undefined
   /** The pin is allocated to this peer. */
   readonly isWanted: boolean
-  /** The table may lack the latest change of the pin. */
+  /** The rows may lack the latest change of the pin. */
   readonly isNew: boolean
 }
 
@@ -38,7 +38,7 @@ const DAMAGE_TEXTS = {
 
 export function describePin(facts: Facts, context: StatusContext): PinInfoResponse {
   const { row, attempt, pin, isWanted, isNew } = facts
-  const work = row?.status === 'pinned' ? undefined : row
+  const work = row === undefined || statusOf(row) === 'pinned' ? undefined : row
   const timestampMs = work?.sinceMs ?? pin?.timestampMs ?? Date.now()
   const response = { timestampMs, error: '', attemptCount: work?.attempts ?? 0, ipfsPeerId: '', ipfsAddresses: [] }
   if (context.problem !== null && (row !== undefined || isWanted)) {
@@ -50,13 +50,13 @@ export function describePin(facts: Facts, context: StatusContext): PinInfoRespon
     if (isNew || row?.mode !== pin?.mode || row === undefined) {
       return { ...response, status: 'pin_queued', copy: { state: 'fetching' } }
     }
-    return { ...response, status: 'pinned', copy: complete(row) }
+    return { ...response, status: 'pinned', copy: { state: 'complete' } }
   }
 
   const copy = copyDuring(work)
   return {
     ...response,
-    status: work.status,
+    status: statusOf(work),
     ...describeError(work, attempt, context),
     ...(attempt?.progress && { progress: attempt.progress }),
     ...(copy && { copy }),
@@ -87,32 +87,28 @@ export function nothingCame(searched: string): string {
   return searched === '' ? 'no data has come yet.' : `no data has come yet; ${searched}.`
 }
 
-function complete({ mode, bytes, checkedMs }: Row): Copy {
-  return { state: 'complete', ...(mode !== null && checkedMs > 0 && { bytes, checkedMs }) }
-}
-
-function copyDuring(row: Row): Copy | undefined {
-  const { queue, damage, attempts, errorCode } = row
-  if (queue === 'unpin') return undefined
-  if (damage !== 'none') return { state: damage }
-  if (queue !== 'hand-over') return { state: 'fetching' }
-  // The first attempt of a hand-over has found the pin on the node.
-  return attempts > 0 && errorCode === null ? complete(row) : undefined
+function copyDuring(row: KnownCopy): Copy | undefined {
+  const desired = desiredOf(row)
+  if (desired === 'unpin') return undefined
+  if (row.damage !== 'none') return { state: row.damage }
+  if (isComplete(row) || isKeptWhole(row)) return { state: 'complete' }
+  return desired === 'pin' ? { state: 'fetching' } : undefined
 }
 
 function describeError(
-  { queue, damage, sinceMs, ...row }: Row,
+  { stage, damage, sinceMs, failure }: KnownCopy,
   attempt: Attempt | undefined,
   { silentMs, disconnection }: StatusContext,
 ): { readonly error: string; readonly errorCode?: PinErrorCode } {
-  if (queue === 'hand-over' && damage !== 'none') {
+  if (stage?.state === 'handing-over' && damage !== 'none') {
     const problem = damage === 'damaged' ? 'has damaged or lost blocks' : 'is missing'
     return { error: `the copy ${problem}; check the disk of this peer` }
   }
 
-  let { error, errorCode } = row
+  let error = failure?.text ?? ''
+  let errorCode = failure?.code
   if (attempt !== undefined && attempt.progress === undefined) {
-    const isSilent = errorCode === null && Date.now() - sinceMs >= silentMs
+    const isSilent = errorCode === undefined && Date.now() - sinceMs >= silentMs
     if (attempt.searched !== '' || isSilent) {
       error = nothingCame(attempt.searched)
       errorCode = 'ERR_NOT_ARRIVED'
@@ -120,6 +116,7 @@ function describeError(
   }
 
   if (errorCode === 'ERR_NOT_ARRIVED') error = disconnection ?? error
-  if (queue !== 'unpin' && damage !== 'none') error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('; ')
-  return { error, ...(errorCode !== null && { errorCode }) }
+  if (stage?.state !== 'unpinning' && damage !== 'none')
+    error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('; ')
+  return { error, ...(errorCode !== undefined && { errorCode }) }
 }

@@ -5,6 +5,7 @@ import {
   isErrno,
   OnHoldError,
   type Pin,
+  type PinChange,
   type PinCounts,
   type PinRecord,
   type PinStatus,
@@ -21,18 +22,19 @@ import type { Changes, CopyStatus, CheckRequest } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { ChangedPins } from './changed-pins.ts'
 import { type PinTrackerComponents, type PinTrackerInit, TRACKER_DEFAULTS } from './context.ts'
-import type { Row } from './copy-row.ts'
-import { CopyTable, rowKey } from './copy-table.ts'
-import { countDamage, countQueuedBytes, countRows, countStatuses } from './counts.ts'
+import { desiredOf, hadCopy, isComplete, type KnownCopy } from './copy-row.ts'
+import { CopyStore } from './copy-store.ts'
+import { countQueuedBytes, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
-import { askForCopies, beganIn, Jobs } from './jobs.ts'
+import { askForCopies, Jobs } from './jobs.ts'
+import { NodeWriter } from './node-writer.ts'
 import { describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
 import { Sources } from './sources.ts'
 import { createSteps, type TrackerParts, type Steps } from './steps.ts'
 import { Uploads } from './uploads.ts'
-import { hadCopy, type PeerContentCheck, Verifier } from './verifier.ts'
+import { type PeerContentCheck, Verifier } from './verifier.ts'
 import { PinsetRoots, pinWaiting, waitForUnpins } from './wanted-roots.ts'
 
 /** A CID, and its record if it is in the pinset. */
@@ -43,7 +45,7 @@ interface Subject {
 
 /**
  * Makes the IPFS node follow the pinset: it queues pins and unpins, retries failures, and reconciles the node with the
- * pinset. A slow or broken node never delays consensus. Methods that read the table throw before the start and after
+ * pinset. A slow or broken node never delays consensus. Methods that read the rows throw before the start and after
  * the stop.
  */
 export class PinTracker implements Startable {
@@ -61,12 +63,14 @@ export class PinTracker implements Startable {
     const changed = new ChangedPins()
     const wake = (): void => {
       this.#steps.wake()
-      this.uploads.tableChanged()
+      this.uploads.rowsChanged()
+      cursor.wake()
     }
-    const table = new CopyTable({
+    const store: CopyStore = new CopyStore({
       directory: settings.directory,
       onChange: wake,
-      onInterrupt: (rows) => attempts.interrupt(rows),
+      pauses: { ...settings, searchPauseFactor: components.ipfs.policy.searchPauseFactor },
+      onTransition: (cid, before, after) => this.#parts.jobs.announce(cid, before, after),
       onFailure: (err) => {
         components.logger.error(`The pin tracker has stopped; ${this.#advice}`, { err })
         changed.addAll()
@@ -75,25 +79,27 @@ export class PinTracker implements Startable {
 
     const context = {
       ...components,
-      reporter: components.reporter ?? new CopyReporter(components),
+      reporter: components.reporter ?? new CopyReporter({ ...components, access: undefined }),
       settings,
-      table,
+      store,
       changed,
       pace: this.pace,
       wake,
       stopping: this.#stopped.signal,
     }
     const base = { ...context, jobs: new Jobs(context), quotas: new QuotaGuard(context) }
-    const attempts: Attempts = new Attempts(base)
+    const attempts = new Attempts(base)
     const sources = new Sources({ ...base, attempts })
+    const writer = new NodeWriter({ ...base, sources })
     const cursor: Cursor = new Cursor({
       ...base,
       isUploaded: (cid) => this.uploads.has(cid),
-      onGap: () => reconciler.compareAll(),
+      onChanges: (count) => writer.gather(count),
+      onReset: () => reconciler.expectSurplus(),
     })
     const verifier = new Verifier({ ...base, cursor })
     const reconciler: Reconciler = new Reconciler({ ...base, cursor, verifier })
-    this.#parts = { ...base, attempts, sources, cursor, verifier, reconciler }
+    this.#parts = { ...base, attempts, sources, writer, cursor, verifier, reconciler }
     this.#steps = createSteps(this.#parts)
     this.uploads = new Uploads(this.#parts)
 
@@ -115,8 +121,8 @@ export class PinTracker implements Startable {
   async start(): Promise<void> {
     if (this.#catchingUp !== null) return
 
-    const { watch, attempts, cursor, reconciler, table } = this.#parts
-    await table.open()
+    const { watch, attempts, cursor, reconciler, store } = this.#parts
+    await store.open()
     this.#unsubscribe.push(
       watch.onCheck(() => this.#steps.wake()),
       watch.onChange(() => {
@@ -131,14 +137,14 @@ export class PinTracker implements Startable {
   }
 
   async stop(): Promise<void> {
-    const { attempts, cursor, reconciler, table, verifier } = this.#parts
+    const { attempts, cursor, reconciler, store, verifier } = this.#parts
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
     const reason = new Error('the pin tracker is stopping')
     this.#stopped.abort(reason)
 
     await Promise.all([reconciler, cursor, this.#steps, this.uploads, this.#collectionGuard].map((part) => part.stop()))
     await Promise.all([attempts.abort(reason), verifier.ended(), this.#catchingUp])
-    await table.close()
+    await store.close()
   }
 
   /**
@@ -212,8 +218,8 @@ export class PinTracker implements Startable {
     const { records, rows } = await this.#find([root, ...(record?.pin.shards ?? [])], signal)
     const pins = records.flatMap((each, at) => (each !== undefined && hadCopy(rows[at]) ? each.pin : []))
 
-    // Without an index, only a walk shows whether a missing block belongs to a shard of this peer.
-    if (!ipfs.policy.isStorageCheap && record?.pin.shards !== undefined) {
+    // On a Kubo, only a walk shows whether a missing block belongs to a shard of this peer.
+    if (!ipfs.policy.tracesDamage && record?.pin.shards !== undefined) {
       for (const pin of pins) await verifier.verify(pin, { sinceMs, repairTimeoutMs: 0, signal })
     }
 
@@ -237,17 +243,17 @@ export class PinTracker implements Startable {
    * @param remote - the number of pins that only other peers have to hold.
    */
   async counts(held: number, remote = 0): Promise<PinCounts> {
-    const { attempts, cursor, reconciler, table, watch } = this.#parts
+    const { attempts, cursor, reconciler, store, watch } = this.#parts
     const { isBehind } = cursor
-    const counts = [...countRows(cursor.newPins.rows), ...(await table.counts())]
+    const counts = await store.counts()
 
     const unconfirmed = watch.error === null ? 'pin_queued' : 'pin_error'
     const complete = reconciler.isCompared ? 'pinned' : unconfirmed
-    return countStatuses(counts, attempts.running.values(), {
+    return countStatuses(counts, attempts.running, {
       held,
       remote,
       complete,
-      isBehind: isBehind || table.failure !== null,
+      isBehind: isBehind || store.failure !== null,
     })
   }
 
@@ -266,19 +272,20 @@ export class PinTracker implements Startable {
 
   /** The numbers of damaged and missing copies. */
   get damage(): Pick<PinCounts, 'damaged' | 'missing'> {
-    return countDamage(this.#parts.table.lastCounts)
+    const { store } = this.#parts
+    return { damaged: store.countErrors('damaged'), missing: store.countErrors('missing') }
   }
 
   /** Bytes that this peer still has to fetch, as far as their sizes are known. Failed pins do not count. */
   get queuedBytes(): number {
-    const { attempts, cursor, table } = this.#parts
-    return countQueuedBytes([...countRows(cursor.newPins.rows), ...table.lastCounts], attempts.running.values())
+    const { attempts, store } = this.#parts
+    return countQueuedBytes(store.lastCounts, attempts.running)
   }
 
   /** The number of new pins that a member has, and that wait to be fetched. Repairs and absent pins do not count. */
   get backlog(): number {
-    const { cursor, watch } = this.#parts
-    return watch.error === null ? cursor.newPins.backlog : 0
+    const { store, watch } = this.#parts
+    return watch.error === null ? store.listFresh('batch').filter(isNewPin).length : 0
   }
 
   /**
@@ -292,13 +299,7 @@ export class PinTracker implements Startable {
 
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */
   async unfinished(statuses: ReadonlySet<PinStatus>, after: CID | null, limit: number): Promise<readonly CID[]> {
-    const { cursor, table } = this.#parts
-    const afterKey = after === null ? '' : rowKey(after)
-    const inMemory = cursor.newPins.rows.filter(({ key, status }) => key > afterKey && statuses.has(status))
-    const rows = [...inMemory, ...(await table.list(statuses, after, limit))]
-
-    const cids = new Map(rows.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ key, cid }) => [key, cid]))
-    return [...cids.values()].slice(0, limit)
+    return (await this.#parts.store.list(statuses, after, limit)).map(({ cid }) => cid)
   }
 
   /** Pins whose status has changed. See `ChangedPins.since`. */
@@ -311,10 +312,10 @@ export class PinTracker implements Startable {
    * itself.
    */
   get isBehind(): boolean {
-    const { cursor, reconciler, table, watch } = this.#parts
+    const { cursor, reconciler, store, watch } = this.#parts
     // A broken node is never compared, and its peer must stay removable.
     const isComparing = !reconciler.isCompared && watch.error === null
-    return table.failure !== null || cursor.isBehind || isComparing
+    return store.failure !== null || cursor.isBehind || isComparing
   }
 
   /**
@@ -322,7 +323,7 @@ export class PinTracker implements Startable {
    * tracker.
    */
   get hasFailedWrite(): boolean {
-    return isErrno(this.#parts.table.failure, 'EIO', 'ENOSPC', 'ERR_CORRUPT')
+    return isErrno(this.#parts.store.failure, 'EIO', 'ENOSPC', 'ERR_CORRUPT')
   }
 
   /**
@@ -332,7 +333,7 @@ export class PinTracker implements Startable {
    * @returns the CIDs of these pins, also of those that were adopted before.
    */
   async adopt(cids: readonly CID[], minRevision: number, signal: AbortSignal): Promise<readonly CID[]> {
-    const { consensus, ipfs, jobs, table } = this.#parts
+    const { consensus, ipfs, jobs, store } = this.#parts
     const records = (await consensus.find(cids, { minRevision, signal })).records.filter((each) => each !== undefined)
     const areAdopted = await ipfs.adopt(
       records.map(({ pin }) => pin),
@@ -341,8 +342,8 @@ export class PinTracker implements Startable {
     const adopted = records.filter((_, at) => areAdopted[at]).map(({ pin }) => pin.cid)
 
     const present = (await consensus.find(adopted, { signal })).records
-    const works = adopted.map((cid, at) => ({ cid, queue: jobs.firstQueue(present[at]) }))
-    await table.begin(works.filter(({ queue }) => queue !== 'new'))
+    const events = adopted.map((cid, at) => ({ cid, event: jobs.begin(present[at]) }))
+    await store.send(events.filter(({ event }) => event.wanted.desired !== 'pin'))
     return adopted
   }
 
@@ -350,14 +351,14 @@ export class PinTracker implements Startable {
    * Retries the work for this CID now, or reads and repairs its complete copy. Waits up to two seconds for that check.
    */
   async recover(cid: CID): Promise<void> {
-    const { attempts, jobs, table, verifier } = this.#parts
+    const { attempts, jobs, store, verifier } = this.#parts
     const { rows, records } = await this.#find([cid], this.#stopped.signal)
     const [row] = rows
     const [record] = records
 
-    if (row?.errorCode === 'ERR_NO_SPACE') attempts.ignoreDeclaredSize(row)
-    if (row?.status !== 'pinned') await table.begin([{ cid, queue: jobs.firstQueue(record) }])
-    if (record !== undefined && row !== undefined && row.mode !== null) await verifier.checkNow(record.pin)
+    if (row?.failure?.code === 'ERR_NO_SPACE') attempts.ignoreDeclaredSize(cid)
+    if (!isComplete(row)) await store.send([{ cid, event: jobs.begin(record) }])
+    if (record !== undefined && row?.mode !== undefined) await verifier.checkNow(record.pin)
   }
 
   /**
@@ -366,14 +367,14 @@ export class PinTracker implements Startable {
    * @returns whether each CID has one.
    */
   async retry(cids: readonly CID[], dryRun: boolean, signal: AbortSignal): Promise<readonly boolean[]> {
-    const { jobs, table } = this.#parts
+    const { jobs, store } = this.#parts
     const { rows, records } = await this.#find(cids, signal)
-    const arePinned = rows.map((row) => row?.status === 'pinned')
+    const arePinned = rows.map(isComplete)
     if (dryRun) return arePinned
 
     const waiting = records.flatMap((record, at) => (arePinned[at] === true ? [] : (record ?? [])))
-    await table.begin(
-      waiting.map((record) => ({ cid: record.pin.cid, queue: jobs.firstQueue(record), search: 'unknown' })),
+    await store.send(
+      waiting.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { search: 'unknown' }) })),
     )
     return arePinned
   }
@@ -417,55 +418,54 @@ export class PinTracker implements Startable {
     // The peer may have caught up with a snapshot, whose pins have no rows yet.
     if (cursor.isBehind) await reconciler.reconciled(signal)
     await waitForUnpins(this.#parts, signal)
-    cursor.moveNewPins()
     await pinWaiting(this.#parts, signal)
     return wanted
   }
 
   /** Each complete copy was checked at this time or later, in Unix milliseconds. Null: no scrub has ended yet. */
   get oldestCheckMs(): number | null {
-    const { settings, table } = this.#parts
-    return settings.scrub === null ? null : (table.notes.scrub?.oldestMs ?? null)
+    const { settings, store } = this.#parts
+    return settings.scrub === null ? null : (store.notes.scrub?.oldestMs ?? null)
   }
 
   async #find(
     cids: readonly CID[],
     signal: AbortSignal,
-  ): Promise<Pick<FoundPins, 'records'> & { readonly rows: readonly (Row | undefined)[] }> {
+  ): Promise<Pick<FoundPins, 'records'> & { readonly rows: readonly (KnownCopy | undefined)[] }> {
     const { consensus, cursor } = this.#parts
     const { records } = await consensus.find(cids, { signal })
-    return { records, rows: await cursor.findRows(cids, records) }
+    return { records, rows: await cursor.findCopies(cids, records) }
   }
 
   get #advice(): string {
-    if (isErrno(this.#parts.table.failure, 'ENOSPC')) return 'free some disk space'
+    if (isErrno(this.#parts.store.failure, 'ENOSPC')) return 'free some disk space'
     return this.hasFailedWrite ? 'check the disk' : 'restart this peer'
   }
 
   /** The statuses as the tracker has recorded them. Unlike `statuses`, this does not ask the IPFS node. */
   async recorded(subjects: readonly Subject[]): Promise<readonly CopyStatus[]> {
-    const { watch, ipfsConnections, attempts, cursor, jobs, table } = this.#parts
+    const { watch, ipfsConnections, attempts, cursor, jobs, store } = this.#parts
     if (subjects.length === 0) return []
 
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
-    const rows = await cursor.findRows(
+    const rows = await cursor.findCopies(
       subjects.map(({ cid }) => cid),
       subjects.map(({ record }) => record),
     )
 
     const failure =
-      table.failure &&
-      `the list of what has to be pinned cannot be read or written: ${table.failure.message}; ${this.#advice}`
+      store.failure &&
+      `the list of what has to be pinned cannot be read or written: ${store.failure.message}; ${this.#advice}`
     const context = {
       problem: failure ?? watch.error,
       silentMs: this.#parts.settings.silentMs,
       disconnection: ipfsConnections?.own[0]?.message,
     }
 
-    return subjects.map(({ record }, at) => {
+    return subjects.map(({ cid, record }, at) => {
       const row = rows[at]
-      const attempt = row && beganIn(row) === 'new' ? attempts.running.get(row.key) : undefined
-      const isWanted = jobs.firstQueue(record) === 'new'
+      const attempt = row && desiredOf(row) === 'pin' ? attempts.find(cid) : undefined
+      const isWanted = jobs.desire(record) === 'pin'
       const isNew = areNew[at] === true
       return {
         ...describePin({ row, attempt, pin: record?.pin, isWanted, isNew }, context),
@@ -473,7 +473,7 @@ export class PinTracker implements Startable {
         ...(watch.error === null && row?.mode === 'recursive' && { isComplete: true }),
         // A change that the tracker has missed may be an upload.
         ...(watch.error === null && !isNew && row?.search === 'not-found' && { isNeverFound: true }),
-        ...(row && { isAdvancing: attempts.isAdvancing(row) }),
+        ...(row && { isAdvancing: attempts.isAdvancing(cid, row) }),
       }
     })
   }
@@ -488,4 +488,9 @@ export class PinTracker implements Startable {
     this.#parts.reconciler.resume()
     this.#steps.wake()
   }
+}
+
+/** A moved pin has an earlier record, and a missed change has no field for it. */
+function isNewPin(change: PinChange): boolean {
+  return 'before' in change && change.before === undefined
 }

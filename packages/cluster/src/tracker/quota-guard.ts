@@ -195,14 +195,14 @@ export class QuotaGuard {
    * @returns the time until this is due again.
    */
   async resumeFitting(): Promise<number> {
-    const { settings, table } = this.#context
+    const { settings, store } = this.#context
     if (this.#stopped.size === 0) return Infinity
 
     if (performance.now() >= this.#lastReadMs + settings.quotaPauseMs) {
       const fitting = await this.#takeFitting().finally(() => {
         this.#lastReadMs = performance.now()
       })
-      await table.begin(fitting.map((cid) => ({ cid, queue: 'new' })))
+      await store.send(fitting.map((cid) => ({ cid, event: { kind: 'woken', reason: 'room' } })))
     }
     return this.#lastReadMs + settings.quotaPauseMs - performance.now()
   }

@@ -16,9 +16,9 @@ import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 
 import { splitList } from '../rpc/methods.ts'
+import { desiredOf, hadCopy, isComplete, NO_COPY } from './copy-row.ts'
 import type { RowContext } from './cursor.ts'
-import { beganIn } from './jobs.ts'
-import { hadCopy, type Verifier } from './verifier.ts'
+import type { Verifier } from './verifier.ts'
 
 type ReconcilerContext = RowContext & { readonly verifier: Verifier }
 
@@ -57,6 +57,8 @@ export class Reconciler {
   #unapplied: CID[] = []
   /** The revision up to which the tracker had followed the pinset before this start. 0 if its table is new. */
   #startRevision = 0
+  /** The table is new, and the node has not responded yet. */
+  #isNewPeer = false
   /** The instance of the node whose count is in the notes. */
   #lastInstance: string | undefined
   #reporting: Promise<unknown> | null = null
@@ -73,7 +75,8 @@ export class Reconciler {
 
   /** Call this before the table changes. */
   async start(): Promise<void> {
-    this.#startRevision = this.#context.table.revision
+    this.#startRevision = this.#context.store.cursor.revision
+    this.#isNewPeer = this.#startRevision === 0
     this.#unsubscribe = this.#context.watch.onCheck(() => this.#checked())
     this.#checked()
     await this.#worker.start()
@@ -84,8 +87,8 @@ export class Reconciler {
     await Promise.all([this.#worker.stop(), this.#reporting])
     await this.#comparison?.return()
 
-    const { ipfs, table } = this.#context
-    if (this.#node === null || table.notes.nodePins === undefined) return
+    const { ipfs, store } = this.#context
+    if (this.#node === null || store.notes.nodePins === undefined) return
     const state = await ipfs.state({ signal: AbortSignal.timeout(LAST_COUNT_MS) }).catch(() => undefined)
     if (state?.store.instance === this.#node.instance) this.#noteNodePins(state.store)
   }
@@ -97,8 +100,14 @@ export class Reconciler {
   }
 
   /** Compares the whole pinset with the node, also if the peer restarts before the end. */
-  compareAll(): void {
-    void this.#context.table.note({ nodePins: undefined })
+  #compareAll(): void {
+    void this.#context.store.note({ nodePins: undefined })
+    this.resume()
+  }
+
+  /** Looks for pins of the node that do not belong to this peer, also if the peer restarts before the end. */
+  expectSurplus(): void {
+    void this.#context.store.note({ hasSurplus: true })
     this.resume()
   }
 
@@ -110,7 +119,7 @@ export class Reconciler {
     yield* this.#findSurplus(this.#node, ipfs.ownPins({ signal }), signal)
   }
 
-  /** Whether a finished row is known to have its pin on the node. */
+  /** Whether a complete copy is known to have its pin on the node. */
   get isCompared(): boolean {
     return this.#node !== null && this.#node.state !== 'unknown'
   }
@@ -126,7 +135,7 @@ export class Reconciler {
    * @throws {IpfsError} when the node does not work, or after a minute.
    */
   async reconciled(signal: AbortSignal): Promise<void> {
-    const { consensus, cursor, stopping, table, watch } = this.#context
+    const { consensus, cursor, stopping, store, watch } = this.#context
     const { error } = await watch.check()
     if (error !== '') throw new IpfsError(error)
     if ((await consensus.unapplied()).pins() === null) {
@@ -136,9 +145,9 @@ export class Reconciler {
     }
 
     // Without rows for the newest pins, only a comparison finds their stored content.
-    if (this.#node?.state === 'reconciled' && (table.failure !== null || cursor.isBehind)) {
+    if (this.#node?.state === 'reconciled' && (store.failure !== null || cursor.isBehind)) {
       this.#node = { ...this.#node, state: 'compared' }
-      this.compareAll()
+      this.#compareAll()
     }
     if (this.isReconciled) return
 
@@ -155,22 +164,27 @@ export class Reconciler {
 
   /** Reads the result of a health check. */
   #checked(): void {
-    const { logger, table, watch } = this.#context
+    const { logger, store, watch } = this.#context
     if (watch.store === null) {
       this.#node = null
       return
     }
 
-    const { instance, damagedPins, damagedBlocks } = watch.store
+    const { instance, damagedPins, damagedBlocks, pinChanges } = watch.store
+    // A new peer with an empty node has nothing to compare. Its feed lists all pins.
+    const isEmpty = pinChanges?.now === 0 && watch.storage?.usedBytes === 0
+    if (this.#isNewPeer && isEmpty) this.#noteNodePins(watch.store)
+    this.#isNewPeer = false
+
     // Only a comparison finds the damaged pins that do not fit into the list.
     const hasUnlisted = damagedPins.length >= MAX_DAMAGED_LISTED && damagedBlocks !== this.#node?.damagedBlocks
     if (instance !== this.#node?.instance || (hasUnlisted && this.isCompared)) {
       const isIntact = !hasUnlisted && this.#hasKeptPins(watch.store)
       this.#node = { instance, state: isIntact ? 'compared' : 'unknown', damagedBlocks }
       if (isIntact) this.resume()
-      else this.compareAll()
+      else this.#compareAll()
     }
-    if (table.notes.nodePins !== undefined) this.#noteNodePins(watch.store)
+    if (store.notes.nodePins !== undefined) this.#noteNodePins(watch.store)
 
     if (damagedPins.length === 0) return
     this.#reporting ??= this.#reportDamage(damagedPins)
@@ -182,7 +196,7 @@ export class Reconciler {
 
   /** Whether the node has started with all pins that it had when the tracker last saw it. */
   #hasKeptPins({ instance, damagedPins, pinChanges }: IpfsStoreHealth): boolean {
-    const noted = this.#context.table.notes.nodePins
+    const noted = this.#context.store.notes.nodePins
     if (noted === undefined || noted.indexId !== pinChanges?.indexId) return false
 
     const hasRestarted = instance !== this.#lastInstance
@@ -194,7 +208,7 @@ export class Reconciler {
     if (pinChanges === undefined) return
 
     this.#lastInstance = instance
-    void this.#context.table.note({ nodePins: { indexId: pinChanges.indexId, changes: pinChanges.now } })
+    void this.#context.store.note({ nodePins: { indexId: pinChanges.indexId, changes: pinChanges.now } })
   }
 
   async #reportDamage(cids: readonly CID[]): Promise<void> {
@@ -204,7 +218,6 @@ export class Reconciler {
   }
 
   async #round(signal: AbortSignal): Promise<number> {
-    const { ipfs, settings } = this.#context
     if (this.#comparison === null) this.#isDue = false
 
     const comparison = this.#comparison ?? this.#compare(signal)
@@ -212,16 +225,17 @@ export class Reconciler {
     if ((await comparison.next()).done !== true) this.#comparison = comparison
 
     if (this.#comparison !== null || this.#isDue) return 0
-    return ipfs.policy.isStorageCheap ? Infinity : settings.reconcileIntervalMs
+    return this.#context.ipfs.policy.comparePauseMs
   }
 
   async *#compare(signal: AbortSignal): AsyncGenerator<void, void> {
-    const { ipfs, jobs, table, watch } = this.#context
+    const { ipfs, jobs, store, watch } = this.#context
     const node = this.#node
     if (node === null) return
     const { hasCaughtUp } = jobs
     const isUrgent = node.state !== 'reconciled'
-    const readsAll = table.notes.nodePins === undefined
+    const readsAll = store.notes.nodePins === undefined
+    const readsOwnPins = readsAll || store.notes.hasSurplus === true
 
     const isCurrent = await this.#knowsAllPins(signal)
     // This comes first, because these pins may enter a page of the pinset that has been compared already.
@@ -238,11 +252,13 @@ export class Reconciler {
     }
     if (!hasCaughtUp || !this.isReconciled) return
 
-    yield* this.#findSurplus(node, readsAll ? ipfs.ownPins({ signal }) : splitList(this.#unapplied), signal)
+    yield* this.#findSurplus(node, readsOwnPins ? ipfs.ownPins({ signal }) : splitList(this.#unapplied), signal)
     if (node !== this.#node) return
     this.#unapplied = []
     // The next comparison may be due because of a loss that this one has not seen.
-    if (readsAll && !this.#isDue && watch.store !== null) this.#noteNodePins(watch.store)
+    if (this.#isDue) return
+    if (readsAll && watch.store !== null) this.#noteNodePins(watch.store)
+    await store.note({ hasSurplus: undefined })
   }
 
   /**
@@ -322,9 +338,9 @@ export class Reconciler {
    * @returns the number of new losses.
    */
   async #comparePage(records: readonly PinRecord[], { isUrgent, signal }: PageOptions): Promise<number> {
-    const { cursor, ipfs, jobs, table, verifier } = this.#context
+    const { cursor, ipfs, jobs, store, verifier } = this.#context
     const areNew = records.map((record) => cursor.isNew(record))
-    const rows = await cursor.findRows(
+    const rows = await cursor.findCopies(
       records.map(({ pin }) => pin.cid),
       records,
     )
@@ -333,11 +349,11 @@ export class Reconciler {
       const { cid, mode, name } = record.pin
       const row = rows[at]
       // A failure undoes the last changes of the table.
-      const isNew = areNew[at] === true || table.failure !== null
-      const isAllocated = jobs.firstQueue(record) === 'new'
+      const isNew = areNew[at] === true || store.failure !== null
+      const isAllocated = jobs.desire(record) === 'pin'
       // Stored content that the table does not know yet may be a copy that waits for its hand-over.
-      const mayKeep = row === undefined ? isAllocated || isNew : row.errorCode !== 'ERR_QUOTA_EXCEEDED' || isNew
-      const isBusy = isNew || (row !== undefined && row.status !== 'pinned')
+      const mayKeep = row === undefined ? isAllocated || isNew : row.failure?.code !== 'ERR_QUOTA_EXCEEDED' || isNew
+      const isBusy = isNew || (row !== undefined && !isComplete(row))
       // Kubo needs a request for each CID that is missing. The tracker already works on most of them.
       const isAsked = isUrgent ? mayKeep : isAllocated && !isBusy
       return isAsked ? { cid, mode, name, keepsIncomplete: hadCopy(row) } : []
@@ -359,15 +375,15 @@ export class Reconciler {
 
   /** @returns the number of pins for which it has begun work. */
   async #beginSurplus(cids: readonly CID[], signal: AbortSignal): Promise<number> {
-    const { consensus, jobs, table } = this.#context
+    const { consensus, jobs, store } = this.#context
     const { records } = await consensus.find(cids, { signal })
-    const surplus = cids.flatMap((cid, at) => {
-      const queue = jobs.firstQueue(records[at])
-      return queue === 'new' ? [] : { cid, queue }
-    })
-    const rows = await table.find(surplus.map(({ cid }) => cid))
-    const works = surplus.filter((_, at) => beganIn(rows[at] ?? { queue: null }) === 'new')
-    await table.begin(works)
-    return works.length
+    const surplus = cids.flatMap((cid, at) =>
+      jobs.desire(records[at]) === 'pin' ? [] : { cid, event: jobs.begin(records[at]) },
+    )
+
+    const rows = await store.find(surplus.map(({ cid }) => cid))
+    const events = surplus.filter((_, at) => desiredOf(rows[at] ?? NO_COPY) === 'pin')
+    await store.send(events)
+    return events.length
   }
 }

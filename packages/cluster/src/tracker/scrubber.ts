@@ -44,9 +44,9 @@ const MAX_BATCHED_BYTES = 1 << 20
  * @returns the pause before the next round.
  */
 export async function scrubIfDue(context: ScrubContext, settings: ScrubSettings, signal: AbortSignal): Promise<number> {
-  const { table } = context
+  const { store } = context
   const passMs = settings.intervalMs / PASSES_PER_INTERVAL
-  const notes = table.notes.scrub
+  const notes = store.notes.scrub
 
   const isDue = notes === undefined || notes.pass !== undefined || isOlder(notes.beganMs, passMs)
   if (isDue) await runPass(context, settings, signal)
@@ -54,8 +54,8 @@ export async function scrubIfDue(context: ScrubContext, settings: ScrubSettings,
 }
 
 async function runPass(context: ScrubContext, settings: ScrubSettings, signal: AbortSignal): Promise<void> {
-  const { consensus, ipfs, logger, reconciler, table } = context
-  const notes = table.notes.scrub
+  const { consensus, ipfs, logger, reconciler, store } = context
+  const notes = store.notes.scrub
   const beganMs = notes?.pass === undefined ? Date.now() : notes.beganMs
   const after = notes?.pass && parseCid(notes.pass.after)
   let oldestMs = notes?.pass?.oldestMs ?? beganMs
@@ -74,15 +74,15 @@ async function runPass(context: ScrubContext, settings: ScrubSettings, signal: A
     }
 
     const pass = { after: String(records.at(-1)?.pin.cid), oldestMs }
-    await table.note({ scrub: { ...notes, beganMs, pass } })
+    await store.note({ scrub: { ...notes, beganMs, pass } })
     await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
   }
 
-  await table.note({ scrub: { beganMs, oldestMs } })
+  await store.note({ scrub: { beganMs, oldestMs } })
   if (copies > 0) logger.info('The scrub has checked the copies that were due', { copies })
 
   // The first start has compared everything, and a Kubo is compared every hour.
-  if (notes === undefined || !ipfs.policy.isStorageCheap) return
+  if (notes === undefined || ipfs.policy.comparePauseMs < Infinity) return
   for await (const _ of reconciler.removeSurplus(signal)) await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
 }
 
@@ -92,23 +92,23 @@ async function findCopies(
   records: readonly PinRecord[],
   signal: AbortSignal,
 ): Promise<readonly Checked[]> {
-  const { cursor, ipfs, table, watch } = context
+  const { cursor, store, watch } = context
   const { error } = await watch.health()
   if (error !== '') throw new Error(error)
 
-  const rows = await cursor.findRows(
+  const rows = await cursor.findCopies(
     records.map(({ pin }) => pin.cid),
     records,
   )
-  if (table.failure !== null) throw table.failure
-  const complete = records.flatMap(({ pin }, at) => (rows[at]?.mode ? { ...rows[at], pin } : []))
-  return ipfs.policy.isStorageCheap ? await askNode(context, complete, signal) : complete
+  if (store.failure !== null) throw store.failure
+  const complete = records.flatMap(({ pin }, at) => (rows[at]?.mode ? { pin } : []))
+  return await askNode(context, complete, signal)
 }
 
-/** Those of the copies that are complete by the index of the node, with its figures. Records the others as lost. */
+/** Those of the copies that the node knows as complete, with its figures. Records the others as lost. */
 async function askNode(
   context: ScrubContext,
-  asked: readonly Checked[],
+  asked: readonly Pick<Checked, 'pin'>[],
   signal: AbortSignal,
 ): Promise<readonly Checked[]> {
   const pins = asked.map(({ pin }) => pin)

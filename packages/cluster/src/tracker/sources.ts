@@ -1,33 +1,39 @@
+import { IDENTITY } from '@pinset/dag'
 /**
- * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets into a
- * queue of its own. So pins that nobody has delay no other pin.
+ * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets other
+ * slots. So pins that nobody has delay no other pin. A small pin needs no request if a guess finds its source.
  *
  * Such pins rest. A _sweep_ asks the members about all resting pins. It runs when a member returns or its stored bytes
- * change, and otherwise every six hours. This peer counts as a member too, if its node has an index.
+ * change, and otherwise every six hours. This peer counts as a member too.
  *
  * An origin gives no such sign. So each list of origins is asked regularly, but only about a few of its pins.
  */
 import type { PeerId, Pin } from '@pinset/interface'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
-import { hash } from 'node:crypto'
 
 import { askStat } from '../members/member-copies.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Attempts } from './attempts.ts'
-import { RESTING_MS, type Row, type RowFields } from './copy-row.ts'
-import { needsGateway } from './first-holder.ts'
-import { BATCH_ROWS, type Step, type Job, type JobContext } from './jobs.ts'
+import { type Failure, hadCopy, RESTING_MS, type Source } from './copy-row.ts'
+import type { RowEvent } from './copy-store.ts'
+import type { StoredRow } from './copy-table.ts'
+import { needsGateway, postponeForFirstHolder } from './first-holder.ts'
+import { BATCH_ROWS, type Job, type JobContext, type Results } from './jobs.ts'
 import { nothingCame } from './pin-info.ts'
+import type { CopyEvent } from './transitions.ts'
 
 type SourcesContext = JobContext & { readonly attempts: Attempts }
 
-interface Source {
-  readonly member?: PeerId
-  /** Empty if it is not the IPFS node of another member. */
-  readonly node: string
-  readonly bytes: number
+/** Somebody has the first block. Without `member`, it is an origin or the node of this peer. */
+interface Finding {
+  readonly member?: { readonly peerId: PeerId; readonly node: string }
+  /** An estimate. */
+  readonly bytes?: number | undefined
 }
+
+/** A row with its pin. It need not be taken. */
+type Subject = Omit<Job, 'task'>
 
 /** The members and origins that get a question about waiting pins. */
 interface Asked {
@@ -35,8 +41,13 @@ interface Asked {
   readonly asksOrigins: boolean
 }
 
-const NOBODY_HAS_IT = 'no peer of the cluster has the content, and no other IPFS node can be asked'
-const UNKNOWN_BYTES = Number.MAX_SAFE_INTEGER
+const NOBODY_HAS_IT: Failure = {
+  code: 'ERR_NOT_ARRIVED',
+  text: nothingCame('no peer of the cluster has the content, and no other IPFS node can be asked'),
+}
+const ELSEWHERE: Finding = {}
+/** A guess allows this many bytes for a pin without a size. For larger pins, a request costs little in comparison. */
+const GUESSED_BYTES = 16 << 10
 /** A member that returns shortens all retry pauses, at most once in this part of `maxRetryDelayMs`. */
 const SKIP_PAUSE_SHARE = 0.1
 /** A busy member gets blocks all the time. So the pause after a sweep is this multiple of its duration. */
@@ -47,8 +58,6 @@ const SWEEP_ANYWAY_MS = 6 * 3_600_000
 const MEMBERS_PER_PROBE_PAUSE = 4
 /** The pause between two rounds of questions to origins, as a multiple of `retryDelayMs`. */
 const ORIGIN_PAUSE_FACTOR = 10
-/** Up to this age, a pin with origins has a timer of its own. As a multiple of `retryDelayMs`. */
-const NEW_PIN_FACTOR = 40
 /** A DAG may be much larger than its first block says. */
 const MEASURE_MS = 5_000
 const ORIGINS_PER_ROUND = 64
@@ -58,6 +67,8 @@ const SAMPLE_ROWS = 10
 export class Sources {
   /** The IPFS nodes that completed no pin of a batch that was cut, until their members respond to a question. */
   readonly doubted = new Set<string>()
+  /** The IPFS node of a member that had pins of the last question. It often has the next ones too. */
+  lastSource: string | undefined
   readonly #context: SourcesContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
@@ -80,32 +91,46 @@ export class Sources {
   }
 
   /**
-   * The step for the queue `ask`. It leaves the origins to the first search, because a dial may take long.
-   *
-   * Without outsiders, a search would only ask the members again. So if many such pins wait, they get their error here.
+   * For each job, a source that the log suggests. The fetch of such a pin needs no call before it, and also finds
+   * stored content.
    */
-  readonly askFirst: Step = async (batch, signal) => {
-    const cids = batch.map(({ pin }) => pin.cid)
-    const { sources, isCertain } = await this.#askMembers(this.#others(), cids, signal)
+  readHints(batch: readonly Job[]): Results {
+    const { consensus, jobs, reports } = this.#context
+    const hasHolders = batch.some(({ task }) => (task.change?.holder ?? jobs.peerId) !== jobs.peerId)
+    const reachable = hasHolders ? consensus.status().members.filter((member) => member.reachable) : []
+    const reported = new Map(reports?.current.map(({ peerId, ipfs }) => [peerId, ipfs?.id]))
+    const nodes = new Map(reachable.map(({ peerId }) => [peerId, reported.get(peerId)]))
 
-    const found = await this.#addOwnNode(cids, sources, signal)
-    const changes = await this.#changes(batch, found, isCertain, signal)
+    return batch.map((job) => {
+      const { holder, isUpload = false } = job.task.change ?? {}
+      const isSized = job.pin.bytes !== undefined
+      // Some member has had a complete copy of each pin with a size.
+      if (holder === undefined) return isSized && !isUpload ? this.#suggest(job, this.lastSource, true) : undefined
+      return holder === jobs.peerId ? undefined : this.#suggest(job, nodes.get(holder), !(isUpload && isSized))
+    })
+  }
 
-    const { jobs, settings, table } = this.#context
-    const absent = new Set(batch.filter(({ pin }, at) => found[at] === undefined && !this.#mayFindOutside(pin)))
-    const waiting = absent.size === 0 ? 0 : absent.size + (await table.countDue('silent', settings.concurrency))
-    const isFailing = isCertain && waiting > settings.concurrency
-    return batch.map((job, at) => {
-      if (!absent.has(job)) return { queue: 'first-search', ...changes[at] }
+  /** A source for a pin that was requested on this peer, but is not stored here. */
+  guess(job: Job): CopyEvent | undefined {
+    return job.task.change?.holder === undefined ? undefined : this.#suggest(job, this.lastSource, true)
+  }
 
-      const failure = isFailing && jobs.fail(job.row, nothingCame(NOBODY_HAS_IT), 'ERR_NOT_ARRIVED')
-      return { queue: 'silent', ...changes[at], ...failure }
+  /** Runs one batch of the step `locate`. It leaves the origins to the first search, because a dial may take long. */
+  async locate(signal: AbortSignal): Promise<void> {
+    const { jobs } = this.#context
+    const batch = await jobs.take('locate', signal)
+
+    await jobs.run(batch, signal, async () => {
+      const waiting = await postponeForFirstHolder(this.#context, batch, signal)
+      const ready = batch.filter((job) => !waiting.has(job))
+      const results = (ready.length === 0 ? [] : await this.#askFirst(ready, signal)).values()
+      return batch.map((job) => waiting.get(job) ?? results.next().value)
     })
   }
 
   /** Asks about one batch of the pins whose `askMs` has come. */
   async askAgain(signal: AbortSignal): Promise<void> {
-    const rows = await this.#context.table.dueAsks(BATCH_ROWS)
+    const rows = await this.#context.store.listAbsent({ by: 'due' }, BATCH_ROWS)
     await this.#askAbout(rows, { members: this.#others(), asksOrigins: true }, signal)
   }
 
@@ -116,16 +141,16 @@ export class Sources {
    * @returns the pause before the next call.
    */
   async watchOrigins(signal: AbortSignal): Promise<number> {
-    const { settings, table, watch } = this.#context
+    const { settings, store, watch } = this.#context
     const pauseMs = ORIGIN_PAUSE_FACTOR * settings.retryDelayMs
-    if (watch.store === null || table.waitMs('ask-again') === Infinity) return pauseMs
+    if (watch.store === null || store.waitMs('ask-again') === Infinity) return pauseMs
 
     const isRoundDue = this.#returned.size === 0 || performance.now() >= this.#nextRoundMs
     if (isRoundDue) this.#nextRoundMs = performance.now() + pauseMs
     const rows = [...(isRoundDue ? await this.#sampleNextOrigins() : []), ...(await this.#sampleReturned())]
 
     const found = await this.#askAbout(rows, { members: [], asksOrigins: true }, signal)
-    this.#returned = new Set(found.map(({ originsId }) => originsId))
+    this.#returned = new Set(found.map(({ row }) => row.originsId))
     return found.length > 0 ? 0 : pauseMs
   }
 
@@ -135,7 +160,7 @@ export class Sources {
    * @returns the pause before the next call.
    */
   async watchMembers(signal: AbortSignal): Promise<number> {
-    const { jobs, settings, table } = this.#context
+    const { jobs, settings, store } = this.#context
     const members = this.#others()
     const isFormer = (peerId: PeerId): boolean => peerId !== jobs.peerId && !members.includes(peerId)
     for (const peerId of [...this.#silent, ...this.#swept.keys()].filter(isFormer)) {
@@ -143,23 +168,53 @@ export class Sources {
       this.#swept.delete(peerId)
     }
 
-    if (table.waitMs('ask-again') !== Infinity) {
+    if (store.waitMs('ask-again') !== Infinity) {
       const usedBytes = await this.#probe(members, signal)
       if (this.#isSweepDue(usedBytes)) await this.#sweep(usedBytes, signal)
     }
     return 2 * settings.retryDelayMs * Math.max(1, members.length / MEMBERS_PER_PROBE_PAUSE)
   }
 
-  async #sampleReturned(): Promise<readonly Row[]> {
+  #suggest({ pin, row }: Job, node: string | undefined, isGuess: boolean): CopyEvent | undefined {
+    // The content of a new pin with origins is usually outside.
+    const { bytes = pin.origins.length === 0 ? GUESSED_BYTES : Infinity } = pin
+    const isUsual = bytes <= SMALL_PIN_BYTES && !hadCopy(row) && pin.cid.multihash.code !== IDENTITY
+    // A peer that catches up sees old holders.
+    const isUsable = node !== undefined && !this.doubted.has(node) && this.#context.jobs.hasCaughtUp
+    return isUsual && isUsable ? foundAt({ kind: 'batch', node, bytes, ...(isGuess && { isGuess }) }) : undefined
+  }
+
+  /** Without outsiders, a search would only ask the members again. So if many such pins wait, they fail here. */
+  async #askFirst(batch: readonly Job[], signal: AbortSignal): Promise<Results> {
+    const { settings, store } = this.#context
+    const cids = batch.map(({ pin }) => pin.cid)
+    const { findings, isCertain } = await this.#askMembers(this.#others(), cids, signal)
+    const sources = await this.#toSources(batch, await this.#addOwnNode(cids, findings, signal), signal)
+    this.lastSource = sources.find((source) => source?.kind === 'batch')?.node
+
+    const hopeless = new Set(batch.filter(({ pin }, at) => sources[at] === undefined && !this.#mayFindOutside(pin)))
+    const waiting = hopeless.size === 0 ? 0 : hopeless.size + (await store.countDue('search', settings.concurrency))
+    const failure = isCertain && waiting > settings.concurrency ? NOBODY_HAS_IT : undefined
+
+    const absent = { kind: 'failed', reason: 'absent', isCertain, maySearch: true } as const
+    const failed = { ...absent, maySearch: false, failure }
+    return batch.map((job, at) => {
+      if (sources[at] !== undefined) return foundAt(sources[at])
+      return hopeless.has(job) ? failed : absent
+    })
+  }
+
+  async #sampleReturned(): Promise<readonly StoredRow[]> {
     const limit = Math.ceil(BATCH_ROWS / this.#returned.size)
     const samples = await Promise.all([...this.#returned].map((originsId) => this.#sample(originsId, limit)))
     return samples.flat()
   }
 
-  async #sampleNextOrigins(): Promise<readonly Row[]> {
-    const rows: Row[] = []
+  async #sampleNextOrigins(): Promise<readonly StoredRow[]> {
+    const rows: StoredRow[] = []
     for (let origins = 0; origins < ORIGINS_PER_ROUND; origins += 1) {
-      const originsId = await this.#context.table.nextOrigins(this.#lastOriginsId)
+      const [first] = await this.#context.store.listAbsent({ by: 'next-origins', originsId: this.#lastOriginsId }, 1)
+      const originsId = first?.row.originsId
       this.#lastOriginsId = originsId ?? 0
       if (originsId === undefined) break
 
@@ -169,11 +224,11 @@ export class Sources {
   }
 
   /** The newest resting rows with these origins, and up to `limit` older rows. The older rows rotate. */
-  async #sample(originsId: number, limit: number): Promise<readonly Row[]> {
-    const { table } = this.#context
-    const newest = await table.withOrigins(originsId, SAMPLE_ROWS)
+  async #sample(originsId: number, limit: number): Promise<readonly StoredRow[]> {
+    const { store } = this.#context
+    const newest = await store.listAbsent({ by: 'origins', originsId, beforeId: Number.MAX_SAFE_INTEGER }, SAMPLE_ROWS)
     const beforeId = Math.min(newest.at(-1)?.id ?? 0, this.#sampledIds.get(originsId) ?? Infinity)
-    const older = await table.withOrigins(originsId, limit, beforeId)
+    const older = await store.listAbsent({ by: 'origins', originsId, beforeId }, limit)
 
     this.#sampledIds.set(originsId, older[limit - 1]?.id)
     return [...newest, ...older]
@@ -181,10 +236,9 @@ export class Sources {
 
   /** False if a search would only ask the members again. */
   #mayFindOutside({ origins, visibility }: Pin): boolean {
-    return (
-      origins.length > 0 ||
-      (!this.#context.watch.isAlone && (visibility !== 'private' || !this.#context.ipfs.policy.isStorageCheap))
-    )
+    const { ipfs, watch } = this.#context
+    const isHidden = visibility === 'private' && ipfs.policy.hidesPrivatePins
+    return origins.length > 0 || (!watch.isAlone && !isHidden)
   }
 
   /** @returns the `usedBytes` of the members that respond. */
@@ -218,13 +272,17 @@ export class Sources {
   }
 
   async #sweep(usedBytes: ReadonlyMap<PeerId, number>, signal: AbortSignal): Promise<void> {
-    const { settings, table } = this.#context
+    const { settings, store } = this.#context
     const startMs = performance.now()
     for (const [peerId, bytes] of usedBytes) this.#swept.set(peerId, bytes)
 
     try {
       const asked = { members: [...usedBytes.keys()], asksOrigins: false }
-      for await (const rows of table.resting()) await this.#askAbout(rows, asked, signal)
+      for (let afterId: number | undefined = 0; afterId !== undefined;) {
+        const rows: readonly StoredRow[] = await store.listAbsent({ by: 'resting', afterId }, BATCH_ROWS)
+        await this.#askAbout(rows, asked, signal)
+        afterId = rows[BATCH_ROWS - 1]?.id
+      }
     } catch (err) {
       this.#swept.clear()
       throw err
@@ -235,114 +293,101 @@ export class Sources {
   }
 
   /**
-   * Asks about rows that wait for a search. Writes only the rows that change.
+   * Asks about rows that wait for a search.
    *
    * @returns the rows that have a source now.
    */
-  async #askAbout(rows: readonly Row[], { members, asksOrigins }: Asked, signal: AbortSignal): Promise<readonly Row[]> {
+  async #askAbout(
+    rows: readonly StoredRow[],
+    { members, asksOrigins }: Asked,
+    signal: AbortSignal,
+  ): Promise<readonly Subject[]> {
     if (rows.length === 0) return []
 
-    const { attempts, consensus, ipfs, jobs, table } = this.#context
+    const { consensus, ipfs, jobs, store } = this.#context
     const others = members.filter((peerId) => peerId !== jobs.peerId)
     const { records } = await consensus.find(
       rows.map(({ cid }) => cid),
       { signal },
     )
-    const batch = rows.flatMap((row, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
+    const batch = rows.flatMap(({ row }, at) => (records[at] ? { row, record: records[at], pin: records[at].pin } : []))
 
     const withOrigins = batch.flatMap((job) => (asksOrigins && this.#isWorthAskingOrigins(job) ? job.pin : []))
     const cids = batch.map(({ pin }) => pin.cid)
-    const [{ sources, isCertain }, areAtOrigins] = await Promise.all([
+    const [{ findings, isCertain }, areAtOrigins] = await Promise.all([
       this.#askMembers(others, cids, signal),
       withOrigins.length === 0 ? [] : ipfs.askOrigins(withOrigins, { signal }),
     ])
 
     const atOrigins = new Set(withOrigins.filter((_, at) => areAtOrigins[at]))
-    const outside = batch.map(({ pin }, at) => sources[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
+    const outside = batch.map(({ pin }, at) => findings[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
     const found = members.includes(jobs.peerId) ? await this.#addOwnNode(cids, outside, signal) : outside
 
-    const changes = await this.#changes(batch, found, isCertain, signal)
+    const sources = await this.#toSources(batch, found, signal)
+    const absent = { kind: 'failed', reason: 'absent', isCertain, maySearch: true } as const
+    const events = batch.flatMap(({ pin: { cid }, row: readRow }, at): RowEvent | [] => {
+      if (sources[at] !== undefined) return { cid, readRow, event: foundAt(sources[at]) }
+      // A sweep must not read each resting row twice.
+      return readRow.askMs === RESTING_MS && readRow.search !== 'new' ? [] : { cid, readRow, event: absent }
+    })
     const removed = rows.filter((_, at) => records[at] === undefined)
-    await table.change([
-      ...batch.map(({ row }, at) => [row, changes[at] ?? {}] as const).filter(([row, change]) => differs(row, change)),
-      ...removed.map((row) => [row, { queue: 'unpin' }] as const),
+    await store.send([
+      ...events,
+      ...removed.map(({ cid, row }) => ({ cid, readRow: row, event: jobs.begin(undefined) })),
     ])
-
-    const withSource = batch.flatMap(({ row }, at) => (found[at] === undefined ? [] : row))
-    attempts.interrupt(withSource.map(({ key }) => ({ key, queue: 'found' })))
-    return withSource
+    return batch.filter((_, at) => sources[at] !== undefined)
   }
 
   /** A question costs a gateway as many requests as the fetch, which is about to come. */
-  #isWorthAskingOrigins({ row, pin }: Job): boolean {
-    return pin.origins.length > 0 && !(needsGateway(pin) && this.#context.attempts.isAdvancing(row))
+  #isWorthAskingOrigins({ row, pin }: Subject): boolean {
+    return pin.origins.length > 0 && !(needsGateway(pin) && this.#context.attempts.isAdvancing(pin.cid, row))
   }
 
   /** Uses the node of this peer for each CID that has no source yet, if this node has its first block. */
   async #addOwnNode(
     cids: readonly CID[],
-    sources: readonly (Source | undefined)[],
+    findings: readonly (Finding | undefined)[],
     signal: AbortSignal,
-  ): Promise<readonly (Source | undefined)[]> {
-    const lacking = cids.filter((_, at) => sources[at] === undefined)
+  ): Promise<readonly (Finding | undefined)[]> {
+    const lacking = cids.filter((_, at) => findings[at] === undefined)
     const stats = lacking.length === 0 ? [] : await this.#context.ipfs.stat(lacking, { signal })
 
     const stored = new Set(lacking.filter((_, at) => stats[at]?.has !== 'nothing'))
-    return cids.map((cid, at) => sources[at] ?? (stored.has(cid) ? ELSEWHERE : undefined))
+    return cids.map((cid, at) => findings[at] ?? (stored.has(cid) ? ELSEWHERE : undefined))
   }
 
-  async #changes(
-    batch: readonly Job[],
-    sources: readonly (Source | undefined)[],
-    isCertain: boolean,
+  /** A small pin that a member has goes into a batch. With a quota and no size, the member has to measure it first. */
+  async #toSources(
+    batch: readonly Subject[],
+    findings: readonly (Finding | undefined)[],
     signal: AbortSignal,
-  ): Promise<readonly Partial<RowFields>[]> {
-    const { jobs, settings, table } = this.#context
-    const batched = await this.#selectBatched(batch, sources, signal)
-
-    return batch.map((job, at) => {
-      const { row, pin } = job
-      const source = sources[at]
-      if (source === undefined) {
-        const isNew = Math.abs(Date.now() - row.changedMs) < NEW_PIN_FACTOR * settings.retryDelayMs
-        const askMs = pin.origins.length > 0 && isNew ? jobs.nextAskMs(row, pin) : RESTING_MS
-        return { askMs, originsId: hashOrigins(pin), ...(isCertain && row.search === 'new' && { search: 'not-found' }) }
-      }
-
-      const dueMs = Math.min(row.dueMs, table.nowMs)
-      const queue = batched.has(job) ? 'batch' : 'found'
-      const measuredBytes = batched.get(job) ?? null
-      return { queue, dueMs, source: source.node, sourceBytes: source.bytes, measuredBytes, search: 'unknown' }
-    })
-  }
-
-  /** The small pins that a member has, with their `measuredBytes`. A pin with a quota and no size needs these. */
-  async #selectBatched(
-    batch: readonly Job[],
-    sources: readonly (Source | undefined)[],
-    signal: AbortSignal,
-  ): Promise<ReadonlyMap<Job, number | null>> {
+  ): Promise<readonly (Source | undefined)[]> {
     const { quotas, rpc } = this.#context
-    const small = batch.flatMap((job, at) => {
-      const { member, bytes } = sources[at] ?? ELSEWHERE
-      return member !== undefined && bytes <= SMALL_PIN_BYTES && job.row.turns === 0 ? { job, member } : []
+    const sources = findings.map(
+      (each): Source | undefined => each && { kind: 'single', node: each.member?.node, bytes: each.bytes },
+    )
+    const small = batch.flatMap(({ record, row }, at) => {
+      const { member, bytes = Infinity } = findings[at] ?? ELSEWHERE
+      return member !== undefined && bytes <= SMALL_PIN_BYTES && row.turns === 0 ? { at, record, member, bytes } : []
     })
-    const areLimited = await quotas.areLimited(small.map(({ job }) => job.record))
-    const unlimited = small.filter((_, at) => areLimited[at] === false)
-    const batched = new Map<Job, number | null>(unlimited.map(({ job }) => [job, null]))
+
+    const areLimited = await quotas.areLimited(small.map(({ record }) => record))
+    for (const { at, member, bytes } of small.filter((_, index) => areLimited[index] === false)) {
+      sources[at] = { kind: 'batch', node: member.node, bytes }
+    }
 
     // `measuredBytes` would be too much for a direct pin.
-    const limited = small.filter(({ job }, at) => areLimited[at] === true && job.pin.mode === 'recursive')
-    for (const [member, group] of Map.groupBy(limited, (each) => each.member)) {
-      const cids = group.map(({ job }) => job.pin.cid)
-      const { results } = await askStat(rpc, member, cids, { needs: 'size', timeoutMs: MEASURE_MS, signal })
+    const limited = small.filter(({ record }, index) => areLimited[index] === true && record.pin.mode === 'recursive')
+    for (const [peerId, group] of Map.groupBy(limited, ({ member }) => member.peerId)) {
+      const cids = group.map(({ record }) => record.pin.cid)
+      const { results } = await askStat(rpc, peerId, cids, { needs: 'size', timeoutMs: MEASURE_MS, signal })
 
-      for (const [at, { job }] of group.entries()) {
-        const bytes = results[at]?.bytes ?? Infinity
-        if (bytes <= SMALL_PIN_BYTES) batched.set(job, bytes)
+      for (const [index, { at, member, bytes }] of group.entries()) {
+        const measuredBytes = results[index]?.bytes ?? Infinity
+        if (measuredBytes <= SMALL_PIN_BYTES) sources[at] = { kind: 'batch', node: member.node, bytes, measuredBytes }
       }
     }
-    return batched
+    return sources
   }
 
   /** Returns as soon as each CID has a source. `isCertain`: all members have responded. */
@@ -350,8 +395,8 @@ export class Sources {
     members: readonly PeerId[],
     cids: readonly CID[],
     signal: AbortSignal,
-  ): Promise<{ readonly sources: readonly (Source | undefined)[]; readonly isCertain: boolean }> {
-    const sources: (Source | undefined)[] = cids.map(() => undefined)
+  ): Promise<{ readonly findings: readonly (Finding | undefined)[]; readonly isCertain: boolean }> {
+    const findings: (Finding | undefined)[] = cids.map(() => undefined)
     const allFound = Promise.withResolvers<null>()
     const ask = async (peerId: PeerId): Promise<boolean> => {
       const { node, results, error } = await askStat(this.#context.rpc, peerId, cids, { signal })
@@ -362,10 +407,10 @@ export class Sources {
 
       this.#heard(peerId)
       this.doubted.delete(node.id)
-      for (const [at, { has, estimatedBytes: bytes = UNKNOWN_BYTES }] of results.entries()) {
-        if (has !== 'nothing') sources[at] ??= { member: peerId, node: node.id, bytes }
+      for (const [at, { has, estimatedBytes: bytes }] of results.entries()) {
+        if (has !== 'nothing') findings[at] ??= { member: { peerId, node: node.id }, bytes }
       }
-      if (!sources.includes(undefined)) allFound.resolve(null)
+      if (!findings.includes(undefined)) allFound.resolve(null)
       return true
     }
 
@@ -373,7 +418,10 @@ export class Sources {
     signal.throwIfAborted()
 
     const haveResponded = responded?.every(Boolean) ?? false
-    return { sources: [...sources], isCertain: haveResponded && this.#others().every((each) => members.includes(each)) }
+    return {
+      findings: [...findings],
+      isCertain: haveResponded && this.#others().every((each) => members.includes(each)),
+    }
   }
 
   #heard(peerId: PeerId): void {
@@ -384,7 +432,7 @@ export class Sources {
     this.#silent.delete(peerId)
     this.#swept.delete(peerId)
     this.#nextSkipMs = performance.now() + maxRetryDelayMs * SKIP_PAUSE_SHARE
-    this.#context.table.skip(maxRetryDelayMs)
+    this.#context.store.skip(maxRetryDelayMs)
   }
 
   #others(): readonly PeerId[] {
@@ -393,14 +441,6 @@ export class Sources {
   }
 }
 
-/** See `RowFields.originsId`. */
-function hashOrigins({ origins }: Pin): number {
-  return origins.length === 0 ? 0 : 1 + hash('sha256', origins.join(' '), 'buffer').readUIntBE(0, 6)
+function foundAt(source: Source): CopyEvent {
+  return { kind: 'woken', reason: 'source', source }
 }
-
-function differs(row: Row, change: Partial<RowFields>): boolean {
-  return Object.entries(change).some(([name, value]) => row[name as keyof RowFields] !== value)
-}
-
-/** An origin, or the IPFS node of this peer. */
-const ELSEWHERE: Source = { node: '', bytes: UNKNOWN_BYTES }

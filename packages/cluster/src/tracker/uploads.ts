@@ -10,8 +10,8 @@ import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
-import type { Queue, Row } from './copy-row.ts'
-import type { NewWork } from './copy-table.ts'
+import { isComplete, isKeptWhole, type KnownCopy } from './copy-row.ts'
+import type { RowEvent } from './copy-store.ts'
 import type { RowContext } from './cursor.ts'
 
 /** A lease whose request has ended. */
@@ -23,9 +23,7 @@ interface Ended {
   isFresh: boolean
 }
 
-/** In these queues, a row without a failure finds the uploaded content by itself. */
-const ON_ITS_WAY = new Set<Queue | null>(['new', 'ask', 'batch', 'found', 'arriving', 'hand-over'])
-/** Each change of the table may end a lease. So the leases are looked at in at most this part of the time. */
+/** Each change of the rows may end a lease. So the leases are looked at in at most this part of the time. */
 const SHARE = 0.25
 
 export class Uploads {
@@ -74,7 +72,7 @@ export class Uploads {
   }
 
   /** Call this after each change of the rows. */
-  tableChanged(): void {
+  rowsChanged(): void {
     if (this.#ended.size > 0) this.#worker.wake()
   }
 
@@ -115,7 +113,7 @@ export class Uploads {
       .catch(() => {}) // this peer has stopped or halted
       .finally(() => {
         count(this.#writes, root, -1)
-        this.tableChanged()
+        this.rowsChanged()
       })
   }
 
@@ -135,15 +133,15 @@ export class Uploads {
   }
 
   async #release(leases: readonly Ended[], signal: AbortSignal): Promise<void> {
-    const { consensus, cursor, jobs, table } = this.#context
+    const { consensus, cursor, jobs, store } = this.#context
     const cids = leases.flatMap(({ roots }) => roots)
     const { records } = await consensus.find(cids, { signal })
     const areNew = records.map((record) => record !== undefined && cursor.isNew(record))
-    const rows = await cursor.findRows(cids, records)
-    // A table that has failed may lack any row.
-    if (table.failure !== null) areNew.fill(true)
+    const rows = await cursor.findCopies(cids, records)
+    // A store that has failed may lack any row.
+    if (store.failure !== null) areNew.fill(true)
 
-    const works = new Map<string, NewWork>()
+    const events = new Map<string, RowEvent>()
     let at = -1
     for (const ended of leases) {
       ended.roots = ended.roots.filter((cid) => {
@@ -154,15 +152,14 @@ export class Uploads {
           return false
         }
 
-        const isOnItsWay = row !== undefined && row.attempts === 0 && ON_ITS_WAY.has(row.queue)
-        if (ended.isFresh && !isOnItsWay) {
-          works.set(cidKey(cid), { cid, queue: jobs.firstQueue(record), isUrgent: true })
+        if (ended.isFresh && !isOnItsWay(row)) {
+          events.set(cidKey(cid), { cid, event: jobs.begin(record, { isUrgent: true }) })
         }
         return true
       })
       ended.isFresh = false
     }
-    await table.begin([...works.values()])
+    await store.send([...events.values()])
 
     const done = leases.filter(({ roots }) => roots.length === 0)
     await Promise.all(done.map(({ lease }) => lease.release()))
@@ -171,12 +168,16 @@ export class Uploads {
 }
 
 /** Whether the tracker keeps this content by itself, or must not keep it. */
-function isSettled({ pin }: PinRecord, row: Row | undefined, { isFresh }: Ended): boolean {
+function isSettled({ pin }: PinRecord, row: KnownCopy | undefined, { isFresh }: Ended): boolean {
   // A complete copy of this peer counts as a row. So after the first look, only a finished hand-over has none.
   if (row === undefined) return !isFresh
-  if (row.errorCode === 'ERR_QUOTA_EXCEEDED') return true
-  const hasPin = row.status === 'pinned' || (row.queue === 'hand-over' && row.attempts > 0 && row.errorCode === null)
-  return hasPin && (row.mode === pin.mode || row.queue === 'hand-over')
+  if (row.failure?.code === 'ERR_QUOTA_EXCEEDED') return true
+  return isKeptWhole(row) || (isComplete(row) && row.mode === pin.mode)
+}
+
+/** Whether the next steps of the row find the uploaded content by themselves. */
+function isOnItsWay(row: KnownCopy | undefined): boolean {
+  return row?.attempts === 0 && (row.stage?.state === 'fetching' || row.stage?.state === 'handing-over')
 }
 
 function count(counts: Map<string, number>, cid: CID, by: number): void {

@@ -21,9 +21,9 @@ import { hash } from 'node:crypto'
 import pLimit from 'p-limit'
 
 import type { CheckRequest } from '../rpc/methods.ts'
-import type { Damage, Row } from './copy-row.ts'
+import { desiredOf, hadCopy, isKeptWhole } from './copy-row.ts'
+import type { RowEvent } from './copy-store.ts'
 import type { RowContext } from './cursor.ts'
-import { beganIn } from './jobs.ts'
 
 /** The sum of the checks on one peer. `missing` counts the pins that the node has lost. */
 export type PeerContentCheck = IpfsVerification & { readonly missing: number }
@@ -160,43 +160,35 @@ export class Verifier {
   async lost(losses: readonly Loss[]): Promise<number> {
     if (losses.length === 0) return 0
 
-    const { changed, consensus, cursor, jobs, stopping, table } = this.#context
+    const { changed, consensus, cursor, jobs, stopping, store } = this.#context
     const cids = losses.map(({ cid }) => cid)
     const { records } = await consensus.find(cids, { signal: stopping })
-    const rows = await cursor.findRows(cids, records)
+    const rows = await cursor.findCopies(cids, records)
 
-    const works = losses.flatMap(({ cid, state }, at) => {
+    const events = losses.flatMap(({ cid, state }, at): RowEvent | [] => {
       const row = rows[at]
+      const wanted = jobs.want(records[at])
+      if (row !== undefined && (desiredOf(row) === 'unpin' || row.damage !== 'none')) return []
+
       // A hand-over pins an unfinished download, and the node calls each incomplete pin damaged.
-      const isDownload = jobs.firstQueue(records[at]) === 'hand-over' && wasNeverComplete(row)
-      const damage: Damage =
-        (state === 'damaged' && !isDownload) || (row !== undefined && row.mode !== null) ? state : 'none'
-      const isKnown = row !== undefined && (row.queue === 'unpin' || damage === 'none' || row.damage !== 'none')
-      return isKnown
-        ? []
-        : { cid, queue: row?.queue === 'hand-over' ? row.queue : ('new' as const), damage, isUrgent: true }
+      const isDownload = wanted.desired === 'hand-over' && !isKeptWhole(row)
+      const isDamage = hadCopy(row) || (state === 'damaged' && !isDownload)
+      if (isDamage) return { cid, event: { kind: 'damaged', wanted, damage: state } }
+      return row === undefined ? { cid, event: { kind: 'changed', wanted, isUrgent: true } } : []
     })
 
     // Other pins may share the damaged blocks, and a Kubo cannot tell which.
-    if (works.length > 0) this.#passed.clear()
-    await table.begin(works)
-    for (const { cid } of works) changed.add(cid)
-    return works.length
+    if (events.length > 0) this.#passed.clear()
+    await store.send(events)
+    for (const { cid } of events) changed.add(cid)
+    return events.length
   }
 
   async #record({ cid, mode }: Pin, copy: IpfsCopy): Promise<void> {
-    const { table } = this.#context
     if (copy.state !== 'complete') return void (await this.lost([{ cid, state: copy.state }]))
 
-    // After a check that has skipped blocks, a Kubo may know neither the size nor the time.
-    if (copy.checkedMs === 0) return
-
-    const [row] = await table.find([cid])
-    // The mode may have changed during the check.
-    if (row === undefined || (row.mode ?? mode) !== mode) return
-
-    await table.change([[row, { mode, bytes: copy.bytes, checkedMs: copy.checkedMs }]])
-    if (row.damage !== 'none') await table.begin([{ cid, queue: beganIn(row), damage: 'none' }])
+    // A Kubo knows no time after a check that has skipped blocks.
+    if (copy.checkedMs > 0) await this.#context.store.send([{ cid, event: { kind: 'woken', reason: 'repair', mode } }])
   }
 
   async #checkForRelease(check: ReleaseCheck, sinceMs: number): Promise<void> {
@@ -259,26 +251,13 @@ export class Verifier {
     for await (const page of pages) {
       const records = page.records.filter((record) => record !== undefined)
       const pins = records.map(({ pin }) => pin)
-      const rows = await cursor.findRows(
+      const rows = await cursor.findCopies(
         pins.map(({ cid }) => cid),
         records,
       )
       yield* pins.filter((_, at) => hadCopy(rows[at]))
     }
   }
-}
-
-/** Whether the peer has a complete copy, or had one until it was damaged. */
-export function hadCopy(row: Row | undefined): boolean {
-  return row !== undefined && (row.mode !== null || row.damage !== 'none')
-}
-
-/**
- * Whether the row of a hand-over shows no sign that this peer ever had the whole pin. An earlier attempt without an
- * error is such a sign, because only a complete copy causes no error.
- */
-export function wasNeverComplete(row: Row | undefined): boolean {
-  return !hadCopy(row) && (row === undefined || row.attempts === 0 || row.errorCode !== null)
 }
 
 /** A time in the future comes from a clock that was wrong, so it does not count. */

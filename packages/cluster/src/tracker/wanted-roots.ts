@@ -8,7 +8,7 @@
  * - another peer has a complete copy, and the pin is not allocated here or does not fit here, or
  * - its download has filled this node, and the cluster has never had all of it.
  */
-import { pinsetPages } from '@pinset/consensus/internal'
+import { followChanges, pinsetPages } from '@pinset/consensus/internal'
 import {
   DivergedError,
   type PeerId,
@@ -25,7 +25,8 @@ import { setTimeout } from 'node:timers/promises'
 
 import { askStatus } from '../members/member-copies.ts'
 import { splitList } from '../rpc/methods.ts'
-import type { Row } from './copy-row.ts'
+import { desiredOf } from './copy-row.ts'
+import type { RowContext } from './cursor.ts'
 import { BATCH_ROWS, type JobContext } from './jobs.ts'
 import type { AdmittedParts } from './quota-guard.ts'
 
@@ -33,13 +34,13 @@ import type { AdmittedParts } from './quota-guard.ts'
 const CATCH_UP_MS = 5_000
 const CATCH_UP_AGAIN_MS = 30_000
 /** Includes `unpin_queued`, because a pin can move to other peers before this peer has pinned its stored content. */
-const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error', 'unpin_queued']
+const UNFINISHED = new Set<PinStatus>(['pin_queued', 'pinning', 'pin_error', 'unpin_queued'])
 /** A write may wait for the collection, so a long queue of unpins must not hold it up. */
 const UNPINS_WAIT_MS = 3_000
 const UNPINS_LOOK_MS = 20
 
 export class PinsetRoots implements WantedRoots {
-  readonly #context: JobContext
+  readonly #context: RowContext
   readonly #signal: AbortSignal
   /** A collection has many steps, and waits only once for a peer that does not respond. */
   readonly #silent = new Set<PeerId>()
@@ -47,7 +48,7 @@ export class PinsetRoots implements WantedRoots {
   readonly #admittedParts: AdmittedParts = new Map()
   #nextCatchUpMs = 0
 
-  constructor(context: JobContext, signal: AbortSignal) {
+  constructor(context: RowContext, signal: AbortSignal) {
     this.#context = context
     this.#signal = signal
   }
@@ -63,10 +64,14 @@ export class PinsetRoots implements WantedRoots {
     for (const cid of tooLarge) this.#tooLarge.add(cidKey(cid.toV1()))
 
     // The pinset may change while this function waits.
-    const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
-      for (const change of changes) {
-        if (change.kind === 'pin') keep(change.pin)
-      }
+    const unsubscribe = followChanges(consensus, {
+      onChanges(changes) {
+        for (const { record, isReport } of changes) {
+          if (record !== undefined && isReport !== true) keep(record.pin)
+        }
+      },
+      // A snapshot may have pinned any of them.
+      onReset: () => cids.forEach((cid) => keep({ cid, mode: 'recursive' })),
     })
     try {
       await this.catchUp()
@@ -80,7 +85,7 @@ export class PinsetRoots implements WantedRoots {
   }
 
   async *list(): AsyncGenerator<readonly WantedPin[]> {
-    const { consensus, table } = this.#context
+    const { consensus, cursor } = this.#context
     yield* splitList(await this.#listUnapplied(), BATCH_ROWS)
 
     for await (const { records } of pinsetPages(consensus, {
@@ -88,7 +93,10 @@ export class PinsetRoots implements WantedRoots {
       pagesPerView: 1,
       signal: this.#signal,
     })) {
-      const rows = await table.find(records.map(({ pin }) => pin.cid))
+      const rows = await cursor.findCopies(
+        records.map(({ pin }) => pin.cid),
+        records,
+      )
       yield await this.#select(records.filter(({ pin }, at) => rows[at]?.mode !== pin.mode))
     }
   }
@@ -128,12 +136,14 @@ export class PinsetRoots implements WantedRoots {
   async #select(all: readonly PinRecord[]): Promise<readonly Pin[]> {
     const records = all.filter(({ pin }) => pin.shards === undefined)
     if (records.length === 0) return []
-    const { ipfs, quotas, settings, table } = this.#context
+    const { ipfs, quotas, settings, store } = this.#context
     const pins = records.map(({ pin }) => pin)
 
-    const rows = await table.find(pins.map(({ cid }) => cid))
+    const rows = await store.find(pins.map(({ cid }) => cid))
     const tooLarge = new Set(
-      pins.filter(({ cid }, at) => rows[at]?.errorCode === 'ERR_NO_SPACE' || this.#tooLarge.has(cidKey(cid.toV1()))),
+      pins.filter(
+        ({ cid }, at) => rows[at]?.failure?.code === 'ERR_NO_SPACE' || this.#tooLarge.has(cidKey(cid.toV1())),
+      ),
     )
     const safeElsewhere = await this.#findPinnedByHolders(
       pins.filter((pin) => tooLarge.has(pin) || !settings.isAllocatedHere(pin)),
@@ -180,11 +190,11 @@ export class PinsetRoots implements WantedRoots {
  * Waits briefly for the queued unpins. Call this before a garbage collection, so that it treats their blocks as removed
  * content.
  */
-export async function waitForUnpins({ jobs, table, watch }: JobContext, signal: AbortSignal): Promise<void> {
+export async function waitForUnpins({ jobs, store, watch }: JobContext, signal: AbortSignal): Promise<void> {
   const timeout = AbortSignal.timeout(UNPINS_WAIT_MS)
-  const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && table.failure === null
+  const canUnpin = (): boolean => jobs.hasCaughtUp && watch.error === null && store.failure === null
 
-  while (!timeout.aborted && canUnpin() && (await table.hasWork('unpin'))) {
+  while (!timeout.aborted && canUnpin() && (await store.hasUnpins())) {
     await setTimeout(UNPINS_LOOK_MS, undefined, { signal })
   }
 }
@@ -194,20 +204,17 @@ export async function waitForUnpins({ jobs, table, watch }: JobContext, signal: 
  * garbage collection. `WantedRoots` alone is not enough: the node learns the links inside an identity CID only from
  * this call, and a pin costs a Kubo less than leases for all its blocks.
  */
-export async function pinWaiting({ consensus, ipfs, quotas, table }: JobContext, signal: AbortSignal): Promise<void> {
-  for (let after: CID | null = null; ;) {
-    const rows: readonly Row[] = await table.list(UNFINISHED, after, BATCH_ROWS)
-    after = rows.at(-1)?.cid ?? null
-    if (after === null) return
-    const fitting = rows.filter(({ errorCode }) => errorCode !== 'ERR_NO_SPACE')
+export async function pinWaiting({ consensus, ipfs, quotas, store }: JobContext, signal: AbortSignal): Promise<void> {
+  for await (const rows of store.pages(UNFINISHED, BATCH_ROWS)) {
+    const fitting = rows.filter(({ row }) => row.failure?.code !== 'ERR_NO_SPACE')
     const { records } = await consensus.find(
       fitting.map(({ cid }) => cid),
       { signal },
     )
-    const waiting = fitting.flatMap(({ queue, mode }, at) => {
+    const waiting = fitting.flatMap(({ row }, at) => {
       const record = records[at]
       // The node has pinned a complete copy already, and its hand-over may be removing that pin now.
-      return record === undefined || (queue === 'hand-over' && mode === record.pin.mode) ? [] : record
+      return record === undefined || (desiredOf(row) === 'hand-over' && row.mode === record.pin.mode) ? [] : record
     })
     await pinStored(ipfs, await quotas.admitStored(waiting, new Map(), signal), { isThorough: true, signal })
   }

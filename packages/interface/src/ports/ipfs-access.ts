@@ -30,13 +30,9 @@ export interface IpfsRoot {
 export type RootsPart = 'first' | 'next' | 'last' | 'changes'
 
 /** The node stores all these roots, or none. After a failure, nothing is public until the caller begins again. */
-export interface AccessChanges extends Omit<SetRootsOptions, 'signal'> {
+export interface AccessChanges {
   readonly roots: readonly IpfsRoot[]
   readonly part: RootsPart
-}
-
-/** The options of `IpfsAccess.setRoots`. */
-export interface SetRootsOptions extends AbortOptions {
   /** Only with `first` and `last`: the node fetches public pins, but neither serves nor announces them. */
   readonly isOnHold?: boolean
   /** With these roots, the node has all changes up to this position. It stores both in one transaction. */
@@ -65,9 +61,7 @@ export interface IpfsAccess {
    * @returns the stored position. Undefined: the node needs the whole pinset.
    */
   beginRoots(options?: AbortOptions): Promise<PinsetPosition | undefined>
-  /** Stores all these roots, or none. After a failure, nothing is public until the caller begins again. */
-  setRoots(roots: readonly IpfsRoot[], part: RootsPart, options?: SetRootsOptions): Promise<void>
-  /** Ends the hold that `setRoots` has begun. */
+  /** Ends the hold that `AccessChanges.isOnHold` has begun. */
   resume(options?: AbortOptions): Promise<void>
   /** Replaces these rows of `Denylist.rows`. An empty text removes a row. */
   setDenyRows(rows: readonly (readonly [key: string, text: string])[], options?: AbortOptions): Promise<void>

@@ -101,9 +101,6 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly access: IpfsAccess = {
     beginRoots: (options) => this.#call('beginRoots', {}, options),
-    setRoots: async (roots, part, { signal, ...more } = {}) => {
-      await this.apply({ access: { roots, part, ...more } }, { signal })
-    },
     resume: (options) => this.#call('resume', {}, options),
     setDenyRows: (rows, options) => this.#call('setDenyRows', { rows }, options),
     publicPins: (cid, options) => this.#call('publicPins', { cid }, options),

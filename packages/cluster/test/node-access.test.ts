@@ -7,12 +7,14 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { leaf, parent, storeAndPin } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
-import { WritePace } from '../src/monitor/write-pace.ts'
+import { NodeAccess, type NodeAccessComponents } from '../src/privacy/node-access.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
-import { PublicRoots, type PublicRootsComponents } from '../src/privacy/public-roots.ts'
+import { CopyStore } from '../src/tracker/copy-store.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, publicPinOf as pinOf } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
+import { startForAccess } from './tracker-fixture.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
 
@@ -22,29 +24,33 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
   const roots = new Map<string, string>()
   const calls: (readonly IpfsRoot[])[] = []
   let stored: PinsetPosition | undefined
-  const access: PublicRootsComponents['access'] = {
+  const access: NodeAccessComponents['access'] = {
     beginRoots: async () => stored,
     setDenyRows: async () => {},
     resume: async () => {},
-    async setRoots(changes, part, options) {
-      await turn()
-      calls.push(changes)
-      if (part === 'first') roots.clear()
-      stored = options?.position ?? (part === 'first' ? undefined : stored)
-      for (const { cid, state, mode } of changes) {
-        if (state === 'public') roots.set(cid.toString(), mode)
-        else roots.delete(cid.toString())
-      }
-    },
   }
-  const store = { instance: 'one', damagedPins: [], damagedBlocks: 0 }
-  const health = { identity: { id: 'node', addresses: [] }, error: '' } as const
-  const watch = { store, onCheck: () => () => {}, check: async () => health }
-  const pace = new WritePace()
-  const following = new PublicRoots({ consensus, access, watch, pace, logger: silentLogger }, maxChanges)
-  const stop = (): Promise<void> => following.stop()
-  void following.start()
-  return { consensus, access, following, roots, calls, pace, [Symbol.asyncDispose]: stop }
+  const hooks = { async beforeCall(): Promise<void> {} }
+  const ipfs = new FakeIpfs()
+  const apply = ipfs.apply.bind(ipfs)
+  ipfs.apply = async (batch) => {
+    if (batch.access === undefined) return await apply(batch)
+
+    const { roots: changes, part, position } = batch.access
+    await Promise.all([hooks.beforeCall(), turn()])
+    calls.push(changes)
+    if (part === 'first') roots.clear()
+    stored = position ?? (part === 'first' ? undefined : stored)
+    for (const { cid, state, mode } of changes) {
+      if (state === 'public') roots.set(cid.toString(), mode)
+      else roots.delete(cid.toString())
+    }
+    return await apply(batch)
+  }
+
+  const watch = new IpfsWatch({ ipfs, logger: silentLogger })
+  const following = new NodeAccess({ consensus, ipfs, access, watch, logger: silentLogger }, maxChanges)
+  const { pace, stop } = await startForAccess({ consensus, ipfs, access: following, watch })
+  return { consensus, hooks, following, roots, calls, pace, [Symbol.asyncDispose]: stop }
 }
 
 /** Replaces the request of a pin, without a moment in which it has none. A request itself cannot become direct. */
@@ -59,7 +65,7 @@ async function replacePin(consensus: SoloConsensus, pin: Pin): Promise<void> {
   if (record !== undefined) await consensus.logUnpins(record.requests.map(requestIdOf))
 }
 
-describe('PublicRoots', () => {
+describe('NodeAccess', () => {
   it('takes all public pins from the node while the state of this peer differs', async () => {
     await using started = await start()
     const { consensus, roots } = started
@@ -74,17 +80,21 @@ describe('PublicRoots', () => {
   })
 
   it('lets `parentOf` find a public pin in a burst, and right after a restart of the node', async () => {
-    const [nodes, consensus, pace] = [new TestNodes(), await startConsensus(), new WritePace()]
+    const [nodes, consensus] = [new TestNodes(), await startConsensus()]
     onTestFinished(() => nodes.close())
     const { ipfs, directory, api, running } = await nodes.start({ isPrivate: true })
     const watch = new IpfsWatch({ ipfs, logger: silentLogger })
     const { access } = ipfs
-    const roots = new PublicRoots({ consensus, access, watch, pace, logger: silentLogger })
+    const roots = new NodeAccess({ consensus, ipfs, access, watch, logger: silentLogger })
     const content = new PublicContent({ consensus, access, roots, content: ipfs, rpc: new FakeRpc() })
-    for (const part of [roots, content]) {
-      onTestFinished(() => part.stop())
-      await part.start()
-    }
+    const { pace, stop } = await startForAccess({
+      consensus,
+      ipfs: Object.assign(new FakeIpfs(), { apply: ipfs.apply }),
+      access: roots,
+      watch,
+    })
+    onTestFinished(() => stop().then(() => content.stop()))
+    await content.start()
     const inner = leaf()
     const { cid } = await storeAndPin(ipfs, parent(inner), inner)
     // Without certainty, it throws. On a loaded machine, that may happen.
@@ -99,7 +109,7 @@ describe('PublicRoots', () => {
     expect(await findParent()).toBe(cid.toString())
   })
 
-  it('gives the node exactly the public pins in the end, also if more changes wait than it keeps', async () => {
+  it('gives the node exactly the public pins in the end, also if more changes wait than it keeps @long', async () => {
     const step = fc.record({
       name: fc.constantFrom('a', 'b', 'c', 'd'),
       visibility: fc.constantFrom('public', 'public', 'private', null),
@@ -130,10 +140,8 @@ describe('PublicRoots', () => {
   it('flushes the pins that wait, although new ones arrive during each call', async () => {
     await using node = await start()
     expect(await node.following.flush()).toBe(true)
-    const setRoots = node.access.setRoots.bind(node.access)
-    node.access.setRoots = async (...call) => {
+    node.hooks.beforeCall = async () => {
       await node.consensus.put(pinOf(`film ${node.calls.length}`))
-      await setRoots(...call)
     }
     await node.consensus.put(pinOf('diary'))
     expect(await node.following.flush()).toBe(true)
@@ -156,11 +164,35 @@ describe('PublicRoots', () => {
   it('sends a change to private at once, while new public pins gather', async () => {
     await using node = await start()
     await node.following.flush()
+    await node.consensus.put(pinOf('diary'))
+    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
     vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
+
+    await node.consensus.put(pinOf('film'))
+    await node.consensus.put(pinOf('diary', { visibility: 'private' }))
+    await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
+  })
+
+  it('sends a change to private between the pages of a reset', async () => {
+    await using node = await start()
+    const pins = Array.from({ length: 2049 }, (_, n) => pinOf(`film ${n}`))
+    await node.following.flush()
+    node.calls.length = 0
+    node.hooks.beforeCall = async () => {
+      if (node.calls.length === 1) await node.consensus.put(pinOf('film 0', { visibility: 'private' }))
+    }
+
+    await node.consensus.asSnapshot(() => node.consensus.putAll(pins))
+    await expect.poll(() => node.following.flush(), WAIT).toBe(true)
+    expect([node.calls[2], node.roots.size]).toMatchObject([[{ state: 'private' }], 2048])
+  })
+
+  it('sends a change to private after the table of the tracker has failed', async () => {
+    using _ = vi.spyOn(CopyStore.prototype, 'failure', 'get').mockReturnValue(new Error('the disk is full'))
+    await using node = await start()
     await node.consensus.put(pinOf('diary'))
     await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
 
-    await node.consensus.put(pinOf('film'))
     await node.consensus.put(pinOf('diary', { visibility: 'private' }))
     await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
   })
@@ -168,9 +200,9 @@ describe('PublicRoots', () => {
   it('sends a full batch of new pins without a pause', async () => {
     await using node = await start()
     await node.following.flush()
-    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
     await node.consensus.put(pinOf('trailer'))
     await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
+    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
 
     await node.consensus.putAll(Array.from({ length: 2048 }, (_, n) => pinOf(`film ${n}`)))
     await vi.waitFor(() => expect(node.roots.size).toBe(2049), WAIT)
@@ -184,11 +216,9 @@ describe('PublicRoots', () => {
       await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
 
       // The changes arrive while the node is busy.
-      const setRoots = node.access.setRoots.bind(node.access)
-      vi.spyOn(node.access, 'setRoots').mockImplementationOnce(async (...call) => {
+      vi.spyOn(node.hooks, 'beforeCall').mockImplementationOnce(async () => {
         await node.consensus.putAll(Array.from({ length: 3000 }, (_, n) => pinOf(`film ${n}`)))
         await replacePin(node.consensus, pinOf('diary', change))
-        await setRoots(...call)
       })
       await node.consensus.put(pinOf('trailer'))
 

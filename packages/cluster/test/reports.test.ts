@@ -17,7 +17,7 @@ import {
 useTracker()
 
 const DAG_PB = 0x70
-const QUICK = { sizeTurnMs: 20 }
+const QUICK = { reportTurnMs: 20 }
 
 /** A pin that the node has to measure. */
 function folder(name: string, bytes: number, options: Partial<Pin> = {}): Pin {
@@ -69,7 +69,7 @@ describe('the sizes of copies', () => {
     const [first, self] = [memberOf('first').peerId, memberOf('self').peerId]
     const factors = { replicationFactorMin: 1, replicationFactorMax: 64 }
     const others = Array.from({ length: 63 }, (_, n) => memberOf(`other-${n}`).peerId)
-    await startTracker({ sizeTurnMs: 100 })
+    await startTracker({ reportTurnMs: 100 })
     const late = folder('late', 1, { ...factors, allocations: [...others, self] })
     await consensus.put(late)
     await becomes(late, 'pinned')

@@ -1,5 +1,6 @@
-/** A real node and real consensus. `PublicRoots` and the node stop and start, while the pinset changes. */
-import { type IpfsAccess, type IpfsRoot, type Pin, type RootsPart, silentLogger } from '@pinset/interface'
+import { ChangeFeed } from '@pinset/consensus/internal'
+/** A real node and real consensus. `NodeAccess` and the node stop and start, while the pinset changes. */
+import { type IpfsRoot, type Pin, type RootsPart, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,10 +11,11 @@ import type { Access } from '../../ipfs-node/src/access.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { changeDenyRules } from '../src/deny/deny-table.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
-import { WritePace } from '../src/monitor/write-pace.ts'
-import { PublicRoots } from '../src/privacy/public-roots.ts'
+import { NodeAccess } from '../src/privacy/node-access.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { cidOf, publicPinOf as pinOf } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
+import { startForAccess } from './tracker-fixture.ts'
 
 const WAIT = { timeout: 20_000, interval: 2 }
 const pinsOf = (name: string, length: number): Pin[] => Array.from({ length }, (_, n) => pinOf(`${name} ${n}`))
@@ -25,19 +27,19 @@ interface RootsCall {
 
 class Machine {
   readonly consensus: SoloConsensus
-  readonly pace = new WritePace()
-  /** The calls of `setRoots` that have ended since the last start. */
+  tracker: Awaited<ReturnType<typeof startForAccess>> | undefined
+  /** The changes of access that have ended since the last start. */
   calls: RootsCall[] = []
-  /** Runs before each call of `setRoots`. */
+  /** Runs before each change of access. */
   beforeCall: (call: RootsCall) => unknown = () => {}
   readonly #nodes = new TestNodes()
   #node: TestNode | undefined
-  #roots: PublicRoots | undefined
+  #roots: NodeAccess | undefined
 
   constructor(consensus: SoloConsensus) {
     this.consensus = consensus
     onTestFinished(async () => {
-      await this.#roots?.stop()
+      await this.tracker?.stop()
       await this.#nodes.close()
     })
   }
@@ -62,21 +64,19 @@ class Machine {
     this.#node = await this.#nodes.start({ isPrivate: true, ...(this.#node && { directory: this.#node.directory }) })
     this.calls = []
 
-    const { ipfs } = this.#node
-    const access: IpfsAccess = {
-      ...ipfs.access,
-      setRoots: async (roots, part, options) => {
-        await this.beforeCall({ roots, part })
-        await ipfs.access.setRoots(roots, part, options)
-        this.calls.push({ roots, part })
-      },
+    const real = this.#node.ipfs
+    const ipfs = new FakeIpfs()
+    ipfs.apply = async ({ access, unpins }, options) => {
+      if (access !== undefined) await this.beforeCall(access)
+      const applied = await real.apply({ access, unpins }, options)
+      if (access !== undefined) this.calls.push(access)
+      return applied
     }
-    const { consensus, pace } = this
-    const logger = silentLogger
-    const watch = new IpfsWatch({ ipfs, logger })
-    await watch.check()
-    this.#roots = new PublicRoots({ consensus, access, watch, pace, logger })
-    await this.#roots.start()
+
+    const { consensus } = this
+    const watch = new IpfsWatch({ ipfs: real, logger: silentLogger })
+    this.#roots = new NodeAccess({ consensus, ipfs, access: real.access, watch, logger: silentLogger })
+    this.tracker = await startForAccess({ consensus, ipfs, access: this.#roots, watch })
   }
 
   async start(): Promise<void> {
@@ -90,7 +90,7 @@ class Machine {
 
   /** Nothing is sent at a stop, so this is also a crash. */
   async stop(): Promise<void> {
-    await this.#roots?.stop()
+    await this.tracker?.stop()
     await this.node.running?.close()
   }
 
@@ -109,16 +109,15 @@ async function startMachine(pins: readonly Pin[] = []): Promise<Machine> {
 }
 
 describe('the start of a node', () => {
-  it('sends only the missed changes, and does not read the pinset', async () => {
+  it('sends only the missed changes, and does not list the pinset', async () => {
     const machine = await startMachine(pinsOf('old', 300))
-    const state = vi.spyOn(machine.consensus, 'state')
 
     await machine.restart(() => machine.consensus.put(pinOf('new')))
     expect(machine.sent).toHaveLength(1)
     await machine.restart()
     expect(machine.sent).toHaveLength(0)
 
-    expect(state).not.toHaveBeenCalled()
+    expect(machine.calls.map(({ part }) => part)).not.toContain('first')
     expect([machine.isPublic('old 7'), machine.isPublic('new')]).toEqual([true, true])
   })
 
@@ -180,9 +179,9 @@ describe('the start of a node', () => {
 
   it('gets the public pins that had gathered before a crash', async () => {
     const machine = await startMachine([pinOf('diary')])
-    const gatherMs = vi.spyOn(machine.pace, 'gatherMs').mockReturnValue(60_000)
     await machine.consensus.put(pinOf('first'))
     await expect.poll(() => machine.isPublic('first'), WAIT).toBe(true)
+    const gatherMs = vi.spyOn(must(machine.tracker).pace, 'gatherMs').mockReturnValue(60_000)
 
     await machine.consensus.putAll(pinsOf('gathered', 300))
     await machine.consensus.put(pinOf('diary', { visibility: 'private' }))
@@ -215,13 +214,13 @@ describe('the start of a node', () => {
 
   it('stores no position before the last page of a listing', async () => {
     const machine = new Machine(await startConsensus())
-    await machine.consensus.put(pinOf('a'))
+    await machine.consensus.putAll(pinsOf('film', 2049))
     const positions: unknown[] = []
     machine.beforeCall = ({ part }) => {
       if (part === 'next') positions.push(must(machine.node.running).store.db.get('SELECT 1 FROM rootsPosition'))
     }
     await machine.start()
-    expect(positions).toEqual([undefined])
+    expect(positions).toEqual([undefined, undefined])
   })
 
   it('gets the changes that an older index lacks, and all pins for a new index', async () => {
@@ -249,7 +248,7 @@ describe('the start of a node', () => {
     expect(machine.calls).toEqual([])
 
     const pins = pinsOf('film', 300)
-    const changedPins = vi.spyOn(consensus, 'changedPins')
+    using seek = vi.spyOn(ChangeFeed.prototype, 'seek')
     for (const write of [
       () => consensus.putAll(pins),
       () => consensus.logUpdates(pins.map(({ cid }) => ({ cid, bytes: 1 }))),
@@ -259,7 +258,7 @@ describe('the start of a node', () => {
       await machine.flush()
       await machine.restart()
       expect(machine.sent.length).toBeLessThan(256)
-      expect(consensus.revision - must(changedPins.mock.lastCall)[0].revision).toBeLessThan(256)
+      expect(consensus.revision - must(seek.mock.lastCall?.[0]).revision).toBeLessThan(256)
     }
   })
 })

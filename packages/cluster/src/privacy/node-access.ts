@@ -1,0 +1,406 @@
+/**
+ * Turns the feed into the changes of access that the tracker gives to the IPFS node.
+ *
+ * The node stores its public pins with a position, and may restart by itself. So it has a cursor of its own. It serves
+ * its stored pins again when it has got all missed changes.
+ *
+ * Invariant: the node gets a position only with or after all changes up to this position.
+ */
+import { ChangeFeed, type ExtensionHost, type FeedItem, type FeedSource } from '@pinset/consensus/internal'
+import {
+  type AccessChanges,
+  type Consensus,
+  type Denylist,
+  type IpfsAccess,
+  type IpfsCopies,
+  type IpfsRoot,
+  type Logger,
+  type PinChange,
+  type PinRecord,
+  SHARD_OWNER,
+} from '@pinset/interface'
+import { cidKey, inBatches, listPublicRoots, parseCid } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
+
+import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { splitList } from '../rpc/methods.ts'
+import type { AccessSource } from '../tracker/context.ts'
+import { rootStateOf } from './root-state.ts'
+
+export interface NodeAccessComponents {
+  readonly consensus: FeedSource & Pick<Consensus & ExtensionHost, 'all' | 'hasShards' | 'isDiverged' | 'isOnHold'>
+  readonly ipfs: Pick<IpfsCopies, 'apply'>
+  readonly access: Pick<IpfsAccess, 'beginRoots' | 'resume' | 'setDenyRows'>
+  readonly watch: Pick<IpfsWatch, 'check' | 'store'>
+  readonly logger: Logger
+}
+
+/** What one instance of the node has got since `beginRoots`. */
+interface Session {
+  readonly instance: string
+  /** `seeking`: the feed is moving to the position of the node. `reset`: the node has to forget its public pins. */
+  phase: 'seeking' | 'reset' | 'catching-up' | 'open'
+  denyRows: ReadonlyMap<string, string>
+  /** The deny rules under which it has got the sharded pins. */
+  shardRules: Denylist | undefined
+  /** The revision of its last position, and the number of changes since then. */
+  revision: number
+  changes: number
+}
+
+const RETRY_MS = 1_000
+/** Other peers wait five seconds for the caller of `flush`. */
+const FLUSH_MS = 3_000
+/** Longer than new pins gather. */
+const SETTLE_MS = 1_500
+const BATCH_ROOTS = 2048
+const BATCH_DENY_ROWS = 64
+/** More waiting changes are dropped, and the feed repeats them. */
+const MAX_CHANGES = 100_000
+/**
+ * The node gets a new position after this many log entries and changed pins. So a start repeats few changes, the log
+ * still has them, and an idle cluster causes no write.
+ */
+const MAX_LAG = 256
+
+export class NodeAccess implements AccessSource {
+  readonly #components: NodeAccessComponents
+  readonly #maxChanges: number
+  readonly #feed: ChangeFeed
+  /** Changes that do not wait for the next batch of pins, by key. */
+  readonly #urgent = new Map<string, IpfsRoot>()
+  /** New pins. Their delay is safe, because their content only stays private for longer. */
+  readonly #gathered = new Map<string, IpfsRoot>()
+  /** The missed changes that the feed has just delivered. */
+  #page: readonly IpfsRoot[] = []
+  #session: Session | undefined
+  /** Whether the node may be on hold. */
+  #isOnHold = false
+  /** As in `performance.now()`. */
+  #retryAtMs = 0
+  #wake = (): void => {}
+  /** Resolve when the node has the present deny rules, or all present changes. Undefined: nobody waits. */
+  #rulesSent: PromiseWithResolvers<void> | undefined
+  #flushed: PromiseWithResolvers<void> | undefined
+  /** Waits only for the changes that were taken last. */
+  #flushing: PromiseWithResolvers<void> | undefined
+
+  constructor(components: NodeAccessComponents, maxChanges = MAX_CHANGES) {
+    this.#components = components
+    this.#maxChanges = maxChanges
+    this.#feed = new ChangeFeed(components.consensus, (item) => this.#receive(item))
+  }
+
+  // ---- for readers of public content ----
+
+  /**
+   * Waits for the changes that are on their way, also to a node that has just restarted.
+   *
+   * @returns false if the node still lacks some after three seconds.
+   */
+  async flush(): Promise<boolean> {
+    if ((await this.#components.watch.check()).error !== '') return false
+    return await waitBriefly(this.#untilFlushed(), FLUSH_MS)
+  }
+
+  /** Like `flush`, but it makes no health check, so strangers may cause it. */
+  async settle(): Promise<void> {
+    await waitBriefly(this.#untilFlushed(), SETTLE_MS)
+  }
+
+  /**
+   * Waits briefly until the node has the deny rules of this moment.
+   *
+   * @returns false if it lacks them.
+   */
+  async hasDenyRules(): Promise<boolean> {
+    const { rows } = readDenylist(this.#components.consensus)
+    if (rows.size === 0 || rows === this.#session?.denyRows) return true
+
+    this.#wake()
+    this.#rulesSent ??= Promise.withResolvers()
+    return await waitBriefly(this.#rulesSent.promise, SETTLE_MS)
+  }
+
+  // ---- for the tracker ----
+
+  subscribe(wake: () => void): readonly (() => void)[] {
+    const { consensus } = this.#components
+    this.#wake = wake
+    // Only a new change says whether a removed pin was private. So the feed begins before the node asks for it.
+    this.#feed.seek(consensus.position())
+    return [() => this.#feed.close(), watchDenylist(consensus, wake), consensus.events.on('status:change', wake)]
+  }
+
+  async prepare(signal: AbortSignal): Promise<number> {
+    const pauseMs = this.#retryAtMs - performance.now()
+    if (pauseMs > 0) return pauseMs
+
+    try {
+      await this.#update(signal)
+      if (this.#flushed !== undefined && this.#isCurrent && this.#gathered.size === 0) await this.#endFlush(signal)
+    } catch (err) {
+      signal.throwIfAborted()
+      this.#components.logger.debug('Cannot tell the IPFS node which pins are public; trying again', { err })
+      this.finish({ isStored: false })
+    }
+    return Infinity
+  }
+
+  get hasChanges(): boolean {
+    return this.#isOpen && (this.#gathered.size > 0 || this.#isPositionDue)
+  }
+
+  take(): AccessChanges | undefined {
+    return this.hasChanges ? this.#takeGathered() : undefined
+  }
+
+  finish({ isStored }: { readonly isStored: boolean }): void {
+    if (!isStored) {
+      this.#session = undefined
+      this.#retryAtMs = performance.now() + RETRY_MS
+      this.#wake()
+    }
+
+    // A node that has restarted meanwhile must catch up first.
+    this.#flushing?.resolve(this.#isOpen ? undefined : this.#untilFlushed())
+    this.#flushing = undefined
+  }
+
+  get #isOpen(): boolean {
+    return this.#session?.phase === 'open' && this.#session.instance === this.#components.watch.store?.instance
+  }
+
+  /** The node lacks only the gathered pins. */
+  get #isCurrent(): boolean {
+    return this.#isOpen && !this.#feed.isBehind && this.#urgent.size === 0
+  }
+
+  get #isPositionDue(): boolean {
+    const { position } = this.#feed
+    const session = this.#session
+    return (
+      session !== undefined &&
+      position !== undefined &&
+      position.revision - session.revision + session.changes >= MAX_LAG
+    )
+  }
+
+  #takeGathered(): AccessChanges {
+    const roots = takeBatch(this.#gathered)
+    const isLast = this.#isCurrent && this.#gathered.size === 0
+    if (!isLast) return { roots, part: 'changes' }
+
+    this.#flushing = this.#flushed
+    this.#flushed = undefined
+    const position = this.#isPositionDue ? this.#feed.position : undefined
+    if (position !== undefined && this.#session !== undefined) {
+      this.#session.revision = position.revision
+      this.#session.changes = 0
+    }
+    return { roots, part: 'changes', position }
+  }
+
+  #untilFlushed(): Promise<void> {
+    this.#wake()
+    this.#flushed ??= Promise.withResolvers()
+    return this.#flushed.promise
+  }
+
+  #receive(item: FeedItem): void {
+    if (item.kind === 'changes' && item.source === 'live') {
+      this.#queue(item.changes)
+    } else if (item.kind === 'changes') {
+      const roots = item.changes.map((change) => this.#toRoot(change))
+      this.#page = item.source === 'log' ? roots : roots.filter(isPublic)
+    } else if (this.#session !== undefined && (this.#session.phase === 'seeking' || !item.isReplaced)) {
+      this.#session.phase = 'reset'
+    } else {
+      // A snapshot may have undone the waiting changes.
+      this.#dropChanges()
+      if (this.#session !== undefined) this.#session.phase = 'reset'
+    }
+  }
+
+  #queue(changes: readonly PinChange[]): void {
+    if (this.#urgent.size + this.#gathered.size >= this.#maxChanges) {
+      this.#dropChanges()
+      this.#session = undefined
+    }
+
+    for (const change of changes) {
+      const root = this.#toRoot(change)
+      if (isWithoutEffect(change, root)) continue
+
+      const key = cidKey(root.cid)
+      const mayWait = mayGather(change, root) && !this.#urgent.has(key)
+      this.#gathered.delete(key)
+      if (mayWait) this.#gathered.set(key, root)
+      else this.#urgent.set(key, root)
+    }
+
+    if (this.#session !== undefined) this.#session.changes += changes.length
+    // The tracker wakes by itself for changes that gather.
+    if (this.#urgent.size > 0 || this.#isOnHold || (changes.length === 0 && this.#isPositionDue)) this.#wake()
+  }
+
+  #dropChanges(): void {
+    this.#urgent.clear()
+    this.#gathered.clear()
+    this.#wake()
+  }
+
+  /** The node applies the deny rules along links, but no link leads from a root to its shards. */
+  #toRoot({ cid, record, before }: PinChange): IpfsRoot {
+    const root: IpfsRoot = { cid, state: rootStateOf(record?.pin, before?.pin), mode: record?.pin.mode ?? 'recursive' }
+    if (record === undefined || !isPublic(root) || !isRootOrShard(record)) return root
+
+    const isAllowed = listPublicRoots(record, readDenylist(this.#components.consensus)).length > 0
+    return isAllowed ? root : { ...root, state: 'not-public' }
+  }
+
+  /** Sends everything that cannot wait, and one page of missed changes. */
+  async #update(signal: AbortSignal): Promise<void> {
+    const { access, consensus, watch } = this.#components
+    const instance = watch.store?.instance
+    if (instance === undefined) return
+    if (consensus.isDiverged()) {
+      // No pin is certainly public now. The node gets the whole pinset when the difference has ended.
+      this.#session = undefined
+      return await this.#send({ roots: [], part: 'first' }, signal)
+    }
+
+    const session = instance === this.#session?.instance ? this.#session : await this.#begin(instance, signal)
+    if (session.phase !== 'open') this.#isOnHold ||= consensus.isOnHold()
+    if (session.phase === 'reset') {
+      Object.assign(session, createSession(instance), { phase: 'open' })
+      await this.#send({ roots: [], part: 'first', isOnHold: this.#isOnHold }, signal)
+    }
+
+    // The node must get all changes from before the end of the hold first.
+    const isResumed = this.#isOnHold && !consensus.isOnHold()
+    const denylist = readDenylist(consensus)
+    await this.#sendDenyRules(session, signal)
+    await this.#sendWaiting(signal)
+    if (denylist !== session.shardRules && consensus.hasShards()) await this.#sendSharded(signal)
+    session.shardRules = denylist
+    if (session !== this.#session || consensus.isDiverged()) return this.#wake()
+
+    if (session.phase === 'catching-up' && !this.#feed.isBehind) {
+      session.phase = 'open'
+      await this.#send({ roots: [], part: 'last', isOnHold: this.#isOnHold }, signal)
+    }
+    if (isResumed && this.#isOpen) {
+      await access.resume({ signal })
+      this.#isOnHold = false
+    }
+  }
+
+  /** Only the position may be missing, so the callers of `flush` need not wait for the next batch. */
+  async #endFlush(signal: AbortSignal): Promise<void> {
+    const changes = this.#takeGathered()
+    if (changes.position !== undefined) await this.#send(changes, signal)
+    this.finish({ isStored: true })
+  }
+
+  async #begin(instance: string, signal: AbortSignal): Promise<Session> {
+    const stored = await this.#components.access.beginRoots({ signal })
+    const session = createSession(instance)
+    this.#session = session
+
+    this.#feed.seek(stored)
+    if (session.phase === 'seeking') session.phase = 'catching-up'
+    return session
+  }
+
+  /** Sends the urgent changes, and one page of missed changes. */
+  async #sendWaiting(signal: AbortSignal): Promise<void> {
+    // A reset that waits would delete the page.
+    if (this.#feed.isBehind && this.#session?.phase !== 'reset') {
+      this.#page = []
+      await this.#feed.readMissed(signal)
+      if (this.#page.length > 0) await this.#send({ roots: this.#page, part: 'next' }, signal)
+      this.#wake()
+    }
+
+    // A stream of urgent changes must not keep the tracker from its pins.
+    for (let left = this.#urgent.size; left > 0; left -= BATCH_ROOTS) {
+      await this.#send({ roots: takeBatch(this.#urgent), part: 'changes' }, signal)
+    }
+  }
+
+  /** Call this after `#sendWaiting`, because a waiting change may rest on older deny rules. */
+  async #sendSharded(signal: AbortSignal): Promise<void> {
+    const { consensus } = this.#components
+    await using view = await consensus.state({ signal })
+    const requests = view.requests({ by: 'owner', owner: SHARD_OWNER }, { signal })
+
+    for await (const batch of inBatches(requests, BATCH_ROOTS / 2)) {
+      const parents = Array.from(new Set(batch.map(({ name }) => name)), (name) => parseCid(name))
+      const cids = [...parents, ...batch.map(({ cid }) => cid)]
+      const { records } = await consensus.find(cids, { signal })
+      await this.#send(
+        { roots: cids.map((cid, at) => this.#toRoot({ cid, record: records[at] })), part: 'next' },
+        signal,
+      )
+    }
+  }
+
+  /** A node that has started gets all rules before it serves a public pin. */
+  async #sendDenyRules(session: Session, signal: AbortSignal): Promise<void> {
+    const { access, consensus } = this.#components
+    const waiting = this.#rulesSent
+    this.#rulesSent = undefined
+
+    const before = session.denyRows
+    const { rows } = readDenylist(consensus)
+    if (rows !== before) {
+      const keys = [...new Set([...rows.keys(), ...before.keys()])].filter((key) => rows.get(key) !== before.get(key))
+      const changes = keys.map((key) => [key, rows.get(key) ?? ''] as const)
+      for (const batch of splitList(changes, BATCH_DENY_ROWS)) await access.setDenyRows(batch, { signal })
+      session.denyRows = rows
+    }
+    waiting?.resolve()
+  }
+
+  async #send(access: AccessChanges, signal: AbortSignal): Promise<void> {
+    await this.#components.ipfs.apply({ access }, { signal })
+  }
+}
+
+function createSession(instance: string): Session {
+  return { instance, phase: 'seeking', denyRows: new Map(), shardRules: undefined, revision: 0, changes: Infinity }
+}
+
+/** Most new pins are not public, and most reports only add a size. */
+function isWithoutEffect({ record, before, isReport }: PinChange, root: IpfsRoot): boolean {
+  if (isReport !== true) return before === undefined && root.state === 'not-public'
+
+  const earlier = { state: rootStateOf(before?.pin) }
+  return earlier.state === rootStateOf(record?.pin) || (!isPublic(earlier) && !isPublic(root))
+}
+
+/** A change of an existing pin may take rights away, and somebody may wait for a public upload. */
+function mayGather({ record, before, isUpload }: PinChange, root: IpfsRoot): boolean {
+  if (record === undefined || before !== undefined || isRootOrShard(record)) return false
+  return isUpload !== true || !isPublic(root)
+}
+
+function takeBatch(waiting: Map<string, IpfsRoot>): readonly IpfsRoot[] {
+  const batch = []
+  for (const [key, root] of waiting) {
+    waiting.delete(key)
+    batch.push(root)
+    if (batch.length === BATCH_ROOTS) break
+  }
+  return batch
+}
+
+function isPublic({ state }: Pick<IpfsRoot, 'state'>): boolean {
+  return state === 'public' || state === 'foreign'
+}
+
+function isRootOrShard({ pin, requests }: PinRecord): boolean {
+  return pin.shards !== undefined || requests.some(({ owner }) => owner === SHARD_OWNER)
+}

@@ -1,0 +1,196 @@
+/**
+ * The short path from the feed to the IPFS node. One call carries the changes of access, the pins whose content may be
+ * stored, and a batch of downloads. The next call does not wait for these downloads.
+ */
+import { type AppliedBatch, type CompleteCopy, DivergedError, type NodeBatch } from '@pinset/interface'
+import { unpinAll } from '@pinset/model'
+import { Worker } from '@pinset/resources'
+import type { CID } from 'multiformats/cid'
+
+import { Batches, MISS } from './batches.ts'
+import type { Task } from './copy-store.ts'
+import { BATCH_ROWS, completed, type Job, type JobContext, postponed, type Results, toFailure } from './jobs.ts'
+import type { Sources } from './sources.ts'
+import type { CopyEvent } from './transitions.ts'
+
+type WriterContext = JobContext & { readonly sources: Sources }
+
+const WEAKEN_AGAIN_MS = 1_000
+
+export class NodeWriter {
+  readonly #context: WriterContext
+  readonly #batches: Batches
+  readonly #worker: Worker
+  /** When the last batch has taken all changes that had gathered, as in `performance.now()`. */
+  #lastBatchMs = -Infinity
+  /** The number of changes since then. */
+  #gathered = 0
+
+  constructor(context: WriterContext) {
+    const { access, logger } = context
+    this.#context = context
+    this.#batches = new Batches(context)
+
+    const subscribe = (): readonly (() => void)[] => access?.subscribe(() => this.wake()) ?? []
+    this.#worker = new Worker({ task: 'change the pins of the IPFS node', logger, subscribe }, (signal) =>
+      this.#round(signal),
+    )
+  }
+
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+    await this.#batches.ended()
+  }
+
+  wake(): void {
+    this.#worker.wake()
+  }
+
+  /** Call this with the number of changes that the feed has delivered. */
+  gather(changes: number): void {
+    // Otherwise the worker already waits for the end of the gathering.
+    if (this.#gathered === 0 || this.#gathered + changes >= BATCH_ROWS) this.wake()
+    this.#gathered += changes
+  }
+
+  async #round(signal: AbortSignal): Promise<number> {
+    const { access, jobs, watch } = this.#context
+    if (watch.store === null) return Infinity
+    const accessMs = jobs.hasCaughtUp ? await access?.prepare(signal) : undefined
+
+    if (this.#untilChangesMs() === 0) await this.#writeChanges(signal)
+    else if (this.#batches.waitMs() === 0) await this.#apply([], signal)
+    return Math.min(accessMs ?? Infinity, this.#untilChangesMs(), this.#batches.waitMs())
+  }
+
+  /** In a stream, changes gather until they fill a batch. */
+  #untilChangesMs(): number {
+    const { access, jobs, pace, store } = this.#context
+    if (this.#gathered >= BATCH_ROWS) return 0
+
+    const hasGathered = this.#gathered > 0 || access?.hasChanges === true
+    const dueMs = hasGathered ? 0 : Math.min(store.waitMs('pin'), jobs.hasCaughtUp ? store.waitMs('unpin') : Infinity)
+    return Math.max(dueMs, this.#lastBatchMs + pace.gatherMs() - performance.now())
+  }
+
+  /** The pins come first, because they may need blocks of the removed pins. */
+  async #writeChanges(signal: AbortSignal): Promise<void> {
+    const { jobs, store } = this.#context
+    this.#gathered = 0
+    this.#lastBatchMs = performance.now()
+    const unpins = jobs.hasCaughtUp ? await store.take('unpin', BATCH_ROWS) : []
+
+    const results = await jobs.guard(unpins, signal, async () => {
+      const pins = await jobs.take('pin', signal)
+      if (Math.max(pins.length, unpins.length) === BATCH_ROWS) this.#lastBatchMs = -Infinity
+
+      await this.#apply(await this.#selectStored(pins, signal), signal)
+      return await this.#unpinRemoved(unpins, signal)
+    })
+    await store.finish(unpins, results)
+  }
+
+  /** Returns the pins whose content the node may store, and passes the others on. */
+  async #selectStored(batch: readonly Job[], signal: AbortSignal): Promise<readonly Job[]> {
+    const { jobs, quotas, sources } = this.#context
+    const tasks = batch.map(({ task }) => task)
+    const areLimited = await jobs.guard(tasks, signal, () => quotas.areLimited(batch.map(({ record }) => record)))
+    const hints = sources.readHints(batch)
+
+    const passed = new Map<Job, CopyEvent>()
+    for (const [at, job] of batch.entries()) {
+      // A complete copy stays pinned, also if its owner has a quota.
+      const event = areLimited[at] === true && job.row.mode !== 'recursive' ? MISS : hints[at]
+      if (event !== undefined) passed.set(job, event)
+    }
+    await jobs.finish(passed)
+    return batch.filter((job) => !passed.has(job))
+  }
+
+  async #apply(stored: readonly Job[], signal: AbortSignal): Promise<void> {
+    const { access, ipfs, jobs, logger } = this.#context
+    const download = await jobs.guard(
+      stored.map(({ task }) => task),
+      signal,
+      () => this.#batches.take(signal),
+    )
+    const changes = access?.take()
+    const batch: NodeBatch = { access: changes, pins: stored.map((job) => jobs.toMake(job)), fetches: download?.pins }
+    if (changes === undefined && stored.length === 0 && download === undefined) return
+
+    // After an error, each pin gets an attempt of its own, which reports the reason.
+    const applied: AppliedBatch | undefined = await ipfs
+      .apply(batch, download?.options ?? { signal })
+      .catch((err: unknown) => {
+        logger.debug('The IPFS node has not taken a batch of changes', { err })
+        return undefined
+      })
+    if (changes !== undefined) access?.finish({ isStored: applied !== undefined })
+    download?.observe(applied?.fetched)
+
+    await jobs.run(stored, signal, async () => {
+      if (applied === undefined) signal.throwIfAborted()
+      return stored.map((job, at) => this.#storedToEvent(job, applied?.pinned[at]))
+    })
+  }
+
+  #storedToEvent(job: Job, copy: CompleteCopy | undefined): CopyEvent {
+    const { jobs, sources } = this.#context
+    const { pin, row } = job
+
+    // The node keeps all blocks of a pin that has become direct, until the peer has caught up.
+    const mayBeRecursive = row.mode === undefined ? copy !== undefined : row.mode === 'recursive'
+    if (pin.mode === 'direct' && !jobs.hasCaughtUp && mayBeRecursive) return postponed(WEAKEN_AGAIN_MS)
+
+    return copy === undefined ? (sources.guess(job) ?? MISS) : completed(job, copy)
+  }
+
+  /** Reads the pinset again, so an unpin never rests on a pinset from before the pins. */
+  async #unpinRemoved(tasks: readonly Task[], signal: AbortSignal): Promise<Results> {
+    if (tasks.length === 0) return []
+
+    const { consensus, jobs } = this.#context
+    const cids = tasks.map(({ cid }) => cid)
+    const { records } = await consensus.find(cids, { signal })
+
+    const removed = cids.filter((_, at) => records[at] === undefined)
+    const results = (await unpin(this.#context, removed, signal)).values()
+    return records.map((record) => (record === undefined ? results.next().value : jobs.begin(record)))
+  }
+}
+
+/** Removes these pins from the node. */
+export async function unpin(
+  { consensus, ipfs, jobs, logger }: JobContext,
+  cids: readonly CID[],
+  signal: AbortSignal,
+): Promise<Results> {
+  if (cids.length === 0) return []
+  if (consensus.isDiverged()) {
+    const error = new DivergedError(
+      'this peer has a different state, so it unpins nothing; see `pinset cluster status`',
+    )
+    return cids.map(() => ({ kind: 'failed', reason: 'error', failure: toFailure(error) }))
+  }
+
+  try {
+    const results = await unpinAll(ipfs, cids, { signal })
+    for (const cid of cids.filter((_, at) => results[at] === 'kept' && jobs.mayName('kept'))) {
+      logger.warn(`This peer does not need ${cid.toString()} any more, but ${keptByKubo(cid)}`)
+    }
+    return results.map((result) =>
+      result instanceof Error ? { kind: 'failed', reason: 'error', failure: toFailure(result) } : { kind: 'succeeded' },
+    )
+  } catch (error) {
+    signal.throwIfAborted()
+    return cids.map(() => ({ kind: 'failed', reason: 'error', failure: toFailure(error), mayBeUnpinned: true }))
+  }
+}
+
+export function keptByKubo(cid: CID): string {
+  return `Kubo keeps the content for a pin that Pinset did not make; to free the space, run \`ipfs pin rm ${cid.toString()}\` there`
+}
