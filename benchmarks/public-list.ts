@@ -49,7 +49,7 @@ async function measureChange(): Promise<void> {
   const member = cluster.peer(1)
   const file = join(cluster.directory, 'list')
   await writeList(file, pins, (n) => inlineCidOf(`${n}`.padEnd(32)))
-  await runCommand(member, ['state', 'import', file])
+  await runCommand(member, ['state', 'import', file, '--public'])
   await timed('all pins are verified', member, () => hasAllSizes(member))
   const key = await publishList(member)
   await timed('the list is published', member, () => hasRecord(member, key))

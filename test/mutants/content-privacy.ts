@@ -260,6 +260,22 @@ export const privacyMutants: readonly Mutant[] = [
     test: { file: rules, name: 'interrupted upload' },
   },
   {
+    id: 'content-privacy-provenance-of-a-followed-private-pin',
+    file: 'packages/sharing/src/follows/copy-pins.ts',
+    find: 'some.every(({ isPublic }) => isPublic)',
+    replace: 'true',
+    harm: 'A pin without a visibility publishes a private file of a followed cluster.',
+    test: { file: rules, name: 'a followed cluster' },
+  },
+  {
+    id: 'content-privacy-provenance-read-of-private-shards',
+    file: `${cluster}/pool/pool-content.ts`,
+    find: '{ ...options, onlyMembers }',
+    replace: '{ ...options, onlyMembers: onlyMembers && false }',
+    harm: 'A read of a private pin sends the CIDs of its pieces to outsiders.',
+    test: { file: rules, name: 'starts no search' },
+  },
+  {
     id: 'content-privacy-gateway-serves-private-pins',
     file: `${cluster}/privacy/public-content.ts`,
     find: 'record && listPublicRoots(record, denylist).length > 0 ?',

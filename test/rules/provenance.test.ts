@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import type { Block } from '../../packages/dag/src/index.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { blocksToCar, cidText, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
 import { recordCalls } from '../peers/overrides.ts'
 
@@ -125,6 +126,21 @@ describe('a pin without a visibility', () => {
     await until(async () => (await visit()) === 'second')
   })
 
+  it('publishes only the public pins of a followed cluster @long', async () => {
+    await using source = await startPeer()
+    const { '': open } = await source.add('root', 'visibility=public', { shared: 'in both' })
+    const { '': hidden, file = '' } = await source.add('root', '', { shared: 'in both', file: 'only with a token' })
+
+    await peer.admin.addFollow({ name: 'box', source: source.urls.api, token: source.tokens.reader })
+    await until(() => isServed(peer, open))
+    await peer.untilPinned(hidden)
+    await peer.admin.pin(file)
+
+    await untilPrivate(peer, file)
+    expect(await isServed(peer, file)).toBe(false)
+    await peer.admin.rmFollow('box')
+  })
+
   it('still tells foreign blocks from uploads after the index is rebuilt @long', async () => {
     const { file: uploaded = '' } = await peer.add('root', 'name=rebuilt', { file: 'before the rebuild' })
     const { cid, blocks } = await folderToCar({ file: 'foreign before the rebuild' })
@@ -220,6 +236,27 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
     }
   })
 
+  it.skipIf(!hasKubo)(
+    'publishes what came from outside through the Kubo of a member, but not its uploads',
+    async () => {
+      await using kubo = await TestKubo.start()
+      await using cluster = await startCluster([{ 'ipfs.api': await kubo.url() }, {}])
+      const [withKubo, builtIn = withKubo] = cluster.peers
+      const { '': upload } = await withKubo.add('root', 'no-pin=true', { a: 'uploaded to a Kubo' })
+      const { cid, blocks } = await folderToCar({ a: 'through a Kubo' })
+      using outsider = await startOutsider(blocks)
+      await withKubo.admin.pin(cid, { ...onlyOn(withKubo), origins: outsider.origins })
+      await withKubo.untilPinned(cid)
+
+      for (const each of [upload, cid])
+        await withKubo.admin.pin(each, { replicationFactorMin: -1, origins: outsider.origins })
+
+      await until(() => isServed(builtIn, cid))
+      await builtIn.untilPinned(upload)
+      expect(await isServed(builtIn, upload)).toBe(false)
+    },
+  )
+
   it('is public with shards', async () => {
     await using cluster = await startCluster(3, { settings: { 'ipfs.storageMax': '6MB' } })
     const [peer] = cluster.peers
@@ -232,5 +269,27 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
     await until(async () => (await findPin(peer, cid))?.isForeign === true)
     expect((await findPin(peer, cid))?.shards).toBeDefined()
     expect((await peer.visit(`/ipfs/${cid}/3/39`)).status).toBe(200)
+  })
+})
+
+describe('a read of a private pin with shards @long', { timeout: 120_000 }, () => {
+  it('starts no search outside while the holder of a piece is off', async () => {
+    await using cluster = await startCluster(3, { settings: { 'ipfs.storageMax': '6MB' } })
+    const [peer, , holder = peer] = cluster.peers
+    const files = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [at, randomBytes(200_000)]))
+    const { '': root, ...cids } = await peer.add('root', 'replication=1&shard=true', files)
+    await peer.untilPinned(root)
+    await peer.cluster.collectGarbage()
+    const pieces = Object.values(cids).map((cid) => CID.parse(cid))
+    const isOnlyOnHolder = (cid: CID): boolean =>
+      cluster.peers.every((each) => each.node.store.isComplete(cid) === (each === holder))
+    const piece = pieces.find(isOnlyOnHolder) as CID
+    await holder.shutDown()
+    const requests = recordCalls(peer.node.access, 'requestSearch')
+
+    using reader = await peer.cluster.content.open(CID.parse(root), { waitMs: 1_500 })
+    await expect(reader.getBlock(piece)).rejects.toThrow(piece.toString())
+
+    expect(requests).toEqual([])
   })
 })

@@ -132,6 +132,25 @@ describe('a list that is repeated', () => {
 })
 
 describe('a peer that is behind', () => {
+  it('does not overwrite a pin that it has not heard of', async () => {
+    const consensus = await startConsensus()
+    const old = await consensus.find([requestOf(1).cid, requestOf(2).cid])
+    await consensus.logPin(requestOf(1, { metadata: { kept: 'yes' } }))
+
+    let isBehind = true
+    const find = consensus.find.bind(consensus)
+    consensus.find = async (cids, options) => {
+      if (options?.consistency === 'linearizable') isBehind = false
+      return isBehind ? old : await find(cids, options)
+    }
+
+    const lines = [1, 2].map((number) => ({ ...requestOf(number), onlyIfAbsent: true }))
+    const reports = await Array.fromAsync(pinMany(consensus, listOf(lines)))
+
+    expect(reports.at(-1)).toMatchObject({ recorded: 2, changed: 1, refused: [] })
+    expect((await find([requestOf(1).cid])).records[0]?.pin.metadata).toEqual({ kept: 'yes' })
+  })
+
   it('pins again what was removed before the list came', async () => {
     const consensus = await startConsensus()
     const { cid } = requestOf(1)

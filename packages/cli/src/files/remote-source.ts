@@ -45,7 +45,7 @@ export async function openRemoteSource(context: Context, url: string, tokenFile?
   const onPause = (pauseMs: number): void => progress.show(`the source is busy; waiting ${Math.ceil(pauseMs / 1000)} s`)
   const source = await openSource(url, { token, onPause, signal })
   context.note(`reading the pins of ${source.title}`)
-  const advice = 'the peers keep searching, and --origin names another place'
+  const advice = 'the peers keep searching for public pins, and --origin names another place'
   return { ...source, copy: (pins) => copyPins(context, source, pins, advice) }
 }
 

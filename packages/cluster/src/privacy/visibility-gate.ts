@@ -339,7 +339,8 @@ function needsDecision({ visibility, inheritedVisibility }: PinRequest): boolean
 
 /** Undefined: only the members can tell. */
 function judgePin(pin: Pin | undefined): Verdict | undefined {
-  return pin?.isForeign === true ? 'outside' : pin?.visibility
+  if (pin?.isForeign !== true) return pin?.visibility
+  return pin.mode === 'recursive' ? 'in-public-pin' : 'outside'
 }
 
 /** A feature pins the CIDs that a stranger has chosen. So its wish counts only as much as that of a name. */

@@ -17,6 +17,7 @@ import {
 } from '@pinset/interface'
 import { awaitsProvenance, cidKey } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
@@ -55,6 +56,8 @@ export class CopyReporter implements Startable {
   readonly #stopped = new AbortController()
   /** By `cidKey`. They never reject. */
   readonly #proofs = new Map<string, Promise<void>>()
+  /** The `modifiedIndex` of the pins of `reportUploads`. It changes no shard and no version of a public name. */
+  readonly #reportedUploads = new LRUCache<string, number>({ max: 4096 })
 
   constructor(components: CopyReporterComponents) {
     this.#components = components
@@ -105,9 +108,14 @@ export class CopyReporter implements Startable {
 
   /** Makes the pins private whose first block is an upload. They need no complete copy. */
   async reportUploads(records: readonly PinRecord[], signal: AbortSignal): Promise<void> {
-    const uploads = [...(await this.#judgeRoots(records, signal))].filter(([, verdict]) => verdict === 'uploaded')
+    const open = records.filter(
+      ({ pin, modifiedIndex }) => this.#reportedUploads.get(cidKey(pin.cid)) !== modifiedIndex,
+    )
+    const uploads = [...(await this.#judgeRoots(open, signal))].filter(([, verdict]) => verdict === 'uploaded')
     const reports = uploads.map(([{ pin }]) => toReport(pin, 'uploaded'))
     await this.#write(reports, signal)
+
+    for (const [{ pin, modifiedIndex }] of uploads) this.#reportedUploads.set(cidKey(pin.cid), modifiedIndex)
   }
 
   /** The sizes that the log lacks. */

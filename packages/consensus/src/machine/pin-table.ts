@@ -11,7 +11,15 @@ import {
   type StoredRequest,
   type UnpinOutcome,
 } from '@pinset/interface'
-import { cidOfRequestId, isRemovalOutdated, mergeRequests, ownedBy, requestIdOf, rootsOfShard } from '@pinset/model'
+import {
+  awaitsProvenance,
+  cidOfRequestId,
+  isRemovalOutdated,
+  mergeRequests,
+  ownedBy,
+  requestIdOf,
+  rootsOfShard,
+} from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
 import { logField } from '@pinset/replica/internal'
@@ -42,6 +50,9 @@ import { VersionCounter } from './version-counter.ts'
 
 /** A holder has reported a size or an upload. Neither changes who gets or keeps the content. */
 export type PinReport = PinChange & { readonly kind: 'report'; readonly revision: number }
+
+/** A report adds one field to a request, and perhaps one byte to its length. */
+const REPORT_BYTES = 4
 
 const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
 const pinRow = createCodec(
@@ -364,11 +375,16 @@ function isSamePlace(a: PinRow, b: PinRow): boolean {
   return a.bytes === b.bytes && a.shards === b.shards && a.allocations.join() === b.allocations.join()
 }
 
+/** The size of a row, with room for its report. Nothing could refuse a report that makes the row too large. */
+export function reservedRowBytes(row: PinRow): number {
+  return encodePinRow(row).length + REPORT_BYTES * row.requests.filter(awaitsProvenance).length
+}
+
 /** A change that does not make the row larger is always allowed. */
 function isTooLarge(before: PinRow, after: PinRow, { owner }: Pick<StoredRequest, 'owner'>): boolean {
   const { maxBytesPerCid, maxBytesPerCidAndOwner } = REQUEST_LIMITS
-  const { length } = encodePinRow(after)
-  if (length <= maxBytesPerCidAndOwner || length <= encodePinRow(before).length) return false
+  const length = reservedRowBytes(after)
+  if (length <= maxBytesPerCidAndOwner || length <= reservedRowBytes(before)) return false
 
   const owned = owner === '' ? [] : after.requests.filter((request) => request.owner === owner)
   const ownedBytes = owned.reduce((sum, request) => sum + encodeRequest(request).length, 0)

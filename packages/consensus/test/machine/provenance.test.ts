@@ -3,6 +3,8 @@ import { visibilityOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import type { LoggedRequest, LoggedUpdate } from '../../src/codec/pin-codec.ts'
+import { withProvenance } from '../../src/machine/pin-row.ts'
+import { PINS, reservedRowBytes } from '../../src/machine/pin-table.ts'
 import { bench, record } from '../fakes/machine-bench.ts'
 import { cidOf, envelope, type Operation, pinOp, unpinOp } from '../fakes/samples.ts'
 
@@ -36,5 +38,15 @@ describe('a pin without a visibility', () => {
 
     const found = record(machine, 1)
     expect(found && visibilityOf(found.pin)).toBe(visibility)
+  })
+
+  // Nothing can refuse a report, and a row above its limit would halt every peer.
+  it.each(['foreign', 'uploaded'] as const)('has room in its row for the report %s', (provenance) => {
+    const machine = bench()
+    machine.run(...Array.from({ length: 150 }, (_, length) => pin('a', { name: 'n'.repeat(length) })))
+    const row = { requests: record(machine, 1)?.requests ?? [], allocations: [], modifiedIndex: 1 }
+
+    const reported = withProvenance(row, provenance, () => true)
+    expect(PINS.encode(reported).length).toBeLessThanOrEqual(reservedRowBytes(row))
   })
 })
