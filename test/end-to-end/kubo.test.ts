@@ -3,6 +3,9 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
+import { pinList, storeBlocks } from '../../benchmarks/support/http-content.ts'
+import { untilPinned } from '../../benchmarks/support/pin-systems.ts'
+import { startCountedKubo } from '../kubo/counted-kubo.ts'
 import { hasKubo, ipfs, TestKubo } from '../kubo/test-kubo.ts'
 import { bytesOf, TestCluster, until } from './harness.ts'
 
@@ -35,6 +38,32 @@ describe.skipIf(!hasKubo)('a peer whose Kubo needs a token (N=1)', () => {
     const song = (await peer.must('add', join(cluster.directory, 'song'), '--wait', '--quieter')).trim()
     expect(await kubo.run('pin', 'ls', '--api-auth=bearer:sesame')).toContain(song)
     expect((await peer.must('config')) + peer.log).not.toContain('sesame')
+  })
+})
+
+describe.skipIf(!hasKubo)('peers with a Kubo each (N=3)', () => {
+  it('make at most four calls for each pin of a list, and read each block', async () => {
+    await using stack = new AsyncDisposableStack()
+    const kubos = await Promise.all([1, 2, 3].map(() => startCountedKubo(stack)))
+    const cluster = stack.use(new TestCluster())
+    for (const { url } of kubos) {
+      const invitation = cluster.peers.length === 0 ? [] : ['--join', (await cluster.peer(1).must('invite')).trim()]
+      await cluster.add([...invitation, '--ipfs', url])
+    }
+    await cluster.allVoters(3)
+
+    // The first pin waits until the Kubos are connected.
+    const [first = '', ...cids] = await storeBlocks(cluster.peer(2), 129)
+    await cluster.peer(1).must('pin', 'add', first, '--wait')
+    for (const { calls } of kubos) calls.clear()
+    await pinList(cluster.peer(1), cids)
+    await untilPinned(cluster.peers, cids.length + 1, 60)
+
+    for (const { calls } of kubos) {
+      const total = calls.values().reduce((sum, each) => sum + each)
+      expect(total, [...calls].join(' ')).toBeLessThanOrEqual(4 * cids.length)
+      expect(calls.get('block/get')).toBeGreaterThanOrEqual(cids.length)
+    }
   })
 })
 

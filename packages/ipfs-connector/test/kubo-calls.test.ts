@@ -46,41 +46,44 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
   })
   afterAll(() => resources.disposeAsync())
 
-  it.each([fetchPins, pinStored])(
-    'are four for a single pin and its size, and one of them reads it: %#',
-    async (pin) => {
-      const block = leaf()
-      await store(ipfs, block)
+  it('are four for a single pin and its size, and one of them reads it', async () => {
+    const block = leaf()
+    await store(ipfs, block)
 
-      const calls = await countCalls(async () => {
-        await pin(ipfs, [{ ...pinOf(block), mayWeaken: true }])
-        expect(await ipfs.sizes([pinOf(block)])).toEqual([100])
-      })
-      expect(calls).toEqual({ 'pin/ls': 2, 'pin/add': 1, 'block/get': 1 })
-    },
-  )
+    const calls = await countCalls(async () => {
+      await fetchPins(ipfs, [{ ...pinOf(block), mayWeaken: true }])
+      expect(await ipfs.sizes([pinOf(block)])).toEqual([100])
+    })
+    expect(calls).toEqual({ 'pin/ls': 2, 'pin/add': 1, 'block/get': 1 })
+  })
 
-  it('are three for each pin of a batch, and one for each question of a member about absent content', async () => {
+  it('are three for each pin of a batch, and one for each batch of absent content', async () => {
     const blocks = Array.from({ length: 10 }, () => leaf())
     const cids = blocks.map(({ cid }) => cid)
     expect(await countCalls(() => ipfs.stat(cids))).toEqual({ refs: 1 })
-    await store(ipfs, ...blocks)
-
     const pins = blocks.map((block) => pinOf(block))
+    expect(await countCalls(() => pinStored(ipfs, pins))).toEqual({ refs: 1 })
+
+    await store(ipfs, ...blocks)
     expect(await countCalls(() => fetchPins(ipfs, pins))).toEqual({ 'pin/ls': 11, 'pin/add': 10, 'block/get': 10 })
   })
 
   it('are shared by the members that ask about stored content, but still show its deletion', async () => {
-    const blocks = [leaf(), leaf()]
+    const blocks = [parent(leaf()), leaf(), leaf(7)]
     const cids = blocks.map(({ cid }) => cid)
     await store(ipfs, ...blocks)
     expect(await countCalls(() => Promise.all([ipfs.stat(cids), ipfs.stat(cids)]))).toEqual({
       refs: 2,
-      'block/stat': 2,
+      'dag/stat': 2,
+      'block/get': 1,
     })
 
     await counted.kubo.call(`block/rm?arg=${String(cids[0])}`)
-    expect(await ipfs.stat(cids)).toMatchObject([{ has: 'nothing' }, { has: 'all', bytes: 100 }])
+    expect(await ipfs.stat(cids)).toMatchObject([
+      { has: 'nothing' },
+      { has: 'all', bytes: 100 },
+      { has: 'all', bytes: 7 },
+    ])
   })
 
   it.each([0, 1] as const)("find a direct pin of Kubo's owner in a batch, with CID version %i", async (cidVersion) => {
@@ -102,7 +105,7 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     await restart()
 
     expect(await ipfs.copies([pin])).toEqual([{ ...before, isInDoubt: true }])
-    expect(await countCalls(() => pinStored(ipfs, [pin]))).toEqual({ 'pin/ls': 1 })
+    expect(await countCalls(() => pinStored(ipfs, [pin]))).toEqual({ refs: 1, 'pin/ls': 1 })
     expect(await countCalls(() => fetchPin(ipfs, pin.cid))).not.toHaveProperty('block/get')
   })
 

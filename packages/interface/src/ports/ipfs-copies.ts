@@ -91,7 +91,7 @@ export interface ApplyOptions extends FetchOptions {
   readonly isThorough?: boolean | undefined
   /**
    * The `sources` are only a guess. The node takes what they send at once, up to these bytes, and asks nobody else. A
-   * Kubo cannot do that, so it fetches nothing.
+   * Kubo cannot do that, so it pins only what it stores.
    */
   readonly guessedBytes?: number | undefined
 }

@@ -34,6 +34,10 @@ import { KuboError, type RpcClient } from './rpc-client.ts'
 /** The bytes of a sound block, or why there are none. */
 export type BlockRead = Uint8Array | 'missing' | 'corrupt'
 
+interface DagStats {
+  readonly DagStats?: readonly { readonly Cid: string; readonly Size?: number }[]
+}
+
 const IS_MISSING = /not found locally|could not find/u
 /** Other errors, such as too many open files, say nothing about the block. */
 const IS_CORRUPT = /different hash|input\/output error|is a directory|bad message|structure needs cleaning/u
@@ -153,6 +157,19 @@ export class KuboBlocks {
       }
     }
     return cids.filter((_, at) => !missing.has(asked[at]))
+  }
+
+  /** The sizes of stored raw blocks, by CID, with one call for many. A call that fails gives no sizes. */
+  async measureRaw(cids: readonly CID[], signal: AbortSignal | undefined): Promise<ReadonlyMap<string, number>> {
+    const sizes = new Map<string, number>()
+    for (let at = 0; at < cids.length; at += CIDS_PER_CALL) {
+      const query = { arg: cids.slice(at, at + CIDS_PER_CALL).map(String), offline: true, progress: false }
+      const found = await this.#rpc.value<DagStats>('dag/stat', { query, signal }).catch(missingIfRefused)
+      if (found === 'missing') continue
+
+      for (const { Cid, Size = 0 } of found.DagStats ?? []) sizes.set(Cid, Size)
+    }
+    return sizes
   }
 
   /** Whether the content itself keeps Kubo from pinning it offline. False if Kubo may succeed the next time. */

@@ -243,9 +243,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const pinned = pins.length === 0 ? [] : await this.#copies.pinStored(pins, options)
     const unpinned = unpins.length === 0 ? [] : await this.#copies.unpin(unpins, options)
 
-    const mayFetch = fetches.length > 0 && options.guessedBytes === undefined
-    const fetched = mayFetch ? this.#fetch(fetches, options) : Promise.resolve(fetches.map(() => undefined))
-    return { pinned, unpinned, fetched }
+    if (options.guessedBytes === undefined) return { pinned, unpinned, fetched: this.#fetch(fetches, options) }
+    return { pinned, unpinned, fetched: Promise.resolve(await this.#copies.pinStored(fetches, options)) }
   }
 
   /** Kubo asks all its neighbours, so `sources` only spares the gateways. */

@@ -23,14 +23,14 @@ import {
   type VerifyOptions,
   type WantedPin,
 } from '@pinset/interface'
-import { bothVersionsOf } from '@pinset/model'
+import { bothVersionsOf, inBatches } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
-import { covers, type KuboPinOptions, type KuboPins } from './kubo-pins.ts'
+import { CIDS_PER_LOOKUP, covers, type KuboPinOptions, type KuboPins } from './kubo-pins.ts'
 import { type KuboUploadsComponents, protectBlock } from './kubo-uploads.ts'
 import { CheckedDags, type VerificationInit, verifyOnKubo } from './kubo-verification.ts'
 import { KuboError } from './rpc-client.ts'
@@ -116,15 +116,24 @@ export class KuboCopies {
 
   /** See `NodeBatch.pins`. Stored content needs no space, so the storage limit does not apply. */
   async pinStored(pins: readonly PinToMake[], options: ApplyOptions = {}): Promise<readonly Checked[]> {
-    const found = await this.find(pins, options)
     const { isThorough = false, signal } = options
-    return await pLimit(PARALLEL_CALLS).map(pins, (pin, at) =>
-      this.#pinStored(pin, found[at] ?? {}, options).catch(async (err: unknown) => {
-        // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
-        if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return undefined
-        throw err
-      }),
-    )
+    const candidates = isThorough ? pins : await this.#withoutAbsent(pins, signal)
+    const copies = new Map<PinToMake, Checked>()
+
+    // A lookup is valid only briefly.
+    for await (const part of inBatches(candidates, CIDS_PER_LOOKUP)) {
+      const found = await this.find(part, options)
+      await pLimit(PARALLEL_CALLS).map(part, async (pin, at) => {
+        try {
+          copies.set(pin, await this.#pinStored(pin, found[at] ?? {}, options))
+        } catch (err) {
+          // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
+          if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return
+          throw err
+        }
+      })
+    }
+    return pins.map((pin) => copies.get(pin))
   }
 
   async unpin(cids: readonly CID[], options: AbortOptions = {}): Promise<AppliedBatch['unpinned']> {
@@ -197,14 +206,20 @@ export class KuboCopies {
     })
   }
 
-  /** See `IpfsCopies.stat`. One call finds the missing roots of a batch, and members share the calls for the others. */
+  /** See `IpfsCopies.stat`. Missing and raw roots need no call of their own, and members share the other calls. */
   async stat(cids: readonly CID[], options: StatOptions): Promise<readonly DagStat[]> {
     const { needs = 'root', signal } = options
     if (cids.length === 1) return [await this.#blocks.stat(cids[0] as CID, options)]
 
     const stored = new Set(await this.#blocks.withoutMissing(cids, signal))
+    const rawSizes = await this.#blocks.measureRaw(
+      [...stored].filter(({ code }) => code === RAW),
+      signal,
+    )
     return await pLimit(PARALLEL_CALLS).map(cids, async (cid): Promise<DagStat> => {
       if (!stored.has(cid) && findEmptyBlock(cid) === undefined) return { has: 'nothing' }
+      const bytes = rawSizes.get(cid.toString())
+      if (bytes !== undefined) return { has: 'all', estimatedBytes: bytes, bytes }
 
       signal?.throwIfAborted()
       return await (needs === 'root' ? raceSignal(this.#statRoot(cid), signal) : this.#blocks.stat(cid, options))
@@ -239,6 +254,13 @@ export class KuboCopies {
       present: found[at],
       verified: entries[at]?.mode === mode ? entries[at].copy : undefined,
     }))
+  }
+
+  /** Most new pins lack their first block. A direct pin stays, because it may have to replace a recursive pin. */
+  async #withoutAbsent(pins: readonly PinToMake[], signal: AbortSignal | undefined): Promise<readonly PinToMake[]> {
+    const cids = pins.map(({ cid }) => cid)
+    const stored = new Set(await this.#blocks.withoutMissing(cids, signal))
+    return pins.filter(({ cid, mode }) => stored.has(cid) || mode === 'direct' || findEmptyBlock(cid) !== undefined)
   }
 
   /** The call has no signal, because others may wait for it. */

@@ -76,10 +76,10 @@ export interface KuboPinOptions extends AbortOptions {
 const MODES = ['recursive', 'direct'] as const
 export const CIDS_PER_LOOKUP = 32
 /** For this time after `find` has found no pin, `pin` does not look again. */
-const LOOKUP_VALID_MS = 2_000
+const LOOKUP_VALID_MS = 10_000
 /** A longer list of direct pins costs more than the calls that it saves. */
 const MAX_LISTED_PINS = 100
-const LIST_MS = 1_000
+const LIST_MS = 5_000
 /** The pause after a list that was too long or too slow. */
 const LIST_PAUSE_MS = 600_000
 const PAGE_PINS = 256
