@@ -4,7 +4,7 @@
  * The pinset of this peer decides. The IPFS node and other members only name the pins that contain a block. A refusal
  * does not read the block, and asks nobody outside of the cluster.
  */
-import type { ExtensionHost } from '@pinset/consensus/internal'
+import { type ExtensionHost, followChanges } from '@pinset/consensus/internal'
 import { IDENTITY, MAX_INLINE_BYTES, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -18,6 +18,7 @@ import {
   type OpenOptions,
   OverloadedError,
   type Pin,
+  type PinChange,
   type ReadOptions,
   type Startable,
 } from '@pinset/interface'
@@ -101,21 +102,22 @@ export class PublicContent implements Startable {
       this.#cache = new LRUCache(CACHE_LIMIT)
       this.#blocks.outdate()
     }
+    const onChanges = (changes: readonly PinChange[]): void => {
+      // A new pin and the report of a copy take no right away.
+      if (changes.some(({ before, isReport }) => before !== undefined && isReport !== true)) invalidate()
+      if (access !== undefined) return
+
+      for (const { record } of changes) {
+        if (record !== undefined) this.#blocks.addPin(record.pin)
+      }
+    }
     const onStatus = ({ relation, isLeftBehind }: ClusterStatus): void => {
       this.#isAbsent = relation === 'removed' || isLeftBehind
       if (this.#isAbsent || consensus.isDiverged()) invalidate()
     }
 
     this.#ends.push(
-      consensus.events.on('pin:apply', ({ changes }) => {
-        if (changes.some((each) => each.kind !== 'pin' || !each.isNew)) invalidate()
-        if (access === undefined) {
-          for (const each of changes) {
-            if (each.kind === 'pin') this.#blocks.addPin(each.pin)
-          }
-        }
-      }),
-      consensus.events.on('snapshot:install', invalidate),
+      followChanges(consensus, { onChanges, onReset: invalidate }),
       watchDenylist(consensus, () => {
         this.#denyChanges += 1
         this.#blocks.forget()

@@ -1,5 +1,5 @@
 /** Tells from memory whether a CID may be in the list of removed pins, which has no index by CID. */
-import type { ExtensionHost } from '@pinset/consensus/internal'
+import { type ExtensionHost, followChanges } from '@pinset/consensus/internal'
 import type { AbortOptions, Consensus, Startable } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
@@ -14,27 +14,26 @@ export class RemovedCids implements Startable {
   readonly #consensus: Consensus & ExtensionHost
   /** Undefined until the first question, because a cluster without replication factors never asks. */
   #known: { readonly checksums: Set<number>; readonly reading: Promise<void>; added: number } | undefined
-  #ends: (() => void)[] = []
+  #unsubscribe: (() => void) | undefined
 
   constructor(consensus: Consensus & ExtensionHost) {
     this.#consensus = consensus
   }
 
   async start(): Promise<void> {
-    const { events } = this.#consensus
-    this.#ends = [
-      events.on('snapshot:install', () => this.#forget()),
-      events.on('pin:apply', ({ changes }) => {
-        for (const change of changes) {
-          if (change.kind !== 'pin') this.#add(change.cid)
-          else if (change.pin.mode === 'direct' && !change.isNew) this.#add(change.pin.cid)
+    this.#unsubscribe = followChanges(this.#consensus, {
+      onChanges: (changes) => {
+        for (const { cid, record, before } of changes) {
+          const hasBecomeDirect = record?.pin.mode === 'direct' && before?.pin.mode === 'recursive'
+          if (record === undefined || hasBecomeDirect) this.#add(cid)
         }
-      }),
-    ]
+      },
+      onReset: () => this.#forget(),
+    })
   }
 
   async stop(): Promise<void> {
-    for (const end of this.#ends.splice(0)) end()
+    this.#unsubscribe?.()
   }
 
   /** For each CID: false if the list certainly lacks it. */
