@@ -68,6 +68,10 @@ function growWhileObjectsSurvive(): void {
 
 /** Makes the process of the built-in IPFS node collect garbage less often, and shrink when it is idle. */
 export function tuneIpfsNodeHeap(): void {
+  // As in a peer: the objects of a batch survive while it waits for the network or the disk.
+  setFlagsFromString('--no-parallel-scavenge')
+  setFlagsFromString('--no-allocation-site-pretenuring')
+
   // Bitswap puts each block into new buffers. By default, V8 collects the whole heap after every 64 MB of them, which
   // takes a fifth of the time. Node.js 22 does not have this option and would log a warning.
   if (Number.parseInt(process.versions.node, 10) >= 24) {

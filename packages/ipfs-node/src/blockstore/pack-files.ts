@@ -8,7 +8,7 @@ import { syncDirectory, syncFile } from '@pinset/disk'
 import { type FileRange, RangeReader } from '@pinset/ipfs-connector'
 import { splitCid } from '@pinset/model'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { resolve, sep } from 'node:path'
 
 import { NodeError } from '../errors.ts'
 
@@ -152,7 +152,7 @@ export class PackFiles {
   }
 
   #path(pack: number): string {
-    return join(this.#directory, `${pack}.car`)
+    return `${this.#directory}${sep}${pack}.car`
   }
 }
 

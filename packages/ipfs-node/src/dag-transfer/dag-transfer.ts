@@ -9,7 +9,7 @@
  * If a receiver fails or is slow, the source sends these blocks again.
  */
 import type { Connection, Libp2p } from '@libp2p/interface'
-import { isBlockOf, multihashKey, RAW } from '@pinset/dag'
+import { findEmptyBlock, isBlockOf, multihashKey, RAW } from '@pinset/dag'
 import { type Endpoint, textToPeerId } from '@pinset/libp2p'
 import { release as releaseBuffer } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -151,15 +151,15 @@ export class DagTransfer {
     const signal = AbortSignal.any([options.signal, ended.signal])
     setMaxListeners(0, signal)
     const rounds = { ...options, budget: { bytes: options.guessedBytes ?? Infinity }, signal }
-    const areRaw = roots.every(({ code }) => code === RAW)
     try {
+      const areRaw = roots.length <= MAX_CIDS && roots.every(({ code }) => code === RAW)
+      if (areRaw) return await raceSignal(this.#pullRaw(roots, source, rounds), signal)
+
       for (let fetched = roots.length; ;) {
         const limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH))
         const absent = this.#absent(roots, limit / 2, options)
         if (absent.length === 0) return 'complete'
-        const round = areRaw
-          ? this.#rawRound(absent, source, rounds)
-          : this.#round(absent, options.isDirect === true ? 0 : limit, source, rounds)
+        const round = this.#round(absent, options.isDirect === true ? 0 : limit, source, rounds)
         fetched = await raceSignal(round, signal)
         if (fetched === 0) return 'ended'
       }
@@ -203,13 +203,16 @@ export class DagTransfer {
     return absent.some((cid) => store.size(cid) !== undefined) ? wanted.length : 0
   }
 
-  /** Like `#round`, but the first response has the small blocks, and the sizes of the others. */
-  async #rawRound(absent: readonly CID[], source: DagClient, options: RoundOptions): Promise<number> {
+  /** The first response has the small blocks, and the sizes of the others. */
+  async #pullRaw(roots: readonly CID[], source: DagClient, options: RoundOptions): Promise<'complete' | 'ended'> {
     const { budget, signal } = options
+    const absent = this.#absent(roots, roots.length, options)
+    if (absent.length === 0) return 'complete'
+
     const maxBytes = Math.floor(
       Math.min(absent.length * SMALL_BLOCK_BYTES, BATCH_BYTES, source.window.bytes, budget.bytes),
     )
-    if (maxBytes <= 0) return 0
+    if (maxBytes <= 0) return 'ended'
 
     const onBlock = (bytes: number): void => {
       budget.bytes -= bytes
@@ -219,10 +222,10 @@ export class DagTransfer {
     const unsized = absent.map((cid) => ({ cid, size: 0 }))
     const release = await source.window.acquire(maxBytes, signal)
     const request = { ...options, acceptsReferrals: false, maxBytes, onBlock }
-    const { unsent } = await this.#request(unsized, source, request).finally(release)
+    const { unsent, failed } = await this.#request(unsized, source, request).finally(release)
 
     await this.#fetchListed(unsent, source, options)
-    return absent.some((cid) => this.#components.store.size(cid) !== undefined) ? absent.length : 0
+    return failed.length === 0 && this.#notStored(unsent).length === 0 ? 'complete' : 'ended'
   }
 
   /** Fetches these blocks, or none if they exceed the budget. Afterwards, all blocks of the transfer are stored. */
@@ -347,6 +350,9 @@ export class DagTransfer {
         list.push(block)
       } else if (unsentSizes[position]) {
         rest.unsent.push({ cid: block.cid, size: unsentSizes[position] })
+      } else if (maxBytes > 0 && start === end && findEmptyBlock(block.cid) === undefined) {
+        // A guessed source often lacks all blocks, which is worth no hash.
+        rest.failed.push(block)
       } else if (isBlockOf(block.cid, bytes)) {
         await transfer.put(block.cid, bytes)
         onBlock(bytes.byteLength)
