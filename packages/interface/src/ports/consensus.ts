@@ -182,7 +182,7 @@ export interface ConsensusEvents extends ReplicaEvents {
    * the pinset.
    */
   'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
-  /** For `ChangeFeed`: comes after each batch of log entries, also if no record has changed. */
+  /** For the change feed: comes after each batch of log entries, also if no record has changed. */
   'record:apply': { readonly revision: number; readonly changes: readonly PinChange[] }
 }
 
