@@ -95,7 +95,7 @@ async function measureChange(): Promise<void> {
  * difference. Under load, the list gets a new version after five minutes. So a shorter run leaves out the main cost.
  */
 async function measureRate(): Promise<void> {
-  const load = { callers: 256, seconds: count('--seconds', values.seconds, 600), mostPerSecond: 2_000 }
+  const load = { callers: 256, seconds: count('--seconds', values.seconds, 600), mostPerSecond: 2_000, isPublic: true }
   const ratios: number[] = []
   while (ratios.length < runs) {
     await using stack = new AsyncDisposableStack()

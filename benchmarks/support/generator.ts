@@ -41,7 +41,8 @@ function prepared({ kind }: Work, requests: number, make: (number: number) => Bu
 
 function httpRequest(work: Work, number: number): Buffer {
   const cid = cidOfNumber(number, work.content).toString()
-  const line = work.kind === 'pin' ? `POST /pins/${cid}` : `GET /allocations/${cid}?consistency=linearizable`
+  const query = work.isPublic === true ? '?visibility=public' : ''
+  const line = work.kind === 'pin' ? `POST /pins/${cid}${query}` : `GET /allocations/${cid}?consistency=linearizable`
   const length = work.kind === 'pin' ? 'Content-Length: 0\r\n' : ''
   return Buffer.from(`${line} HTTP/1.1\r\nHost: 127.0.0.1:${work.port}\r\n${length}\r\n`)
 }

@@ -14,6 +14,7 @@ export interface Work {
   readonly kind: 'pin' | 'read' | 'etcd put' | 'etcd read'
   readonly port: number
   readonly content?: Content
+  readonly isPublic?: boolean | undefined
 }
 
 export interface Run {

@@ -13,10 +13,8 @@ const MAX_SECONDS = 600
 const BLOCKS_PER_CAR = 2000
 
 /** A load lasts for a time, or until a number of requests have their response. */
-export type Load = { readonly callers: number; readonly via?: 'leader' | 'follower' } & (
-  | { readonly seconds: number; readonly mostPerSecond?: number }
-  | { readonly requests: number }
-)
+export type Load = { readonly callers: number; readonly via?: 'leader' | 'follower' } & Pick<Work, 'isPublic'> &
+  ({ readonly seconds: number; readonly mostPerSecond?: number } | { readonly requests: number })
 
 export class PinLoad {
   readonly #system: PinSystem
@@ -120,7 +118,7 @@ export class PinLoad {
         ? { seconds: load.seconds, requests: load.seconds * (load.mostPerSecond ?? MOST_PER_SECOND) }
         : { seconds: MAX_SECONDS, requests: load.requests }
     const measured = await this.#generator.measure(
-      { work: { ...work, port }, callers: load.callers, first, ...size },
+      { work: { ...work, port, isPublic: load.isPublic }, callers: load.callers, first, ...size },
       machines.flatMap(({ pids }) => pids),
     )
     if (measured.errors > 0) throw new Error(`${measured.errors} requests have failed: ${measured.firstError}`)

@@ -186,6 +186,17 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
     await first.admin.unpin(cid)
   })
 
+  it('gives each of many public pins the finding about its own CID', async () => {
+    const { '': secret } = await holder.add('root', 'no-pin=true', { '.env': 'among many' })
+    const cids = await Promise.all(Array.from({ length: 20 }, (_, at) => cidText(`unknown ${at}`)))
+
+    const pins = cids.with(10, secret).map((cid) => first.admin.pin(cid, { visibility: 'public' }))
+
+    const results = await Promise.allSettled(pins)
+    expect(results.flatMap(({ status }, at) => (status === 'rejected' ? at : []))).toEqual([10])
+    await Promise.allSettled(cids.map((cid) => first.admin.unpin(cid)))
+  })
+
   it('tells its origin nothing about a block that only the upload on another member links to', async () => {
     const { blocks } = await folderToCar({ file: 'never sent' })
     const cid = String(blocks[0]?.cid)

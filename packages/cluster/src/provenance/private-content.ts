@@ -12,6 +12,7 @@ import {
 } from '@pinset/interface'
 import { absenceText, bothVersionsOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import { askStat } from '../members/member-copies.ts'
@@ -50,6 +51,9 @@ export class PrivateContent {
   readonly isKeptHere: boolean
   readonly #components: PrivateContentComponents
   readonly #poll = new QuickPoll(RESPONSE_MS)
+  readonly #oneAtATime = pLimit(1)
+  /** The last batch, while it waits. */
+  #batch: { readonly cids: CID[]; readonly findings: Promise<readonly Finding[]> } | undefined
 
   constructor(components: PrivateContentComponents, { isKeptHere }: Pick<PrivateContent, 'isKeptHere'>) {
     this.#components = components
@@ -61,25 +65,15 @@ export class PrivateContent {
     return !this.isKeptHere || this.#components.consensus.status().members.some(({ peerId }) => this.#isKubo(peerId))
   }
 
-  /** Returns one finding for each CID, in order. Throws only when the signal is aborted. */
+  /**
+   * Returns one finding for each CID, in order. Calls that wait at the same time share their requests. Throws only when
+   * the signal is aborted.
+   */
   async ask(cids: readonly CID[], { asksKubos = false, signal }: AskOptions): Promise<readonly Finding[]> {
-    const { consensus, rpc } = this.#components
     const findings: Finding[] = []
-
     for (const page of splitList(cids, MAX_CIDS_ASKED)) {
-      const { members, peerId: self } = consensus.status()
-      const peerIds = members.flatMap(({ peerId }) => (asksKubos || !this.#isKubo(peerId) ? peerId : []))
-      const asking = this.#poll.ask(peerIds, async (peerId) => {
-        // Just after a start, a running member may not count as reachable yet.
-        const isReachable = peerId === self || members.some((each) => each.peerId === peerId && each.reachable)
-        const timeoutMs = isReachable ? CALL_MS.reachable : CALL_MS.unreachable
-        const { results, error } = await askStat(rpc, peerId, page, { needs: 'provenance', timeoutMs })
-        return error === undefined ? results : null
-      })
-
-      const lists = [...(await raceSignal(asking, signal)).values()]
-      const isCertain = lists.length === peerIds.length
-      findings.push(...page.map((_, at) => ({ ...combine(lists.flatMap((list) => list[at] ?? [])), isCertain })))
+      const asking = asksKubos ? this.#askMembers(page, { asksKubos }) : this.#joinBatch(page)
+      findings.push(...(await raceSignal(asking, signal)))
     }
     return findings
   }
@@ -117,6 +111,38 @@ export class PrivateContent {
       if (pin !== undefined && visibilityOf(pin) === 'public') return true
       return provenance !== 'uploaded' && provenance !== 'private'
     })
+  }
+
+  async #joinBatch(page: readonly CID[]): Promise<readonly Finding[]> {
+    if (this.#batch === undefined || this.#batch.cids.length + page.length > MAX_CIDS_ASKED) {
+      const cids: CID[] = []
+      const findings = this.#oneAtATime(() => {
+        if (this.#batch?.cids === cids) this.#batch = undefined
+        return this.#askMembers(cids, {})
+      })
+      this.#batch = { cids, findings }
+    }
+
+    const end = this.#batch.cids.push(...page)
+    return (await this.#batch.findings).slice(end - page.length, end)
+  }
+
+  async #askMembers(cids: readonly CID[], { asksKubos = false }: AskOptions): Promise<readonly Finding[]> {
+    const { consensus, rpc } = this.#components
+    const { members, peerId: self } = consensus.status()
+    const peerIds = members.flatMap(({ peerId }) => (asksKubos || !this.#isKubo(peerId) ? peerId : []))
+
+    const responses = await this.#poll.ask(peerIds, async (peerId) => {
+      // Just after a start, a running member may not count as reachable yet.
+      const isReachable = peerId === self || members.some((each) => each.peerId === peerId && each.reachable)
+      const timeoutMs = isReachable ? CALL_MS.reachable : CALL_MS.unreachable
+      const { results, error } = await askStat(rpc, peerId, cids, { needs: 'provenance', timeoutMs })
+      return error === undefined ? results : null
+    })
+
+    const lists = [...responses.values()]
+    const isCertain = lists.length === peerIds.length
+    return cids.map((_, at) => ({ ...combine(lists.flatMap((list) => list[at] ?? [])), isCertain }))
   }
 
   #isKubo(peerId: PeerId): boolean {
