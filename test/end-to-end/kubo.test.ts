@@ -60,7 +60,7 @@ describe.skipIf(!hasKubo)('peers with a Kubo each (N=3)', () => {
     await untilPinned(cluster.peers, cids.length + 1, 60)
 
     for (const { calls } of kubos) {
-      const total = calls.values().reduce((sum, each) => sum + each)
+      const total = [...calls.values()].reduce((sum, each) => sum + each)
       expect(total, [...calls].join(' ')).toBeLessThanOrEqual(4 * cids.length)
       expect(calls.get('block/get')).toBeGreaterThanOrEqual(cids.length)
     }
