@@ -272,6 +272,23 @@ describe('an absent pin whose removal is applied again after a crash', () => {
   })
 })
 
+describe('a pin that an unapplied entry only repeats', () => {
+  it('still gets its size', async () => {
+    const pin = pinOf('repeated')
+    ipfs.immediate = false
+    await startQuietly()
+    await consensus.put(pin)
+    await stopTracker()
+
+    const unapplied = { lastIndex: consensus.revision, pins: () => [pin], unpins: () => [], mayChange: () => true }
+    vi.spyOn(consensus, 'unapplied').mockResolvedValue(unapplied)
+    ipfs.immediate = true
+    await startTracker()
+
+    await eventually(async () => expect(await consensus.allPins()).toMatchObject([{ bytes: 1 }]))
+  })
+})
+
 describe('a start', () => {
   const PINS = sizedPins(5)
   const NOTED = { indexId: 'index', atStart: 7, now: 7 }

@@ -169,6 +169,13 @@ describe('next', () => {
     expect([undefined, ROWS.source].map((row) => next(row, event, TIMING)?.mode)).toEqual(['recursive', undefined])
   })
 
+  it('lets a holder that had the content report before the first holder, if that one has copied it', () => {
+    const dueMsOf = (turn: number, storedBy: 'self' | 'holder'): number =>
+      next({ ...ROWS.batch, report: { ...report, turn } }, { ...EVENTS['succeeded copy'], storedBy }, TIMING)?.dueMs ??
+      0
+    expect([dueMsOf(0, 'self'), dueMsOf(2, 'self'), dueMsOf(0, 'holder')]).toEqual([1_000, 1_050, 2_000])
+  })
+
   it('needs no report if the log has got one during the fetch', () => {
     expect(run(ROWS.batch, 'woken report', 'succeeded copy')).toBeUndefined()
   })

@@ -218,8 +218,9 @@ export class Attempts {
     attempt.done = this.#context.jobs
       .run([job], abort.signal, async () => {
         const event = await this.#attempt(job, attempt)
-        if (event !== undefined && 'failure' in event && event.failure?.code === 'ERR_NO_SPACE')
+        if (event !== undefined && 'failure' in event && event.failure?.code === 'ERR_NO_SPACE') {
           this.onNoSpace?.(job.pin)
+        }
         return [event]
       })
       .catch(() => {}) // the row is due again

@@ -9,9 +9,9 @@ import { pinStored } from '@pinset/model'
 import { setImmediate } from 'node:timers/promises'
 
 import { type BatchSource, desiredOf, type Row, sourceOf } from './copy-row.ts'
-import { BATCH_ROWS, completed, type Job, type JobContext, type Results } from './jobs.ts'
+import { BATCH_ROWS, completed, type Job, type JobContext, MISS, type Results } from './jobs.ts'
 import type { Sources } from './sources.ts'
-import type { CopyEvent } from './transitions.ts'
+import type { CopyEvent, Succeeded } from './transitions.ts'
 
 /** A batch that is ready for `IpfsCopies.apply`. */
 interface Download {
@@ -30,7 +30,6 @@ interface Running {
 
 type BatchContext = JobContext & { readonly sources: Sources }
 
-export const MISS: CopyEvent = { kind: 'failed', reason: 'miss' }
 const ALONE: CopyEvent = { kind: 'failed', reason: 'batch' }
 
 /** One batch uses the network while another one waits for its first response, or for the disk. */
@@ -117,8 +116,9 @@ export class Batches {
     const running: Running = { batch, pins, cut: new AbortController(), reportedBytes: 0 }
 
     const isGuess = batch.some((job) => sourceOfJob(job).isGuess)
+    const { doubted, lastSource } = sources
     const nodes = new Set(batch.map((job) => sourceOfJob(job).node))
-    if (isGuess && sources.lastSource !== undefined) nodes.add(sources.lastSource)
+    if (isGuess && lastSource !== undefined && !doubted.has(lastSource)) nodes.add(lastSource)
 
     const options: ApplyOptions = {
       sources: [...nodes],
@@ -162,7 +162,7 @@ export class Batches {
     const checks = (performance.now() - startMs) / this.#checkMs
     const mayContinue = cut.signal.reason === REMOVED || this.#learn(running, copies, { checks, wasCut: !results })
     return batch.map((job, at) => {
-      if (copies[at] !== undefined) return completed(job, copies[at])
+      if (copies[at] !== undefined) return completed(job, copies[at], findStorer(job, running))
       return mayContinue ? undefined : giveUp(job)
     })
   }
@@ -204,9 +204,11 @@ export class Batches {
     // A dead source says nothing about the network.
     if (arrivedBytes > 0) {
       const bytesPerCheck = Math.max(arrivedBytes / Math.max(1, checks), BATCH_BYTES.min)
-      if (bytesPerCheck < bytes / 2) this.#maxBytes = Math.min(this.#maxBytes, bytesPerCheck)
-      else if (checks < 1 / 3 && bytes > this.#maxBytes / 2)
+      if (bytesPerCheck < bytes / 2) {
+        this.#maxBytes = Math.min(this.#maxBytes, bytesPerCheck)
+      } else if (checks < 1 / 3 && bytes > this.#maxBytes / 2) {
         this.#maxBytes = Math.min(this.#maxBytes * 2, BATCH_BYTES.max)
+      }
     }
     if (!wasCut) return false
 
@@ -223,6 +225,13 @@ export class Batches {
 /** The step `batch` gets only rows with such a source. */
 function sourceOfJob({ row }: Job): BatchSource {
   return sourceOf(row) as BatchSource
+}
+
+/** Only the built-in node takes guesses, and reports each byte that it fetches. */
+function findStorer(job: Job, { reportedBytes }: Running): Succeeded['storedBy'] {
+  if (sourceOfJob(job).isGuess !== true) return undefined
+  if (reportedBytes === 0) return 'self'
+  return job.pin.allocations.length === 0 ? 'holder' : undefined
 }
 
 function giveUp(job: Job): CopyEvent {

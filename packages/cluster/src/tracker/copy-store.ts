@@ -147,8 +147,9 @@ export class CopyStore {
   async finish(tasks: readonly Task[], events: readonly (CopyEvent | undefined)[]): Promise<void> {
     if (tasks.length === 0) return
 
-    for (const [at, task] of tasks.entries())
+    for (const [at, task] of tasks.entries()) {
       this.#inbox.push({ cid: task.cid, key: task.key, event: events[at], task })
+    }
     await this.#write(() => {})
   }
 

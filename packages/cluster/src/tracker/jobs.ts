@@ -1,6 +1,7 @@
 /** What all steps of the tracker share. A job is a taken row together with its present pin. */
 import {
   type CompleteCopy,
+  type FoundPins,
   type IpfsCopy,
   messageOf,
   type PeerId,
@@ -16,7 +17,7 @@ import type { TrackerContext } from './context.ts'
 import { type Desired, desiredOf, type Failure, type Row, statusOf, type Step } from './copy-row.ts'
 import type { Task } from './copy-store.ts'
 import type { QuotaGuard } from './quota-guard.ts'
-import type { Changed, CopyEvent, Wanted } from './transitions.ts'
+import type { Changed, CopyEvent, Succeeded, Wanted } from './transitions.ts'
 
 export interface Job {
   readonly task: Task
@@ -37,6 +38,7 @@ export interface JobContext extends TrackerContext {
 /** The limit for the rows of one step. */
 export const BATCH_ROWS = 512
 
+export const MISS: CopyEvent = { kind: 'failed', reason: 'miss' }
 const UNPIN: Wanted = { desired: 'unpin', pinBytes: 0, originsId: 0, report: undefined }
 /** Users wait for a report that may publish, so no holder leaves it to others for more turns. */
 const MAX_PUBLISHING_TURN = 3
@@ -90,7 +92,7 @@ export class Jobs {
     const { consensus, store } = this.#context
     const tasks = await store.take(step, limit, maxBytes)
     const unknown = tasks.filter(({ change }) => change === undefined).map(({ cid }) => cid)
-    const read = () => consensus.find(unknown, { signal })
+    const read = (): Promise<FoundPins> => consensus.find(unknown, { signal })
     const records = (unknown.length === 0 ? [] : (await this.guard(tasks, signal, read)).records).values()
 
     const jobs: Job[] = []
@@ -98,8 +100,7 @@ export class Jobs {
     for (const task of tasks) {
       const { change, row } = task
       const record = change === undefined ? records.next().value : change.record
-      if (record !== undefined && this.desire(record) === desiredOf(row))
-        jobs.push({ task, row, record, pin: record.pin })
+      if (record !== undefined && this.#matches(row, record)) jobs.push({ task, row, record, pin: record.pin })
       else misplaced.set(task, this.begin(record, { search: 'unknown' }))
     }
     await store.finish([...misplaced.keys()], [...misplaced.values()])
@@ -160,6 +161,13 @@ export class Jobs {
     return this.#named[kind] <= MAX_NAMED
   }
 
+  /** A row may come from an older record, or from an unapplied entry, which has none. */
+  #matches(row: Row, record: PinRecord): boolean {
+    const lacksDuty = row.report === undefined && this.#context.reporter.isNeeded(record)
+    const lacksOrigins = row.originsId === 0 && record.pin.origins.length > 0
+    return this.desire(record) === desiredOf(row) && !lacksDuty && !lacksOrigins
+  }
+
   #logFailure(cid: CID, row: Row): void {
     const { attempts, failure } = row
     const desired = desiredOf(row)
@@ -177,7 +185,9 @@ export class Jobs {
     }
   }
 
-  /** The peer that got the request reports first. Without it, the leader does, because its writes need no forwarding. */
+  /**
+   * The peer that got the request reports first. Without it, the leader does, because its writes need no forwarding.
+   */
   #findDuty(record: PinRecord, holder: PeerId | undefined): Wanted['report'] {
     const { consensus, reporter } = this.#context
     if (!reporter.isNeeded(record)) return undefined
@@ -194,8 +204,12 @@ export class Jobs {
 }
 
 /** The node has pinned a verified copy. */
-export function completed({ pin: { mode } }: Job, { bytes }: CompleteCopy): CopyEvent {
-  return { kind: 'succeeded', copy: { mode, bytes } }
+export function completed(
+  { pin: { mode } }: Job,
+  { bytes }: CompleteCopy,
+  storedBy?: Succeeded['storedBy'],
+): CopyEvent {
+  return { kind: 'succeeded', copy: { mode, bytes }, storedBy }
 }
 
 export function postponed(delayMs: number): CopyEvent {

@@ -7,9 +7,9 @@ import { unpinAll } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
-import { Batches, MISS } from './batches.ts'
+import { Batches } from './batches.ts'
 import type { Task } from './copy-store.ts'
-import { BATCH_ROWS, completed, type Job, type JobContext, postponed, type Results, toFailure } from './jobs.ts'
+import { BATCH_ROWS, completed, type Job, type JobContext, MISS, postponed, type Results, toFailure } from './jobs.ts'
 import type { Sources } from './sources.ts'
 import type { CopyEvent } from './transitions.ts'
 
@@ -146,7 +146,7 @@ export class NodeWriter {
     const mayBeRecursive = row.mode === undefined ? copy !== undefined : row.mode === 'recursive'
     if (pin.mode === 'direct' && !jobs.hasCaughtUp && mayBeRecursive) return postponed(WEAKEN_AGAIN_MS)
 
-    return copy === undefined ? (sources.guess(job) ?? MISS) : completed(job, copy)
+    return copy === undefined ? (sources.guess(job) ?? MISS) : completed(job, copy, 'self')
   }
 
   /** Reads the pinset again, so an unpin never rests on a pinset from before the pins. */

@@ -116,7 +116,8 @@ function describeError(
   }
 
   if (errorCode === 'ERR_NOT_ARRIVED') error = disconnection ?? error
-  if (stage?.state !== 'unpinning' && damage !== 'none')
+  if (stage?.state !== 'unpinning' && damage !== 'none') {
     error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('; ')
+  }
   return { error, ...(errorCode !== undefined && { errorCode }) }
 }

@@ -8,7 +8,7 @@ import { IDENTITY } from '@pinset/dag'
  *
  * An origin gives no such sign. So each list of origins is asked regularly, but only about a few of its pins.
  */
-import type { PeerId, Pin } from '@pinset/interface'
+import type { DagStat, PeerId, Pin } from '@pinset/interface'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
@@ -19,13 +19,13 @@ import { type Failure, hadCopy, RESTING_MS, type Source } from './copy-row.ts'
 import type { RowEvent } from './copy-store.ts'
 import type { StoredRow } from './copy-table.ts'
 import { needsGateway, postponeForFirstHolder } from './first-holder.ts'
-import { BATCH_ROWS, type Job, type JobContext, type Results } from './jobs.ts'
+import { BATCH_ROWS, type Job, type JobContext, MISS, type Results } from './jobs.ts'
 import { nothingCame } from './pin-info.ts'
 import type { CopyEvent } from './transitions.ts'
 
 type SourcesContext = JobContext & { readonly attempts: Attempts }
 
-/** Somebody has the first block. Without `member`, it is an origin or the node of this peer. */
+/** Somebody has the first block. Without `member`, it is an origin, or this peer has a part. */
 interface Finding {
   readonly member?: { readonly peerId: PeerId; readonly node: string }
   /** An estimate. */
@@ -60,6 +60,7 @@ const MEMBERS_PER_PROBE_PAUSE = 4
 const ORIGIN_PAUSE_FACTOR = 10
 /** A DAG may be much larger than its first block says. */
 const MEASURE_MS = 5_000
+const LIST_PINS = 64
 const ORIGINS_PER_ROUND = 64
 /** A round asks an origin about this many of its newest pins, and about as many of the others. */
 const SAMPLE_ROWS = 10
@@ -72,6 +73,8 @@ export class Sources {
   readonly #context: SourcesContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
+  /** Nobody had any pin of the last question, and these were many. So a guess is not worth its cost. */
+  #isInAbsentList = false
   #nextSkipMs = 0
   /** The `usedBytes` of each member before it was last asked about all resting pins. */
   readonly #swept = new Map<PeerId, number>()
@@ -106,7 +109,9 @@ export class Sources {
       const isSized = job.pin.bytes !== undefined
       // Some member has had a complete copy of each pin with a size.
       if (holder === undefined) return isSized && !isUpload ? this.#suggest(job, this.lastSource, true) : undefined
-      return holder === jobs.peerId ? undefined : this.#suggest(job, nodes.get(holder), !(isUpload && isSized))
+      if (holder === jobs.peerId) return undefined
+      if (this.#isInAbsentList && !isSized && !hadCopy(job.row)) return MISS
+      return this.#suggest(job, nodes.get(holder), !(isUpload && isSized))
     })
   }
 
@@ -191,6 +196,7 @@ export class Sources {
     const { findings, isCertain } = await this.#askMembers(this.#others(), cids, signal)
     const sources = await this.#toSources(batch, await this.#addOwnNode(cids, findings, signal), signal)
     this.lastSource = sources.find((source) => source?.kind === 'batch')?.node
+    this.#isInAbsentList = batch.length >= LIST_PINS && sources.every((source) => source === undefined)
 
     const hopeless = new Set(batch.filter(({ pin }, at) => sources[at] === undefined && !this.#mayFindOutside(pin)))
     const waiting = hopeless.size === 0 ? 0 : hopeless.size + (await store.countDue('search', settings.concurrency))
@@ -350,10 +356,19 @@ export class Sources {
     signal: AbortSignal,
   ): Promise<readonly (Finding | undefined)[]> {
     const lacking = cids.filter((_, at) => findings[at] === undefined)
-    const stats = lacking.length === 0 ? [] : await this.#context.ipfs.stat(lacking, { signal })
+    if (lacking.length === 0) return findings
 
-    const stored = new Set(lacking.filter((_, at) => stats[at]?.has !== 'nothing'))
-    return cids.map((cid, at) => findings[at] ?? (stored.has(cid) ? ELSEWHERE : undefined))
+    const { ipfs, jobs, watch } = this.#context
+    const stats = (await ipfs.stat(lacking, { signal })).values()
+    const node = (await watch.health()).identity?.id
+    if (node !== undefined) this.doubted.delete(node)
+
+    const toFinding = (stat: DagStat | undefined): Finding | undefined => {
+      if (stat === undefined || stat.has === 'nothing') return undefined
+      if (stat.has !== 'all' || node === undefined) return ELSEWHERE
+      return { member: { peerId: jobs.peerId, node }, bytes: stat.estimatedBytes }
+    }
+    return findings.map((finding) => finding ?? toFinding(stats.next().value))
   }
 
   /** A small pin that a member has goes into a batch. With a quota and no size, the member has to measure it first. */

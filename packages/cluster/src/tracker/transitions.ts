@@ -44,9 +44,11 @@ type Woken = { readonly kind: 'woken' } & (
 )
 
 /** The step of a row has done its work. A fetch names its verified copy. */
-interface Succeeded {
+export interface Succeeded {
   readonly kind: 'succeeded'
   readonly copy?: { readonly mode: PinMode; readonly bytes: number }
+  /** Who had the content before its pin, if that is known. */
+  readonly storedBy?: 'self' | 'holder' | undefined
 }
 
 export type Failed = { readonly kind: 'failed' } & (
@@ -106,6 +108,8 @@ const ABSENT: Stage = { state: 'waiting', reason: 'source' }
 
 /** As `dueMs`: after all new work, and before all retries. */
 const BEFORE_RETRIES = 0
+/** Holders that had the content before its pin take turns of this length. */
+const SHORT_TURN = 1 / 80
 /** After a member has failed to send a pin, the pause is this multiple of the time that the pin has waited. */
 const MEMBER_PAUSE_FACTOR = 4
 /** The longest pause after an origin has failed to send a pin. */
@@ -188,20 +192,26 @@ function useSource(row: Row, source: Source): Row {
   return { ...row, stage: { state: 'fetching', source }, serial: row.serial + 1, dueMs, search }
 }
 
-function succeed(row: Row, { copy }: Succeeded, { nowMs, pauses }: Timing): Row | undefined {
+function succeed(row: Row, { copy, storedBy }: Succeeded, timing: Timing): Row | undefined {
   if (!lacksContent(row)) return undefined
   // A pin without a row counts as complete.
   if (copy === undefined) return row
   if (row.report === undefined) return undefined
 
-  // Rounding lets many late reports share one write.
-  const { turn } = row.report
-  const stepMs = Math.ceil(pauses.reportTurnMs / 4)
-  const dueMs = turn === 0 ? nowMs : Math.ceil((nowMs + turn * pauses.reportTurnMs) / stepMs) * stepMs
-
+  const dueMs = chooseReportMs(row.report.turn, storedBy, timing)
   const stage = { state: 'waiting', reason: 'report', bytes: copy.bytes } as const
   const { mode } = copy
   return { ...row, stage, dueMs, mode, attempts: 0, turns: 0, failure: undefined, damage: 'none', search: 'unknown' }
+}
+
+/** A holder that had the content is done first, and knows its provenance without a question. So it comes first. */
+function chooseReportMs(turn: number, storedBy: Succeeded['storedBy'], { nowMs, pauses }: Timing): number {
+  if (storedBy === 'self') return nowMs + Math.ceil(turn * SHORT_TURN * pauses.reportTurnMs)
+
+  // Rounding lets many late reports share one write.
+  const delayMs = (storedBy === 'holder' ? turn + 1 / 2 : turn) * pauses.reportTurnMs
+  const stepMs = Math.ceil(pauses.reportTurnMs / 4)
+  return delayMs === 0 ? nowMs : Math.ceil((nowMs + delayMs) / stepMs) * stepMs
 }
 
 function fail(row: Row, event: Failed, timing: Timing): Row {
