@@ -23,7 +23,6 @@ import {
 } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
-import { buffer } from 'node:stream/consumers'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
@@ -72,7 +71,7 @@ export class KuboBlocks {
   async read(cid: CID, signal: AbortSignal | undefined, { offline = true } = {}): Promise<BlockRead> {
     const call = { query: { arg: cid.toString(), offline }, signal }
     try {
-      const bytes = await buffer(this.#rpc.bytes('block/get', call))
+      const bytes = Buffer.concat(await Array.fromAsync(this.#rpc.bytes('block/get', call)))
       return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'
     } catch (err) {
       if (IS_REFUSED.test(messageOf(err))) return 'missing'

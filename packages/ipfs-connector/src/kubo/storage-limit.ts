@@ -13,6 +13,7 @@ import { raceSignal } from 'race-signal'
 const MAX_BYTES_PER_MS = 1e6
 const MIN_VALID_MS = 100
 const MAX_VALID_MS = 5_000
+const ENDED = new Error('the pin has ended')
 
 /** One pin that may fetch blocks. */
 export interface LimitedPin<Result> extends AbortOptions {
@@ -59,10 +60,13 @@ export class StorageLimit {
     const refusal = isNear ? await pin.findRefusal(running) : undefined
     if (refusal !== undefined) throw refusal
 
-    this.#watch(pin, before, ended, running).then(
-      (error) => ended.abort(error),
-      () => {}, // the pin has ended, or reports the failure of the node itself
-    )
+    // Most pins end before the first measurement.
+    const timer = setTimeout(() => {
+      this.#watch(pin, before, ended, running).then(
+        (error) => ended.abort(error),
+        () => {}, // the pin has ended, or reports the failure of the node itself
+      )
+    }, validMs(before))
     try {
       const result = await pin.run(running)
       const after = isNear ? await this.#measure() : before
@@ -75,7 +79,8 @@ export class StorageLimit {
       if (isNear) await pin.undo()
       throw ended.signal.reason
     } finally {
-      ended.abort()
+      clearTimeout(timer)
+      ended.abort(ENDED)
     }
   }
 
@@ -119,19 +124,18 @@ export class StorageLimit {
     signal: AbortSignal,
   ): Promise<NoSpaceError> {
     let isChecked = false
-    for (let now = before; ;) {
-      await sleep(validMs(now), undefined, { signal })
-      now = await this.#storage()
+    for (;;) {
+      const now = await this.#storage()
       if (now.freeBytes === 0) return createNoSpaceError(now)
-      if (isChecked || now.freeBytes >= before.freeBytes) continue
 
-      isChecked = await pin.hasFirstBlock(signal).catch(() => false)
-      if (!isChecked) continue
-
-      pin.findRefusal(signal).then(
-        (refusal) => refusal && ended.abort(refusal),
-        () => {},
-      )
+      if (!isChecked && now.freeBytes < before.freeBytes && (await pin.hasFirstBlock(signal).catch(() => false))) {
+        isChecked = true
+        pin.findRefusal(signal).then(
+          (refusal) => refusal && ended.abort(refusal),
+          () => {},
+        )
+      }
+      await sleep(validMs(now), undefined, { signal })
     }
   }
 
