@@ -82,6 +82,7 @@ const MAX_LISTED_PINS = 100
 const LIST_MS = 5_000
 /** The pause after a list that was too long or too slow. */
 const LIST_PAUSE_MS = 600_000
+const MAX_MISSES_IN_ROW = 2
 const PAGE_PINS = 256
 /** `pin/update` sends nothing before it has ended. */
 const UPDATE_MS = 10_000
@@ -327,9 +328,9 @@ export class KuboPins {
    */
   async #lookUpPart(mode: PinMode, responses: readonly Lookup[], options: AbortOptions): Promise<void> {
     let open = responses.filter(({ pin }) => pin === undefined)
-    let limit = open.length
-    while (open.length > 0) {
-      const args = open.slice(0, limit).map(({ arg }) => arg)
+    let missesInRow = 0
+    while (open.length > 0 && missesInRow < MAX_MISSES_IN_ROW) {
+      const args = open.map(({ arg }) => arg)
       let count = 0
       try {
         for await (const { Name = '' } of this.#pinList(mode, options, args)) {
@@ -340,7 +341,6 @@ export class KuboPins {
         // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused
         // it.
         if (count === 0) throw this.#rpc.incomplete('pin/ls')
-        limit = open.length
       } catch (err) {
         // A CID on a denylist fails the request before its first pin.
         const isRefused = IS_REFUSED.test(messageOf(err))
@@ -350,12 +350,14 @@ export class KuboPins {
         }
         if (isRefused) (open[0] as Lookup).isRefused = true
         else if (!/is not pinned/.test(messageOf(err))) throw err
-        // In a batch of new pins, the node would resolve all remaining CIDs for each call.
-        if (count === 0) limit = 1
+        missesInRow = count === 0 ? missesInRow + 1 : 1
         count += 1
       }
       open = open.slice(count)
     }
+
+    // These are probably new pins. Each needs its own call, so they need not wait for each other.
+    await pLimit(PARALLEL_CALLS).map(open, (each) => this.#lookUpPart(mode, [each], options))
   }
 
   #pinList(type: PinMode, { signal }: AbortOptions, arg: string[] = []): AsyncIterable<{ Cid: string; Name?: string }> {
