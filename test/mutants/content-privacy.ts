@@ -149,9 +149,9 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-old-pinset-is-published',
-    file: 'packages/cluster/src/tracker/node-writer.ts',
-    find: 'jobs.hasCaughtUp ? await access',
-    replace: 'jobs ? await access',
+    file: 'packages/cluster/src/privacy/node-access.ts',
+    find: '#hasCaughtUp = false',
+    replace: '#hasCaughtUp = true',
     harm: 'A peer that was away publishes a pin that has become private.',
     test: { file: 'packages/cluster/test/node-access.test.ts', name: 'before the peer has caught up' },
   },

@@ -172,6 +172,22 @@ export const reconciliationMutants: readonly Mutant[] = [
     test: { file: 'packages/cluster/test/copy-store.test.ts' },
   },
   {
+    id: 'content-removal-overtakes-a-snapshot',
+    file: `${cluster}/tracker/pin-tracker.ts`,
+    find: ' && this.#parts.store.notes.hasSurplus !== true',
+    replace: '',
+    harm: 'A peer is removed with the only copy of a pin that a snapshot has moved.',
+    test: { ...tracker, name: 'is not current until' },
+  },
+  {
+    id: 'content-removal-skips-an-unfinished-copy',
+    file: `${cluster}/release/removal-check.ts`,
+    find: ' && info.keepsCopy !== true',
+    replace: '',
+    harm: 'A peer whose node has failed is removed with the only copy of a pin that awaits its report.',
+    test: { file: 'packages/cluster/test/move-pins-away.test.ts', name: 'keeps a copy' },
+  },
+  {
     id: 'content-reconcile-keeps-the-rows-of-removed-pins',
     file: `${cluster}/tracker/cursor.ts`,
     find: 'this.#hasOldRows = true',

@@ -120,13 +120,13 @@ export async function describePeer(
 
   const { appliedIndex, members } = consensus.status()
   const connected = withConnections ? members.filter((member) => member.reachable && member.peerId !== peerId) : []
-  const revision = tracker.isBehind ? 0 : appliedIndex
+  const revision = tracker.isCurrent ? appliedIndex : 0
   const { here: pins } = await countPins({ consensus, tracker }, peerId, { signal })
 
   const mayBeAway = members.some((member) => member.peerId === peerId && member.mayBeAway)
   const lacking = mayBeAway ? await tracker.unfinished(new Set(FETCHING_STATUSES), null, MAX_CIDS_PER_REQUEST) : null
   // The tracker knows its copies only while it follows the pinset and has compared it with a working node.
-  const knowsCopies = revision > 0 && !tracker.isBehind && watch.error === null
+  const knowsCopies = revision > 0 && tracker.isCurrent && watch.error === null
   const hasOtherPins = knowsCopies && lacking !== null && lacking.length < MAX_CIDS_PER_REQUEST
 
   return {

@@ -115,6 +115,17 @@ describe('CopyStore', () => {
     expect(store.notes.cursor).toEqual({ revision: 7 })
   })
 
+  it('lets only the first pages of a listing wait for work that does not advance @long', async () => {
+    const waits: number[] = []
+    for (let page = 0; page < 6; page += 1) {
+      for (let n = 0; n < 4096; n += 1) await feed(`${page} ${n}`)
+      waits.push(await store.admitPage())
+      store.skip(2_000)
+      expect(await store.admitPage()).toBe(0)
+    }
+    expect(waits.map((waitMs) => waitMs > 0)).toEqual([true, true, true, true, false, false])
+  })
+
   it('gives CIDs that keep no large buffer in memory, because the list of changed pins keeps them', async () => {
     // Only version 0 is a view of the bytes that it was decoded from.
     await store.send([{ cid: CID.createV1(0x70, cidOf('a').multihash).toV0(), event: changed() }])
@@ -189,7 +200,7 @@ describe('CopyStore', () => {
           if (name % 2 !== 0) continue
 
           const tasks = await store.take(desired, 2)
-          if (name % 5 === 0) await store.persist()
+          if (name % 5 === 0) await store.forgetChanges()
           await store.finish(tasks, [result, result])
         }
 

@@ -135,12 +135,27 @@ describe('movePinsAway', () => {
       expect(await move()).toEqual([])
     })
 
+    it('waits if it keeps a copy of a pin that is unfinished', async () => {
+      rpc.respond(leaving.peerId, STATUS, () =>
+        statusOf('pin_error').map((info) => ({ ...info, keepsCopy: true as const })),
+      )
+      const others = [statusOf('pinning')]
+      rpc.respond(leader.peerId, STATUS, () => others.shift() ?? statusOf('pinned'))
+      expect(await move()).toEqual([{ pins: 0, copies: 1 }])
+    })
+
     it('waits if it had completed the pin before its IPFS node failed', async () => {
       rpc.respond(leaving.peerId, UNFINISHED, () => [])
       const others = [statusOf('pinning')]
       rpc.respond(leader.peerId, STATUS, () => others.shift() ?? statusOf('pinned'))
       expect(await move()).toEqual([{ pins: 0, copies: 1 }])
     })
+  })
+
+  it('says why it waits for a peer that cannot list its copies', async () => {
+    const responses = [toResponse({ revision: 0, ipfs: null, ipfsError: 'off' })]
+    rpc.respond(leaving.peerId, INFO, () => responses.shift() ?? toResponse())
+    expect((await move())[0]?.problem).toMatch(/IPFS node.*--force/)
   })
 
   it('waits until a peer has pinned what was added there', async () => {

@@ -9,7 +9,6 @@ import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { NodeAccess, type NodeAccessComponents } from '../src/privacy/node-access.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
-import { CopyStore } from '../src/tracker/copy-store.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, publicPinOf as pinOf } from './fakes/samples.ts'
@@ -29,10 +28,11 @@ async function start(maxChanges?: number, given?: SoloConsensus) {
     setDenyRows: async () => {},
     resume: async () => {},
   }
-  const hooks = { async beforeCall(): Promise<void> {} }
+  const hooks = { async beforeCall(): Promise<void> {}, async beforeUnpin(): Promise<void> {} }
   const ipfs = new FakeIpfs()
   const apply = ipfs.apply.bind(ipfs)
   ipfs.apply = async (batch) => {
+    if (batch.unpins !== undefined) await hooks.beforeUnpin()
     if (batch.access === undefined) return await apply(batch)
 
     const { roots: changes, part, position } = batch.access
@@ -187,14 +187,20 @@ describe('NodeAccess', () => {
     expect([node.calls[2], node.roots.size]).toMatchObject([[{ state: 'private' }], 2048])
   })
 
-  it('sends a change to private after the table of the tracker has failed', async () => {
-    using _ = vi.spyOn(CopyStore.prototype, 'failure', 'get').mockReturnValue(new Error('the disk is full'))
+  it('sends a change to private while a call of the tracker hangs', async () => {
     await using node = await start()
-    await node.consensus.put(pinOf('diary'))
-    await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
+    await node.consensus.putAll([pinOf('diary'), pinOf('film')])
+    await vi.waitFor(() => expect(node.roots.size).toBe(2), WAIT)
+    const [hangs, disk] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    node.hooks.beforeUnpin = () => {
+      hangs.resolve()
+      return disk.promise
+    }
+    await node.consensus.logUnpin(cidOf('film'))
+    await hangs.promise
 
     await node.consensus.put(pinOf('diary', { visibility: 'private' }))
-    await vi.waitFor(() => expect(node.roots.size).toBe(0), WAIT)
+    await vi.waitFor(() => expect(node.roots.size).toBe(0), { timeout: 5_000 }).finally(disk.resolve)
   })
 
   it('sends a full batch of new pins without a pause', async () => {

@@ -166,6 +166,57 @@ describe('PinTracker', () => {
       )
     })
 
+    it('is not current until it has found the copies that a snapshot has moved', async () => {
+      await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+      const [moved, added] = [pinOf('moved', { bytes: 1 }), pinOf('added', { bytes: 1 })]
+      await consensus.put(moved)
+      await becomes(moved, 'pinned')
+      const listing = Promise.withResolvers<void>()
+      ipfs.mayList = listing.promise
+
+      await consensus.asSnapshot(() => consensus.putAll([{ ...moved, allocations: [memberOf('other').peerId] }, added]))
+      await becomes(added, 'pinned')
+      const wasCurrent = tracker.isCurrent
+      listing.resolve()
+
+      expect(wasCurrent).toBe(false)
+      await eventually(() => expect(tracker.isCurrent).toBe(true))
+      expect((await tracker.counts(1)).byStatus).toEqual({ pinned: 1, unpin_queued: 1 })
+    })
+
+    it('does not take an old copy for lacking because the node is silent after a snapshot', async () => {
+      const messages: string[] = []
+      await startTracker({}, { ...silentLogger, debug: (message) => void messages.push(message) })
+      const pin = pinOf('old', { bytes: 1 })
+      await consensus.put(pin)
+      await becomes(pin, 'pinned')
+      ipfs.broken = new Error('the node is off')
+      await becomes(pin, 'pin_error')
+
+      await consensus.asSnapshot(async () => {})
+      await eventually(async () => {
+        expect(await tracker.unfinished(new Set(['pin_queued']), null, 1)).toEqual([])
+        expect(messages.join()).toContain('missed changes')
+      })
+
+      ipfs.broken = undefined
+      await eventually(() => expect(tracker.isBehind).toBe(false))
+      await becomes(pin, 'pinned')
+    })
+
+    it('says that it keeps the copy of an unfinished pin, also while its node does not work', async () => {
+      await startTracker()
+      const [kept, lacking] = [pinOf('kept', { bytes: 1 }), pinOf('lacking')]
+      await consensus.put(kept)
+      await becomes(kept, 'pinned')
+      ipfs.broken = new Error('the node is off')
+      await becomes(kept, 'pin_error')
+
+      await consensus.putAll([{ ...kept, name: 'second request' }, lacking])
+      expect(await responseFor(kept)).toHaveProperty('keepsCopy', true)
+      expect(await responseFor(lacking)).not.toHaveProperty('keepsCopy')
+    })
+
     it('stops fetching what a snapshot has removed', async () => {
       ipfs.immediate = false
       await startTracker()

@@ -205,7 +205,7 @@ describe('a new pin whose batch still runs', () => {
     await becomes(later, 'pinned')
 
     // The table gets no more rows, as in a crash.
-    const persist = vi.spyOn(CopyStore.prototype, 'persist').mockResolvedValue()
+    const persist = vi.spyOn(CopyStore.prototype, 'forgetChanges').mockResolvedValue()
     await stopTracker().finally(() => persist.mockRestore())
     vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
     await startTracker()
@@ -373,7 +373,7 @@ describe('a snapshot whose batch still runs', () => {
     await consensus.asSnapshot(() => consensus.putAll(sizedPins(3)))
     await eventually(() => expect([ipfs.fetching.size, tracker.isBehind]).toEqual([3, false]))
 
-    const persist = vi.spyOn(CopyStore.prototype, 'persist').mockResolvedValue()
+    const persist = vi.spyOn(CopyStore.prototype, 'forgetChanges').mockResolvedValue()
     await stopTracker().finally(() => persist.mockRestore())
     vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
     await startTracker()

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, vi } from 'vitest'
 
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import type { NodeAccess } from '../src/privacy/node-access.ts'
 import type { PinInfoResponse } from '../src/rpc/methods.ts'
 import type { PinTrackerComponents, PinTrackerInit } from '../src/tracker/context.ts'
 import type { Row } from '../src/tracker/copy-row.ts'
@@ -86,17 +87,23 @@ export async function startTracker(init?: Partial<PinTrackerInit>, logger?: Logg
   await tracker.start()
 }
 
-/** Starts a tracker that holds no pin, and so gives its node only changes of access. */
-export async function startForAccess(
-  components: Pick<PinTrackerComponents, 'access' | 'consensus' | 'ipfs' | 'watch'>,
-): Promise<Pick<PinTracker, 'pace' | 'stop'>> {
+/** Starts `access` beside a tracker that holds no pin. */
+export async function startForAccess({
+  access,
+  ...components
+}: Pick<PinTrackerComponents, 'consensus' | 'ipfs' | 'watch'> & { readonly access: NodeAccess }): Promise<
+  Pick<PinTracker, 'pace' | 'stop'>
+> {
   const folder = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
   const started = new PinTracker(
     { ...components, rpc: new FakeRpc(), logger: silentLogger },
     { directory: folder, concurrency: 1, isAllocatedHere: () => false },
   )
-  await started.start()
-  return { pace: started.pace, stop: () => started.stop().then(() => rm(folder, { recursive: true, force: true })) }
+  await Promise.all([access.start(), started.start()])
+  return {
+    pace: access.pace,
+    stop: () => Promise.all([access.stop(), started.stop()]).then(() => rm(folder, { recursive: true, force: true })),
+  }
 }
 
 export async function stopTracker(): Promise<void> {

@@ -47,6 +47,8 @@ export interface Content {
   /** Tells the IPFS node how to reach the IPFS nodes of the other members. */
   readonly siblings: Startable
   readonly tracker: PinTracker
+  /** Undefined with a Kubo. */
+  readonly roots: NodeAccess | undefined
   readonly privateContent: PrivateContent
   readonly reporter: CopyReporter
   /** Decides which CIDs the built-in node may search for. Undefined with Kubo. */
@@ -95,7 +97,7 @@ export async function createContent(
       ipfsConnections,
       reports,
       reporter,
-      access: roots,
+      onBatch: () => roots?.sendNow(),
       logger,
       findRemovedSizes: (cids, options) => findRemovedSizes(consensus, cids, options),
     },
@@ -125,6 +127,7 @@ export async function createContent(
     ipfsConnections,
     siblings,
     tracker,
+    roots,
     privateContent,
     reporter,
     permits,

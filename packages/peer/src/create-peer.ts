@@ -257,6 +257,7 @@ async function createClusterParts(
     watch,
     siblings,
     content.reporter,
+    ...(content.roots ? [content.roots] : []),
     tracker,
     publicContent,
     pool,

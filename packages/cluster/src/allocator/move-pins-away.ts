@@ -93,6 +93,10 @@ export async function* movePinsAway(
       copies = lacking === 'safe' ? 0 : lacking
     }
 
+    const nodeProblem =
+      response.revision === 0 && response.ipfs === null
+        ? `${name} cannot list its copies; start its IPFS node, or remove it with \`--force\``
+        : undefined
     if (copies > 0 && performance.now() >= nextSearchMs) {
       problem = await findFailedCopy(components, peerId)
       nextSearchMs = performance.now() + SEARCH_MS
@@ -102,6 +106,7 @@ export async function* movePinsAway(
       copies,
       ...(await progress.measure({ signal })),
       ...(problem !== undefined && { problem }),
+      ...(nodeProblem !== undefined && { problem: nodeProblem }),
     }
   }
 

@@ -1,5 +1,5 @@
 /**
- * Turns the feed into the changes of access that the tracker gives to the IPFS node.
+ * Tells the IPFS node what outsiders may get. It has a worker of its own, so a revocation waits for no pin.
  *
  * The node stores its public pins with a position, and may restart by itself. So it has a cursor of its own. It serves
  * its stored pins again when it has got all missed changes.
@@ -18,21 +18,23 @@ import {
   type PinChange,
   type PinRecord,
   SHARD_OWNER,
+  type Startable,
 } from '@pinset/interface'
 import { cidKey, inBatches, listPublicRoots, parseCid } from '@pinset/model'
-import { waitBriefly } from '@pinset/resources'
+import { waitBriefly, Worker } from '@pinset/resources'
 
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { WritePace } from '../monitor/write-pace.ts'
 import { splitList } from '../rpc/methods.ts'
-import type { AccessSource } from '../tracker/context.ts'
 import { rootStateOf } from './root-state.ts'
 
 export interface NodeAccessComponents {
-  readonly consensus: FeedSource & Pick<Consensus & ExtensionHost, 'all' | 'hasShards' | 'isDiverged' | 'isOnHold'>
+  readonly consensus: FeedSource &
+    Pick<Consensus & ExtensionHost, 'all' | 'hasShards' | 'isDiverged' | 'isOnHold' | 'ready'>
   readonly ipfs: Pick<IpfsCopies, 'apply'>
   readonly access: Pick<IpfsAccess, 'beginRoots' | 'resume' | 'setDenyRows'>
-  readonly watch: Pick<IpfsWatch, 'check' | 'store'>
+  readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
   readonly logger: Logger
 }
 
@@ -52,7 +54,7 @@ interface Session {
 const RETRY_MS = 1_000
 /** Other peers wait five seconds for the caller of `flush`. */
 const FLUSH_MS = 3_000
-/** Longer than new pins gather. */
+/** Longer than new pins wait for their batch. */
 const SETTLE_MS = 1_500
 const BATCH_ROOTS = 2048
 const BATCH_DENY_ROWS = 64
@@ -64,14 +66,16 @@ const MAX_CHANGES = 100_000
  */
 const MAX_LAG = 256
 
-export class NodeAccess implements AccessSource {
+export class NodeAccess implements Startable {
+  readonly pace = new WritePace()
   readonly #components: NodeAccessComponents
   readonly #maxChanges: number
   readonly #feed: ChangeFeed
+  readonly #worker: Worker
   /** Changes that do not wait for the next batch of pins, by key. */
   readonly #urgent = new Map<string, IpfsRoot>()
   /** New pins. Their delay is safe, because their content only stays private for longer. */
-  readonly #gathered = new Map<string, IpfsRoot>()
+  readonly #newPins = new Map<string, IpfsRoot>()
   /** The missed changes that the feed has just delivered. */
   #page: readonly IpfsRoot[] = []
   #session: Session | undefined
@@ -79,17 +83,39 @@ export class NodeAccess implements AccessSource {
   #isOnHold = false
   /** As in `performance.now()`. */
   #retryAtMs = 0
-  #wake = (): void => {}
+  /** When the new pins were last sent, on the same clock. */
+  #lastBatchMs = -Infinity
+  /** The worker waits for the next batch, so further new pins need not wake it. */
+  #hasTimer = false
+  #hasCaughtUp = false
   /** Resolve when the node has the present deny rules, or all present changes. Undefined: nobody waits. */
   #rulesSent: PromiseWithResolvers<void> | undefined
   #flushed: PromiseWithResolvers<void> | undefined
-  /** Waits only for the changes that were taken last. */
-  #flushing: PromiseWithResolvers<void> | undefined
 
   constructor(components: NodeAccessComponents, maxChanges = MAX_CHANGES) {
     this.#components = components
     this.#maxChanges = maxChanges
     this.#feed = new ChangeFeed(components.consensus, (item) => this.#receive(item))
+
+    const { logger } = components
+    const init = { task: 'tell the IPFS node which pins are public', logger, subscribe: () => this.#subscribe() }
+    this.#worker = new Worker(init, (signal) => this.#round(signal))
+  }
+
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+  }
+
+  /** Ends the pause of the new pins that wait for their batch. */
+  sendNow(): void {
+    if (this.#newPins.size === 0) return
+
+    this.#lastBatchMs = -Infinity
+    this.#worker.wake()
   }
 
   // ---- for readers of public content ----
@@ -118,61 +144,60 @@ export class NodeAccess implements AccessSource {
     const { rows } = readDenylist(this.#components.consensus)
     if (rows.size === 0 || rows === this.#session?.denyRows) return true
 
-    this.#wake()
+    this.#worker.wake()
     this.#rulesSent ??= Promise.withResolvers()
     return await waitBriefly(this.#rulesSent.promise, SETTLE_MS)
   }
 
-  // ---- for the tracker ----
+  // ---- the worker ----
 
-  subscribe(wake: () => void): readonly (() => void)[] {
-    const { consensus } = this.#components
-    this.#wake = wake
+  #subscribe(): readonly (() => void)[] {
+    const { consensus, watch } = this.#components
+    const wake = (): void => this.#worker.wake()
     // Only a new change says whether a removed pin was private. So the feed begins before the node asks for it.
     this.#feed.seek(consensus.position())
-    return [() => this.#feed.close(), watchDenylist(consensus, wake), consensus.events.on('status:change', wake)]
+    return [
+      () => this.#feed.close(),
+      watchDenylist(consensus, wake),
+      consensus.events.on('status:change', wake),
+      watch.onCheck(wake),
+    ]
   }
 
-  async prepare(signal: AbortSignal): Promise<number> {
+  async #round(signal: AbortSignal): Promise<number> {
+    // In an old pinset, a pin may still be public.
+    if (!this.#hasCaughtUp) await this.#components.consensus.ready({ signal })
+    this.#hasCaughtUp = true
+
     const pauseMs = this.#retryAtMs - performance.now()
     if (pauseMs > 0) return pauseMs
 
     try {
       await this.#update(signal)
-      if (this.#flushed !== undefined && this.#isCurrent && this.#gathered.size === 0) await this.#endFlush(signal)
+      if (this.#untilBatchMs() <= 0) await this.#sendBatch(signal)
+      this.#hasTimer = this.#untilBatchMs() < Infinity
+      return this.#untilBatchMs()
     } catch (err) {
-      signal.throwIfAborted()
-      this.#components.logger.debug('Cannot tell the IPFS node which pins are public; trying again', { err })
-      this.finish({ isStored: false })
-    }
-    return Infinity
-  }
-
-  get hasChanges(): boolean {
-    return this.#isOpen && (this.#gathered.size > 0 || this.#isPositionDue)
-  }
-
-  take(): AccessChanges | undefined {
-    return this.hasChanges ? this.#takeGathered() : undefined
-  }
-
-  finish({ isStored }: { readonly isStored: boolean }): void {
-    if (!isStored) {
       this.#session = undefined
       this.#retryAtMs = performance.now() + RETRY_MS
-      this.#wake()
+      throw err
     }
+  }
 
-    // A node that has restarted meanwhile must catch up first.
-    this.#flushing?.resolve(this.#isOpen ? undefined : this.#untilFlushed())
-    this.#flushing = undefined
+  #untilBatchMs(): number {
+    if (!this.#isOpen) return Infinity
+
+    const { size } = this.#newPins
+    const endsFlush = this.#flushed !== undefined && this.#isCurrent && size === 0
+    if (endsFlush || size >= BATCH_ROOTS) return 0
+    return size > 0 || this.#isPositionDue ? this.#lastBatchMs + this.pace.gatherMs() - performance.now() : Infinity
   }
 
   get #isOpen(): boolean {
     return this.#session?.phase === 'open' && this.#session.instance === this.#components.watch.store?.instance
   }
 
-  /** The node lacks only the gathered pins. */
+  /** The node lacks only the new pins. */
   get #isCurrent(): boolean {
     return this.#isOpen && !this.#feed.isBehind && this.#urgent.size === 0
   }
@@ -187,23 +212,33 @@ export class NodeAccess implements AccessSource {
     )
   }
 
-  #takeGathered(): AccessChanges {
-    const roots = takeBatch(this.#gathered)
-    const isLast = this.#isCurrent && this.#gathered.size === 0
-    if (!isLast) return { roots, part: 'changes' }
+  /** Sends new pins. The position comes with the last of them. */
+  async #sendBatch(signal: AbortSignal): Promise<void> {
+    const roots = takeBatch(this.#newPins)
+    const isLast = this.#isCurrent && this.#newPins.size === 0
+    if (roots.length > 0 || this.#isPositionDue) this.#lastBatchMs = performance.now()
+    if (!isLast) return await this.#send({ roots, part: 'changes' }, signal)
 
-    this.#flushing = this.#flushed
-    this.#flushed = undefined
     const position = this.#isPositionDue ? this.#feed.position : undefined
     if (position !== undefined && this.#session !== undefined) {
       this.#session.revision = position.revision
       this.#session.changes = 0
     }
-    return { roots, part: 'changes', position }
+
+    const flushed = this.#flushed
+    this.#flushed = undefined
+    let isSent = false
+    try {
+      if (roots.length > 0 || position !== undefined) await this.#send({ roots, part: 'changes', position }, signal)
+      isSent = true
+    } finally {
+      // A node that has restarted meanwhile must catch up first.
+      flushed?.resolve(isSent && this.#isOpen ? undefined : this.#untilFlushed())
+    }
   }
 
   #untilFlushed(): Promise<void> {
-    this.#wake()
+    this.#worker.wake()
     this.#flushed ??= Promise.withResolvers()
     return this.#flushed.promise
   }
@@ -224,7 +259,7 @@ export class NodeAccess implements AccessSource {
   }
 
   #queue(changes: readonly PinChange[]): void {
-    if (this.#urgent.size + this.#gathered.size >= this.#maxChanges) {
+    if (this.#urgent.size + this.#newPins.size >= this.#maxChanges) {
       this.#dropChanges()
       this.#session = undefined
     }
@@ -234,21 +269,22 @@ export class NodeAccess implements AccessSource {
       if (isWithoutEffect(change, root)) continue
 
       const key = cidKey(root.cid)
-      const mayWait = mayGather(change, root) && !this.#urgent.has(key)
-      this.#gathered.delete(key)
-      if (mayWait) this.#gathered.set(key, root)
+      const mayWait = mayBeBatched(change, root) && !this.#urgent.has(key)
+      this.#newPins.delete(key)
+      if (mayWait) this.#newPins.set(key, root)
       else this.#urgent.set(key, root)
     }
 
     if (this.#session !== undefined) this.#session.changes += changes.length
-    // The tracker wakes by itself for changes that gather.
-    if (this.#urgent.size > 0 || this.#isOnHold || (changes.length === 0 && this.#isPositionDue)) this.#wake()
+    if (changes.length > 0) this.pace.count(changes.length)
+    const isSooner = this.#untilBatchMs() <= 0 || (!this.#hasTimer && this.#untilBatchMs() < Infinity)
+    if (this.#urgent.size > 0 || this.#isOnHold || isSooner) this.#worker.wake()
   }
 
   #dropChanges(): void {
     this.#urgent.clear()
-    this.#gathered.clear()
-    this.#wake()
+    this.#newPins.clear()
+    this.#worker.wake()
   }
 
   /** The node applies the deny rules along links, but no link leads from a root to its shards. */
@@ -285,7 +321,7 @@ export class NodeAccess implements AccessSource {
     await this.#sendWaiting(signal)
     if (denylist !== session.shardRules && consensus.hasShards()) await this.#sendSharded(signal)
     session.shardRules = denylist
-    if (session !== this.#session || consensus.isDiverged()) return this.#wake()
+    if (session !== this.#session || consensus.isDiverged()) return this.#worker.wake()
 
     if (session.phase === 'catching-up' && !this.#feed.isBehind) {
       session.phase = 'open'
@@ -295,13 +331,6 @@ export class NodeAccess implements AccessSource {
       await access.resume({ signal })
       this.#isOnHold = false
     }
-  }
-
-  /** Only the position may be missing, so the callers of `flush` need not wait for the next batch. */
-  async #endFlush(signal: AbortSignal): Promise<void> {
-    const changes = this.#takeGathered()
-    if (changes.position !== undefined) await this.#send(changes, signal)
-    this.finish({ isStored: true })
   }
 
   async #begin(instance: string, signal: AbortSignal): Promise<Session> {
@@ -321,10 +350,10 @@ export class NodeAccess implements AccessSource {
       this.#page = []
       await this.#feed.readMissed(signal)
       if (this.#page.length > 0) await this.#send({ roots: this.#page, part: 'next' }, signal)
-      this.#wake()
+      this.#worker.wake()
     }
 
-    // A stream of urgent changes must not keep the tracker from its pins.
+    // A stream of urgent changes must not keep the worker from new pins and deny rules.
     for (let left = this.#urgent.size; left > 0; left -= BATCH_ROOTS) {
       await this.#send({ roots: takeBatch(this.#urgent), part: 'changes' }, signal)
     }
@@ -382,7 +411,7 @@ function isWithoutEffect({ record, before, isReport }: PinChange, root: IpfsRoot
 }
 
 /** A change of an existing pin may take rights away, and somebody may wait for a public upload. */
-function mayGather({ record, before, isUpload }: PinChange, root: IpfsRoot): boolean {
+function mayBeBatched({ record, before, isUpload }: PinChange, root: IpfsRoot): boolean {
   if (record === undefined || before !== undefined || isRootOrShard(record)) return false
   return isUpload !== true || !isPublic(root)
 }

@@ -93,7 +93,7 @@ export class RemovalCheck {
     const cids = pins.flatMap(({ cid }) => (keys.has(cidKey(cid)) ? cid : []))
     const { results: infos } = await askStatus(this.#components.rpc, this.#peerId, cids, { signal })
 
-    const isLacking = infos.map((info) => !hasCopy(info) && info.copy?.state !== 'damaged')
+    const isLacking = infos.map((info) => !hasCopy(info) && info.keepsCopy !== true && info.copy?.state !== 'damaged')
     const lacking = new Set(cids.filter((_, at) => isLacking[at]).map(cidKey))
     return pins.filter(({ cid }) => !lacking.has(cidKey(cid)))
   }

@@ -166,6 +166,8 @@ export type PinInfoResponse = ValueOf<typeof pinInfo>
 const copyStatus = pinInfo.extend({
   /** The member has verified the whole DAG. Unlike the status `pinned`, this stays while a pin gets new requests. */
   isComplete: optional(z.literal(true)),
+  /** The work for the pin is unfinished, but the member has a complete or damaged copy. Its node need not work. */
+  keepsCopy: optional(z.literal(true)),
   /** Nobody ever had the content, as far as the member can tell. */
   isNeverFound: optional(z.literal(true)),
   /** The member is getting the pin from outside of the cluster. Missing: it has not begun its work for this pin. */

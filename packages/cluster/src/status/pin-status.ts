@@ -331,7 +331,9 @@ class Listing {
     const options = { timeoutMs: this.#timeoutMs, signal: this.#filter.signal }
     const { results, error } = await askStatus(this.#components.rpc, peerId, cids, options)
     if (error !== undefined) this.#fail(peerId, failureText(error, member))
-    return results.map(({ isComplete: _complete, isNeverFound: _found, isAdvancing: _advancing, ...info }) => info)
+    return results.map(
+      ({ isComplete: _complete, keepsCopy: _kept, isNeverFound: _found, isAdvancing: _advancing, ...info }) => info,
+    )
   }
 
   #findResponsive(peerId: PeerId): Member | undefined {

@@ -1,5 +1,5 @@
 /** The components and settings of the pin tracker. All its parts share them. */
-import type { AbortOptions, AccessChanges, Consensus, IpfsConnector, Logger, Pin, Rpc } from '@pinset/interface'
+import type { AbortOptions, Consensus, IpfsConnector, Logger, Pin, Rpc } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { MemberReports } from '../members/member-reports.ts'
@@ -13,8 +13,8 @@ import type { CopyStore } from './copy-store.ts'
 export interface PinTrackerComponents {
   readonly consensus: Consensus
   readonly ipfs: IpfsConnector
-  /** Undefined for a node that cannot keep content from outsiders. */
-  readonly access?: AccessSource | undefined
+  /** Called before each batch of changes, so that the node learns at the same time which of them are public. */
+  readonly onBatch?: () => void
   readonly watch: IpfsWatch
   readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
   /** Without the reports, the tracker asks the members about every pin. */
@@ -25,27 +25,6 @@ export interface PinTrackerComponents {
   readonly reporter?: CopyReporter
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
   readonly logger: Logger
-}
-
-/** The changes of access that the IPFS node needs. The tracker makes one call at a time. */
-export interface AccessSource {
-  /**
-   * @param wake - called when `prepare` has work.
-   * @returns the functions that end this.
-   */
-  subscribe(wake: () => void): readonly (() => void)[]
-  /**
-   * Gives the node everything that cannot wait for a batch of pins. The peer must have caught up, because a pin may
-   * have become private.
-   *
-   * @returns the time until this is due again.
-   */
-  prepare(signal: AbortSignal): Promise<number>
-  /** Whether `take` has changes. */
-  readonly hasChanges: boolean
-  /** The changes for the next batch. Call `finish` after that batch. */
-  take(): AccessChanges | undefined
-  finish(outcome: { readonly isStored: boolean }): void
 }
 
 export interface TrackerContext extends PinTrackerComponents {

@@ -81,6 +81,7 @@ interface Waiting {
 
 /** Further rows begin in the table. */
 const MAX_MEMORY_ROWS = 16_384
+const MAX_PAGE_WAIT_MS = 2_000
 
 export class CopyStore {
   /** The feed has delivered all changes up to here. See `saveCursor`. */
@@ -95,6 +96,7 @@ export class CopyStore {
     BATCH_STEPS.map((step) => [step, { rows: new Set(), dueMs: Infinity, isOvertaken: false }]),
   )
   readonly #tasks = new Map<string, Task>()
+  #pageDueMs: number | undefined
   #isOpen = false
 
   constructor(init: CopyStoreInit) {
@@ -110,7 +112,7 @@ export class CopyStore {
 
   /** Writes all rows and the cursor. */
   async close(): Promise<void> {
-    await this.persist()
+    await this.forgetChanges()
     await this.saveCursor()
     this.#isOpen = false
     await this.#inTurn(() => this.#table.close())
@@ -133,9 +135,23 @@ export class CopyStore {
     return this.#inbox.length
   }
 
-  /** Whether a further page of missed changes would leave too little memory for new pins. */
-  get isCrowded(): boolean {
-    return this.#memory.size + this.#inbox.length >= MAX_MEMORY_ROWS / 4
+  /**
+   * Call this before each page of missed changes. A page waits briefly for the work on earlier pages, which then needs
+   * no write. After a few waits in vain, no page waits, because a slow network must not keep the tracker behind.
+   *
+   * @returns the time to wait. 0: the page may come now.
+   */
+  async admitPage(): Promise<number> {
+    if (this.#memory.size + this.#inbox.length >= MAX_MEMORY_ROWS / 4) {
+      const { counts, nowMs } = this.#table
+      this.#pageDueMs ??= nowMs + MAX_PAGE_WAIT_MS
+      const hasBacklog = counts.some(({ status, rows }) => status === 'pin_queued' && rows >= MAX_MEMORY_ROWS)
+      if (!hasBacklog && nowMs < this.#pageDueMs) return this.#pageDueMs - nowMs
+      await this.forgetChanges()
+    }
+
+    this.#pageDueMs = undefined
+    return 0
   }
 
   async send(events: readonly RowEvent[]): Promise<void> {
@@ -153,8 +169,8 @@ export class CopyStore {
     await this.#write(() => {})
   }
 
-  /** Moves all rows to the table, and forgets their changes. */
-  async persist(): Promise<void> {
+  /** Afterwards, no row depends on the feed: its step reads the pinset, and the stored cursor does not wait for it. */
+  async forgetChanges(): Promise<void> {
     await this.#write(async () => {
       const rows = new Map(Array.from(this.#memory, ([key, { row }]) => [key, row]))
       this.#memory.clear()

@@ -5,12 +5,11 @@
  * not hold while the feed lists a state that has replaced another one.
  */
 import { ChangeFeed, type FeedItem } from '@pinset/consensus/internal'
-import { type Pin, PIN_STATUSES, type PinChange, type PinRecord } from '@pinset/interface'
+import { type IpfsCopy, type Pin, PIN_STATUSES, type PinChange, type PinRecord } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
-import { splitList } from '../rpc/methods.ts'
 import { desiredOf, isComplete, type KnownCopy, NO_COPY } from './copy-row.ts'
 import { askForCopies, BATCH_ROWS, type JobContext } from './jobs.ts'
 import type { CopyEvent } from './transitions.ts'
@@ -39,8 +38,6 @@ interface Missed {
 
 /** With more changes that wait for the store, the cursor drops the next ones, and reads them again later. */
 const MAX_GATHERED = 100_000
-/** Missed changes wait this long for the work on earlier ones. A slow network must not keep the tracker behind. */
-const MAX_PAGE_WAIT_MS = 2_000
 const REPORTED: CopyEvent = { kind: 'woken', reason: 'report' }
 
 export class Cursor {
@@ -55,8 +52,6 @@ export class Cursor {
   #hasOldRows = false
   /** Pins of a replaced state whose revisions are old. Only the node knows whether they are new. */
   #doubtful: PinRecord[] = []
-  /** When the last page was read, as in `performance.now()`. */
-  #lastPageMs = 0
   #appliedAtStart = 0
   /** The keys of `UnappliedEntries.pins`. Before a crash, this peer may have stored their content for other peers. */
   #unapplied = new Set<string>()
@@ -146,7 +141,7 @@ export class Cursor {
   /** Those of the pins of which the node has verified copies. None if the node does not respond. */
   async #confirm(pins: readonly Pin[]): Promise<readonly Pin[]> {
     const copies = await askForCopies(this.#context, pins)
-    return [...copies].flatMap(([pin, copy]) => (copy.state === 'complete' && copy.checkedMs > 0 ? pin : []))
+    return [...copies].flatMap(([pin, copy]) => (isVerified(copy) ? pin : []))
   }
 
   /** Lets the feed repeat the changes that the rows lack. */
@@ -201,7 +196,7 @@ export class Cursor {
 
     this.#hasOldRows = true
     this.#doubtful = []
-    void store.persist()
+    void store.forgetChanges()
     void store.saveCursor()
     onReset()
   }
@@ -262,14 +257,11 @@ export class Cursor {
     if (this.#hasOldRows) {
       await this.#correctOldRows(signal)
     } else if (this.#doubtful.length > 0) {
-      await this.#checkDoubtful()
+      await this.#checkDoubtful(signal)
     } else if (this.#feed.isBehind) {
-      const waitMs = this.#lastPageMs + MAX_PAGE_WAIT_MS - performance.now()
-      if (store.isCrowded && waitMs > 0) return waitMs
-
-      if (store.isCrowded) await store.persist()
+      const waitMs = await store.admitPage()
+      if (waitMs > 0) return waitMs
       await this.#feed.readMissed(signal)
-      this.#lastPageMs = performance.now()
     } else {
       this.#revision = Math.max(this.#revision, this.#missed.upTo)
       this.#missed = undefined
@@ -295,23 +287,32 @@ export class Cursor {
     if (missed === this.#missed) this.#hasOldRows = false
   }
 
-  async #checkDoubtful(): Promise<void> {
-    const { jobs, store } = this.#context
-    for (const records of splitList(this.#doubtful, BATCH_ROWS)) {
-      const copies = await this.findCopies(
-        records.map(({ pin }) => pin.cid),
-        records,
-      )
-      const lacking = records.filter(({ pin }, at) => !matchesPin(copies[at], pin))
-      await store.send(
-        lacking.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { search: 'unknown' }) })),
-      )
-    }
-    this.#doubtful = []
+  /** @throws when the node fails. Its silence must not turn old copies into pins that this peer has never had. */
+  async #checkDoubtful(signal: AbortSignal): Promise<void> {
+    const { ipfs, jobs, store } = this.#context
+    const doubtful = this.#doubtful
+    const records = doubtful.slice(0, BATCH_ROWS)
+    const pins = records.map(({ pin }) => pin)
+    const rows = await store.find(pins.map(({ cid }) => cid))
+
+    const rowless = pins.filter((_, at) => rows[at] === undefined)
+    const copies = (await ipfs.copies(rowless, { signal })).values()
+    const lacking = records.filter(
+      ({ pin }, at) => !(rows[at] ? matchesPin(rows[at], pin) : isVerified(copies.next().value)),
+    )
+
+    await store.send(
+      lacking.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { search: 'unknown' }) })),
+    )
+    doubtful.splice(0, records.length)
   }
 }
 
 /** Whether the peer fetches the pin, or has the copy that the pin needs. */
-function matchesPin(copy: KnownCopy | undefined, { mode }: Pin): boolean {
-  return copy !== undefined && desiredOf(copy) === 'pin' && (!isComplete(copy) || copy.mode === mode)
+function matchesPin(row: KnownCopy, { mode }: Pin): boolean {
+  return desiredOf(row) === 'pin' && (!isComplete(row) || row.mode === mode)
+}
+
+function isVerified(copy: IpfsCopy | undefined): boolean {
+  return copy?.state === 'complete' && copy.checkedMs > 0
 }

@@ -1,6 +1,6 @@
 /**
- * The short path from the feed to the IPFS node. One call carries the changes of access, the pins whose content may be
- * stored, and a batch of downloads. The next call does not wait for these downloads.
+ * The short path from the feed to the IPFS node. One call carries the pins whose content may be stored, and a batch of
+ * downloads. The next call does not wait for these downloads.
  */
 import { type AppliedBatch, type CompleteCopy, DivergedError, type NodeBatch } from '@pinset/interface'
 import { unpinAll } from '@pinset/model'
@@ -27,14 +27,11 @@ export class NodeWriter {
   #gathered = 0
 
   constructor(context: WriterContext) {
-    const { access, logger } = context
+    const { logger } = context
     this.#context = context
     this.#batches = new Batches(context)
 
-    const subscribe = (): readonly (() => void)[] => access?.subscribe(() => this.wake()) ?? []
-    this.#worker = new Worker({ task: 'change the pins of the IPFS node', logger, subscribe }, (signal) =>
-      this.#round(signal),
-    )
+    this.#worker = new Worker({ task: 'change the pins of the IPFS node', logger }, (signal) => this.#round(signal))
   }
 
   async start(): Promise<void> {
@@ -58,28 +55,28 @@ export class NodeWriter {
   }
 
   async #round(signal: AbortSignal): Promise<number> {
-    const { access, jobs, watch } = this.#context
+    const { watch } = this.#context
     if (watch.store === null) return Infinity
-    const accessMs = jobs.hasCaughtUp ? await access?.prepare(signal) : undefined
 
     if (this.#untilChangesMs() === 0) await this.#writeChanges(signal)
     else if (this.#batches.waitMs() === 0) await this.#apply([], signal)
-    return Math.min(accessMs ?? Infinity, this.#untilChangesMs(), this.#batches.waitMs())
+    return Math.min(this.#untilChangesMs(), this.#batches.waitMs())
   }
 
   /** In a stream, changes gather until they fill a batch. */
   #untilChangesMs(): number {
-    const { access, jobs, pace, store } = this.#context
+    const { jobs, pace, store } = this.#context
     if (this.#gathered >= BATCH_ROWS) return 0
 
-    const hasGathered = this.#gathered > 0 || access?.hasChanges === true
-    const dueMs = hasGathered ? 0 : Math.min(store.waitMs('pin'), jobs.hasCaughtUp ? store.waitMs('unpin') : Infinity)
+    const dueMs =
+      this.#gathered > 0 ? 0 : Math.min(store.waitMs('pin'), jobs.hasCaughtUp ? store.waitMs('unpin') : Infinity)
     return Math.max(dueMs, this.#lastBatchMs + pace.gatherMs() - performance.now())
   }
 
   /** The pins come first, because they may need blocks of the removed pins. */
   async #writeChanges(signal: AbortSignal): Promise<void> {
-    const { jobs, store } = this.#context
+    const { jobs, onBatch, store } = this.#context
+    onBatch?.()
     this.#gathered = 0
     this.#lastBatchMs = performance.now()
     const unpins = jobs.hasCaughtUp ? await store.take('unpin', BATCH_ROWS) : []
@@ -112,15 +109,14 @@ export class NodeWriter {
   }
 
   async #apply(stored: readonly Job[], signal: AbortSignal): Promise<void> {
-    const { access, ipfs, jobs, logger } = this.#context
+    const { ipfs, jobs, logger } = this.#context
     const download = await jobs.guard(
       stored.map(({ task }) => task),
       signal,
       () => this.#batches.take(signal),
     )
-    const changes = access?.take()
-    const batch: NodeBatch = { access: changes, pins: stored.map((job) => jobs.toMake(job)), fetches: download?.pins }
-    if (changes === undefined && stored.length === 0 && download === undefined) return
+    const batch: NodeBatch = { pins: stored.map((job) => jobs.toMake(job)), fetches: download?.pins }
+    if (stored.length === 0 && download === undefined) return
 
     // After an error, each pin gets an attempt of its own, which reports the reason.
     const applied: AppliedBatch | undefined = await ipfs
@@ -129,7 +125,6 @@ export class NodeWriter {
         logger.debug('The IPFS node has not taken a batch of changes', { err })
         return undefined
       })
-    if (changes !== undefined) access?.finish({ isStored: applied !== undefined })
     download?.observe(applied?.fetched)
 
     await jobs.run(stored, signal, async () => {

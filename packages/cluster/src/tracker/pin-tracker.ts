@@ -318,6 +318,11 @@ export class PinTracker implements Startable {
     return store.failure !== null || cursor.isBehind || isComparing
   }
 
+  /** Whether the counts include each copy that has to be handed over. After a reset, only the node knows these. */
+  get isCurrent(): boolean {
+    return !this.isBehind && this.#parts.store.notes.hasSurplus !== true
+  }
+
   /**
    * True if the tracker has stopped because its table has failed. When the disk accepts writes again, create a new
    * tracker.
@@ -471,6 +476,7 @@ export class PinTracker implements Startable {
         ...describePin({ row, attempt, pin: record?.pin, isWanted, isNew }, context),
         // Nobody can read the copies of a node that does not work.
         ...(watch.error === null && row?.mode === 'recursive' && { isComplete: true }),
+        ...(record && keepsCopy(row, record.pin) && { keepsCopy: true }),
         // A change that the tracker has missed may be an upload.
         ...(watch.error === null && !isNew && row?.search === 'not-found' && { isNeverFound: true }),
         ...(row && { isAdvancing: attempts.isAdvancing(cid, row) }),
@@ -488,6 +494,12 @@ export class PinTracker implements Startable {
     this.#parts.reconciler.resume()
     this.#steps.wake()
   }
+}
+
+/** See `CopyStatus.keepsCopy`. */
+function keepsCopy(row: KnownCopy | undefined, { mode }: Pin): boolean {
+  if (row?.stage === undefined) return false
+  return row.mode === 'recursive' || row.mode === mode || row.damage === 'damaged'
 }
 
 /** A moved pin has an earlier record, and a missed change has no field for it. */

@@ -66,7 +66,7 @@ export class Reconciler {
 
   constructor(context: ReconcilerContext) {
     this.#context = context
-    const share = (): number => (this.isReconciled && !this.#isDue ? SHARE : 1)
+    const share = (): number => (this.isReconciled && !this.#isDue && !context.store.notes.hasSurplus ? SHARE : 1)
     const task = 'compare the pinset with the IPFS node'
     this.#worker = new Worker({ task, logger: context.logger, retryMs: RETRY_MS, share }, (signal) =>
       this.#round(signal),

@@ -57,6 +57,8 @@ export class FakeIpfs implements IpfsConnector {
   readonly denied = new Set<string>()
   /** The size of content, by CID. Other content has one byte. */
   readonly bytes = new Map<string, number>()
+  /** `ownPins` waits for this. */
+  mayList: Promise<void> | undefined
   siblings: readonly IpfsSibling[] = []
   nodeId = 'ipfs'
   isAlone = false
@@ -127,6 +129,7 @@ export class FakeIpfs implements IpfsConnector {
   }
 
   async *ownPins(): AsyncIterable<readonly CID[]> {
+    await this.mayList
     this.#check()
     yield [...this.pinned.values()].flatMap(({ cid, isOwn }) => (isOwn ? cid : []))
   }
