@@ -24,6 +24,14 @@ export const releaseMutants: readonly Mutant[] = [
     test: { file: 'packages/ipfs-connector/test/kubo-calls.test.ts', name: 'a damaged copy' },
   },
   {
+    id: 'content-kubo-trusts-a-check-from-before-the-damage',
+    file: 'packages/ipfs-connector/src/kubo/kubo-copies.ts',
+    find: 'isDamaged === true ? cid',
+    replace: 'false ? cid',
+    harm: 'After a failed write and a restart, a damaged copy counts as complete.',
+    test: { file: 'packages/ipfs-connector/test/kubo-calls.test.ts', name: 'only the tracker' },
+  },
+  {
     id: 'content-kubo-batch-misses-a-direct-pin',
     file: 'packages/ipfs-connector/src/kubo/kubo-pins.ts',
     find: ' || lookups.some(({ arg }) => direct.has(arg))',

@@ -97,6 +97,20 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     expect(await unpinAll(ipfs, [cid, other.cid])).toEqual(['kept', 'unpinned'])
   })
 
+  it("find a pin that Kubo's owner makes while the content is hashed", async () => {
+    const blocks = [leaf(), leaf()] as const
+    await store(ipfs, ...blocks)
+    let pinning: Promise<unknown> | undefined
+    counted.beforeCall.set('block/get', async () => {
+      pinning ??= counted.kubo.call(`pin/add?arg=${blocks[0].cid.toString()}&name=mine`)
+      await pinning
+    })
+
+    await pinStored(ipfs, [pinOf(blocks[0]), pinOf(blocks[1])])
+    counted.beforeCall.clear()
+    expect(await unpinAll(ipfs, [blocks[0].cid, blocks[1].cid])).toEqual(['kept', 'unpinned'])
+  })
+
   it('do not read a verified copy again after a restart, but put its check in doubt', async () => {
     const child = leaf()
     const pin = await storeAndPin(ipfs, parent(child), child)
@@ -119,6 +133,14 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     await restart()
 
     expect(await pinStored(ipfs, [pin])).toEqual([undefined])
+  })
+
+  it.each([pinStored, fetchPins])('read a copy whose damage only the tracker remembers (%#)', async (makePins) => {
+    const child = leaf()
+    const pin = await storeAndPin(ipfs, parent(child), child)
+    await restart()
+
+    expect(await countCalls(() => makePins(ipfs, [{ ...pin, isDamaged: true }]))).toHaveProperty('block/get', 2)
   })
 
   it('read a copy again whose pin was lost in between', async () => {

@@ -2,7 +2,7 @@
  * The downloads of many small pins from members. A pin that fails gets an attempt of its own, which reports the reason.
  *
  * A batch is limited by its bytes. This limit follows the speed of the network, so a batch usually takes a few seconds,
- * and at most nine checks of its progress.
+ * and at most nine checks of its progress. Only a batch below the lowest limit goes on while anything arrives.
  */
 import type { AppliedBatch, ApplyOptions, CompleteCopy, PinToMake } from '@pinset/interface'
 import { pinStored } from '@pinset/model'
@@ -176,10 +176,12 @@ export class Batches {
     for (const { task } of batch) task.onStale = onStale
 
     const expectedBytes = sumBytes(batch)
+    // A batch of tiny pins would not become smaller, so a cut would only repeat its work on a busy node.
+    const minBytes = expectedBytes > BATCH_BYTES.min ? MIN_PROGRESS_SHARE * expectedBytes : 0
     let checkedBytes = 0
     return setInterval(() => {
       const { reportedBytes } = running
-      const isTooSlow = reportedBytes - checkedBytes <= MIN_PROGRESS_SHARE * expectedBytes
+      const isTooSlow = reportedBytes - checkedBytes <= minBytes
       if (isTooSlow || reportedBytes > MAX_OVERRUN_FACTOR * expectedBytes) cut.abort(CUT)
       checkedBytes = reportedBytes
     }, this.#checkMs)

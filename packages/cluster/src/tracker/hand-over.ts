@@ -88,7 +88,7 @@ async function keepStored(
   batch: readonly Job[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Job, Held>> {
-  const pins = batch.map(({ pin: { cid, mode, name } }) => ({ cid, mode, name }))
+  const pins = batch.map(({ pin: { cid, mode, name }, row }) => ({ cid, mode, name, isDamaged: row.damage !== 'none' }))
   let copies = await ipfs.copies(pins, { signal })
 
   // Blocks without a pin are garbage: those of an upload or an unfinished download, or of a pin that the node has lost.

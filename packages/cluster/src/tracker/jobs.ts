@@ -134,9 +134,10 @@ export class Jobs {
   }
 
   /** The pin of a job, as the IPFS node needs it. */
-  toMake({ pin: { cid, mode, name } }: Job): PinToMake {
-    if (mode === 'recursive') return { cid, mode, name }
-    return { cid, mode, name, mayWeaken: this.hasCaughtUp && !this.#context.consensus.isDiverged() }
+  toMake({ pin: { cid, mode, name }, row }: Job): PinToMake {
+    const isDamaged = row.damage !== 'none'
+    if (mode === 'recursive') return { cid, mode, name, isDamaged }
+    return { cid, mode, name, isDamaged, mayWeaken: this.hasCaughtUp && !this.#context.consensus.isDiverged() }
   }
 
   /** Tells the watchers and the log about a transition that people want to see. */

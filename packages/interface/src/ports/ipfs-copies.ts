@@ -11,8 +11,14 @@ import type { AccessChanges, Provenance } from './ipfs-access.ts'
 /** The fields of a pin that an IPFS node needs. */
 export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>
 
+/** A pin whose copy the node may have checked before. */
+export interface PinToCheck extends WantedPin {
+  /** The caller has recorded damage in this copy. So no stored check of a Kubo counts. */
+  readonly isDamaged?: boolean | undefined
+}
+
 /** A pin to make. */
-export interface PinToMake extends WantedPin {
+export interface PinToMake extends PinToCheck {
   /**
    * Turn a recursive pin of this cluster into a direct one. Without this, it stays recursive. The first block is
    * protected meanwhile.
@@ -219,7 +225,7 @@ export interface IpfsVerification {
 export interface IpfsCopies {
   readonly policy: NodePolicy
   /** What is known about these pins. Reads at most the first block of each. */
-  copies(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
+  copies(pins: readonly PinToCheck[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
   /**
    * Gives the node a batch of changes. Resolves when the downloads have begun and the other changes are made.
    *

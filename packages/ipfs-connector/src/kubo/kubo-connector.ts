@@ -51,7 +51,15 @@ import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
 import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
-import { CIDS_PER_LOOKUP, covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
+import {
+  covers,
+  hidesPinNames,
+  type KuboPinOptions,
+  KuboPins,
+  type NamedPin,
+  tooOldText,
+  shareDirectPins,
+} from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
 import { importToKubo } from './kubo-uploads.ts'
 import { protectWanted } from './kubo-wanted.ts'
@@ -252,21 +260,15 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
-
-    // A lookup is valid only briefly, so each part gets its lookup when its first pin begins.
-    const lookups = new Map<number, Promise<unknown>>()
-    const lookUp = async (at: number): Promise<void> => {
-      const start = at - (at % CIDS_PER_LOOKUP)
-      if (!lookups.has(start)) {
-        lookups.set(start, this.#copies.find(pins.slice(start, start + CIDS_PER_LOOKUP), { signal }))
-      }
-      await lookups.get(start)
-    }
+    const directPins = shareDirectPins(pins)
+    let finding: Promise<unknown> | undefined
 
     return await pLimit(PARALLEL_FETCHES).map(pins, async (pin, at) => {
       try {
-        await lookUp(at)
-        return await this.#fetchOne(pin, { ...options, onProgress: (progress) => report(at, progress) }, signal)
+        finding ??= this.#copies.findKnown(pins, { signal })
+        await finding
+        const onProgress = (progress: PinProgress): void => report(at, progress)
+        return await this.#fetchOne(pin, { ...options, directPins, onProgress }, signal)
       } catch (err) {
         if (err instanceof NoResponseError || err instanceof StoppedError) failed.abort(err)
         signal.throwIfAborted()
@@ -323,8 +325,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return pin.size && (await checkDagSpace(node, pin.cid, pin.size)).refusal
   }
 
-  async #fetchOne(pin: FetchedPin, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {
-    const { sources = [], onProgress, onSearch } = options
+  async #fetchOne(pin: FetchedPin, options: FetchOptions & KuboPinOptions, signal: AbortSignal): Promise<CompleteCopy> {
+    const { sources = [], directPins, onProgress, onSearch } = options
     const { cid, mode, name, origins = [] } = pin
     const { pins } = this.#parts
     signal.throwIfAborted()
@@ -342,7 +344,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
     return await this.#limit.pin({
       run: async (running) => {
-        const fetching = { onProgress, originErrors, signal: running }
+        const fetching = { directPins, onProgress, originErrors, signal: running }
         // Each member has the first block of a shard, so this says nothing about its other blocks.
         const isAtMember = sources.length > 0 && pin.shardOf === undefined
         const failures = isAtMember ? [] : await importFromGateways(this.#parts, this.gateways, pin, fetching)

@@ -18,19 +18,20 @@ import {
   type IpfsVerification,
   type Logger,
   MAX_DAMAGED_LISTED,
+  type PinToCheck,
   type PinToMake,
   type StatOptions,
   type VerifyOptions,
   type WantedPin,
 } from '@pinset/interface'
-import { bothVersionsOf, inBatches } from '@pinset/model'
+import { bothVersionsOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
-import { CIDS_PER_LOOKUP, covers, type KuboPinOptions, type KuboPins } from './kubo-pins.ts'
+import { covers, type KuboPinOptions, type KuboPins, shareDirectPins } from './kubo-pins.ts'
 import { type KuboUploadsComponents, protectBlock } from './kubo-uploads.ts'
 import { CheckedDags, type VerificationInit, verifyOnKubo } from './kubo-verification.ts'
 import { KuboError } from './rpc-client.ts'
@@ -93,7 +94,7 @@ export class KuboCopies {
   }
 
   /**
-   * Fetches, pins and verifies one pin of `NodeBatch.fetches`. Call `find` first.
+   * Fetches, pins and verifies one pin of `NodeBatch.fetches`. Call `findKnown` first.
    *
    * @throws {NotArrivedError} when no block comes for `stallMs`.
    * @throws {IpfsError} when Kubo refuses the pin, or a damaged block cannot be repaired.
@@ -118,21 +119,19 @@ export class KuboCopies {
   async pinStored(pins: readonly PinToMake[], options: ApplyOptions = {}): Promise<readonly Checked[]> {
     const { isThorough = false, signal } = options
     const candidates = isThorough ? pins : await this.#withoutAbsent(pins, signal)
-    const copies = new Map<PinToMake, Checked>()
+    const found = isThorough ? await this.#find(candidates, options) : await this.findKnown(candidates, options)
 
-    // A lookup is valid only briefly.
-    for await (const part of inBatches(candidates, CIDS_PER_LOOKUP)) {
-      const found = await this.find(part, options)
-      await pLimit(PARALLEL_CALLS).map(part, async (pin, at) => {
-        try {
-          copies.set(pin, await this.#pinStored(pin, found[at] ?? {}, options))
-        } catch (err) {
-          // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
-          if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return
-          throw err
-        }
-      })
-    }
+    const pinning = { isThorough, directPins: shareDirectPins(candidates), signal }
+    const copies = new Map<PinToMake, Checked>()
+    await pLimit(PARALLEL_CALLS).map(candidates, async (pin, at) => {
+      try {
+        copies.set(pin, await this.#pinStored(pin, found[at] ?? {}, pinning))
+      } catch (err) {
+        // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
+        if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return
+        throw err
+      }
+    })
     return pins.map((pin) => copies.get(pin))
   }
 
@@ -194,8 +193,8 @@ export class KuboCopies {
     return { instance: `kubo-${this.#instance}`, damagedPins, damagedBlocks: this.#damagedBlocks }
   }
 
-  async copies(pins: readonly WantedPin[], options: AbortOptions = {}): Promise<readonly IpfsCopy[]> {
-    const found = await this.find(pins, options)
+  async copies(pins: readonly PinToCheck[], options: AbortOptions = {}): Promise<readonly IpfsCopy[]> {
+    const found = await this.#find(pins, options)
     return await pLimit(PARALLEL_CALLS).map(pins, async (pin, at) => {
       const { present, verified } = found[at] ?? {}
       if (!covers(present, pin.mode)) return { state: 'missing' as const }
@@ -235,16 +234,31 @@ export class KuboCopies {
   }
 
   async verify(pin: WantedPin, options: VerifyOptions): ReturnType<IpfsCopies['verify']> {
-    const [{ present } = {}] = await this.find([pin], options)
+    const [{ present } = {}] = await this.#find([pin], options)
     if (!covers(present, pin.mode)) return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
 
     const { copy, ...verification } = await this.#verify(pin, options)
     return { ...verification, copy: toCopy(copy, present) }
   }
 
-  /** Looks up the pins of a batch. Forgets the checks of lost pins, because Kubo may have deleted their blocks. */
-  async find(pins: readonly WantedPin[], options: AbortOptions): Promise<readonly Found[]> {
+  /** Looks up the pins that this peer has checked or may weaken. `KuboPins.pin` looks up the new pins in any case. */
+  async findKnown(pins: readonly PinToMake[], options: AbortOptions): Promise<readonly Found[]> {
+    const entries = await this.#components.verified.get(pins.map(({ cid }) => cid))
+    const isChecked = ({ cid, mode }: PinToMake): boolean =>
+      this.#checked.get(cid, mode) !== undefined || this.#damaged.has(cid.toString())
+    const mayWeaken = (pin: PinToMake): boolean => pin.mode === 'direct' && pin.mayWeaken === true
+    const known = pins.filter((pin, at) => entries[at] !== undefined || isChecked(pin) || mayWeaken(pin))
+
+    const found = await this.#find(known, options)
+    const byPin = new Map(known.map((pin, at) => [pin, found[at]]))
+    return pins.map((pin) => byPin.get(pin) ?? {})
+  }
+
+  /** Forgets the checks of damaged copies, and those of lost pins, because Kubo may have deleted their blocks. */
+  async #find(pins: readonly PinToCheck[], options: AbortOptions): Promise<readonly Found[]> {
     const { verified } = this.#components
+    await verified.forget(pins.flatMap(({ cid, isDamaged }) => (isDamaged === true ? cid : [])))
+
     const cids = pins.map(({ cid }) => cid)
     const entries = await verified.get(cids)
     const found = await this.#pins.find(cids, options)
@@ -278,8 +292,12 @@ export class KuboCopies {
     return stat
   }
 
-  async #pinStored(pin: PinToMake, { present, verified }: Found, options: ApplyOptions): Promise<Checked> {
-    const { isThorough = false, signal } = options
+  async #pinStored(
+    pin: PinToMake,
+    { present, verified }: Found,
+    options: KuboPinOptions & { readonly isThorough: boolean },
+  ): Promise<Checked> {
+    const { isThorough, directPins, signal } = options
     const budget = isThorough ? undefined : QUICK_CHECK
     const { cid, mode, name } = pin
     const isWeakened = pin.mayWeaken === true && (await this.#weaken(pin, present, signal))
@@ -296,7 +314,7 @@ export class KuboCopies {
     const { copy } = await verifyOnKubo(this.#blocks, this.#checked, pin, init)
     if (copy === undefined) return undefined
 
-    if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
+    if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, directPins, signal })
     await this.#remember(pin, copy)
     return copy
   }

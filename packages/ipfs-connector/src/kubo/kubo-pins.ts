@@ -21,7 +21,6 @@ import {
   type WantedPin,
 } from '@pinset/interface'
 import { parseCid } from '@pinset/model'
-import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
@@ -45,7 +44,16 @@ interface Lookup {
   isRefused?: true
 }
 
+/** The list of direct pins that the lookups of one batch share. */
+export interface DirectPins {
+  /** Undefined: Kubo has not sent the list. */
+  cids?: Promise<ReadonlySet<string> | undefined>
+  /** As in `performance.now()`. */
+  askedMs?: number
+}
+
 interface LookUpOptions extends AbortOptions {
+  readonly directPins?: DirectPins | undefined
   /**
    * Also find the pins of refused CIDs, in the list of all pins. Otherwise they count as missing, because nobody can
    * read them.
@@ -62,6 +70,7 @@ export interface KuboPinsInit {
 
 /** The options of `KuboPins.pin`. */
 export interface KuboPinOptions extends AbortOptions {
+  readonly directPins?: DirectPins | undefined
   readonly onProgress?: FetchOptions['onProgress']
   /**
    * Fail if the first block is not stored. Kubo still fetches the blocks below it.
@@ -74,9 +83,9 @@ export interface KuboPinOptions extends AbortOptions {
 }
 
 const MODES = ['recursive', 'direct'] as const
-export const CIDS_PER_LOOKUP = 32
-/** For this time after `find` has found no pin, `pin` does not look again. */
-const LOOKUP_VALID_MS = 10_000
+const CIDS_PER_LOOKUP = 32
+/** If Kubo's owner makes a direct pin within this time before `pin`, this pin may get the name of the cluster. */
+const LIST_VALID_MS = 1_000
 /** A longer list of direct pins costs more than the calls that it saves. */
 const MAX_LISTED_PINS = 100
 const LIST_MS = 5_000
@@ -100,8 +109,6 @@ export class KuboPins {
   /** As in `performance.now()`. */
   #nextSupplyMs = 0
   #nextListMs = 0
-  /** The CIDs for which `find` has found no pin, and when it began to look. */
-  readonly #unpinned = new LRUCache<string, number>({ max: 4096 })
 
   constructor(rpc: RpcClient, init: KuboPinsInit) {
     this.#rpc = rpc
@@ -111,9 +118,7 @@ export class KuboPins {
   /** See `IpfsConnector.findPins`. Waits for the running removals of these CIDs. */
   async find(cids: readonly CID[], options: LookUpOptions): Promise<readonly (IpfsPin | undefined)[]> {
     await this.#removed(cids, options)
-    const startMs = performance.now()
     const pins = await this.lookUp(cids, options)
-    for (const [at, cid] of cids.entries()) this.#unpinned.set(cid.toString(), pins[at] ? undefined : startMs)
 
     const areUnnamed = pins.map((pin) => pin?.name === '')
     const areAdopted = await this.#init.adopted.has(cids, areUnnamed, options)
@@ -122,7 +127,7 @@ export class KuboPins {
   }
 
   /**
-   * Pins a CID, but does not check its blocks. Call `find` for the whole batch first.
+   * Pins a CID, but does not check its blocks. Looks it up just before, because Kubo's owner may pin it at any time.
    *
    * @returns true if the node had the pin already.
    * @throws {NotArrivedError} when no block comes for `stallMs`.
@@ -132,9 +137,7 @@ export class KuboPins {
     const { cid, mode, oldVersion = null } = pin
     const ownName = this.#ownName(pin.name)
     await this.#removed([cid], options)
-    const isUnpinned = performance.now() - (this.#unpinned.get(cid.toString()) ?? -Infinity) < LOOKUP_VALID_MS
-    this.#unpinned.delete(cid.toString())
-    const [present] = isUnpinned ? [] : await this.lookUp([cid], options)
+    const [present] = await this.lookUp([cid], options)
     if (covers(present, mode)) return true
 
     const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
@@ -142,8 +145,6 @@ export class KuboPins {
       const wanted = { cid, mode, name: present?.name ?? ownName }
       await repeatWithEmptyBlocks(this.#rpc, () => this.#add(wanted, options), options.signal)
     }
-    // Another batch may have looked during the download.
-    this.#unpinned.delete(cid.toString())
     return false
   }
 
@@ -293,7 +294,7 @@ export class KuboPins {
     await Promise.all(parts.map((part) => this.#lookUpPart('recursive', part, options)))
 
     const open = responses.filter(({ pin }) => pin === undefined)
-    if (open.length < 2 || (await this.#mayHaveDirectPin(open, options))) {
+    if (open.length > 0 && (await this.#mayHaveDirectPin(open, options))) {
       await Promise.all(parts.map((part) => this.#lookUpPart('direct', part, options)))
     }
 
@@ -310,17 +311,29 @@ export class KuboPins {
   }
 
   /** Most Kubos have few direct pins. Then their list replaces a call for each CID. */
-  async #mayHaveDirectPin(lookups: readonly Lookup[], options: AbortOptions): Promise<boolean> {
-    if (performance.now() < this.#nextListMs) return true
+  async #mayHaveDirectPin(lookups: readonly Lookup[], options: LookUpOptions): Promise<boolean> {
+    const shared = options.directPins ?? shareDirectPins(lookups)
+    if (shared === undefined || performance.now() < this.#nextListMs) return true
 
-    // A proxy may cut a stream unnoticed, but not a single JSON value.
-    const call = { query: { type: 'direct' }, idleTimeoutMs: LIST_MS, signal: options.signal }
-    const list = await this.#rpc.value<{ readonly Keys?: object }>('pin/ls', call).catch(() => undefined)
+    if (performance.now() - (shared.askedMs ?? -Infinity) > LIST_VALID_MS) {
+      shared.askedMs = performance.now()
+      shared.cids = this.#listDirectPins(options)
+    }
+    const direct = await shared.cids
     options.signal?.throwIfAborted()
+    return direct === undefined || lookups.some(({ arg }) => direct.has(arg))
+  }
+
+  /** Never rejects, because other pins may wait for the list. */
+  async #listDirectPins({ signal }: AbortOptions): Promise<ReadonlySet<string> | undefined> {
+    // A proxy may cut a stream unnoticed, but not a single JSON value.
+    const call = { query: { type: 'direct' }, idleTimeoutMs: LIST_MS, signal }
+    const list = await this.#rpc.value<{ readonly Keys?: object }>('pin/ls', call).catch(() => undefined)
+    if (signal?.aborted === true) return undefined
 
     const direct = new Set(Object.keys(list?.Keys ?? {}))
     if (list === undefined || direct.size > MAX_LISTED_PINS) this.#nextListMs = performance.now() + LIST_PAUSE_MS
-    return list === undefined || lookups.some(({ arg }) => direct.has(arg))
+    return list && direct
   }
 
   /**
@@ -399,4 +412,9 @@ export function tooOldText(agent: string): string {
 
 function prefixOf(clusterId: string): string {
   return `pinset-${clusterId.slice(0, CLUSTER_ID_DIGITS)}`
+}
+
+/** For a single CID, a lookup is cheaper than the list. */
+export function shareDirectPins(batch: readonly unknown[]): DirectPins | undefined {
+  return batch.length > 1 ? {} : undefined
 }

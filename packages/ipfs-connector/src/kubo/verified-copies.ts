@@ -2,7 +2,8 @@
  * The pins of a Kubo whose blocks this peer has hashed. With this list, a restart does not read all content again.
  *
  * A lost entry only costs another check, so new entries are not synced. But an old entry could hide damage, so each
- * removal is synced, and a list that has failed to remove an entry is not used until the next start.
+ * removal is synced, and a list that has failed to remove an entry is not used until the next start. After
+ * that start, the tracker's `PinToCheck.isDamaged` removes the entry.
  */
 import type { CompleteCopy, Logger, PinMode } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
