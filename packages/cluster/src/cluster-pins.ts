@@ -36,7 +36,7 @@ import { WriteThrottle } from './pins/write-throttle.ts'
 import { withMissingPaths } from './pool/missing-paths.ts'
 import { undelete } from './removed/undelete.ts'
 import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
-import { COLLECT_GARBAGE, RECOVER, VERIFY } from './rpc/methods.ts'
+import { COLLECT_GARBAGE, RECOVER, VERIFY_STORE } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
 import { listStatuses } from './status/pin-status.ts'
 import { clusterVersions, unpinAfter } from './versions/cluster-versions.ts'
@@ -91,7 +91,8 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit): C
     },
     content: guardContent(components),
     collectGarbage: (options) => askAll(COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
-    verifyContent: (cids, options) => askAll(VERIFY, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
+    verifyContent: (cids, options) =>
+      askAll(VERIFY_STORE, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
     copies: (options) => summarizeCopies(components, options),
     verify: (options) => compareMembers(components, options),
   }

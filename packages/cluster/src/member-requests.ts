@@ -8,7 +8,7 @@ import type { ClusterComponents, ClusterInit } from './components.ts'
 import { handleAdoption } from './pins/adoption.ts'
 import { findStoredCids } from './pins/visible-pins.ts'
 import {
-  CHECK,
+  VERIFY_COPIES,
   CHECK_BLOCKS,
   COLLECT_GARBAGE,
   type CopyStatus,
@@ -29,7 +29,7 @@ import {
   type StatusRequest,
   TRANSFER,
   UNFINISHED,
-  VERIFY,
+  VERIFY_STORE,
 } from './rpc/methods.ts'
 import { countPins } from './status/count-pins.ts'
 import { keptByKubo } from './tracker/node-writer.ts'
@@ -48,7 +48,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
       return await describePeer(components, init, { withConnections, signal })
     }),
     rpc.handle(STATUS, (request, { signal }) => findStatuses(components, request, signal)),
-    rpc.handle(CHECK, async (checks, { signal }) => {
+    rpc.handle(VERIFY_COPIES, async (checks, { signal }) => {
       const { identity } = await watch.health()
       const subjects = await findSubjects(
         components,
@@ -88,7 +88,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(COLLECT_GARBAGE, (_, { signal }) =>
       tracker.guardCollection((options) => ipfs.collectGarbage(options), signal),
     ),
-    rpc.handle(VERIFY, async (cids, { signal }) => {
+    rpc.handle(VERIFY_STORE, async (cids, { signal }) => {
       const stored = await findStoredCids(consensus, cids, { signal })
       return await tracker.verify(stored.flat(), signal)
     }),

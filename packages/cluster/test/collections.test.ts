@@ -8,6 +8,7 @@ import { leaf, parent, readable, store } from '../../ipfs-connector/test/conform
 import { carOf, collect as readAll, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import { CopyReporter } from '../src/provenance/copy-reporter.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
@@ -30,7 +31,14 @@ beforeEach(async () => {
   consensus = await startConsensus()
   watch = new IpfsWatch({ ipfs, logger: silentLogger })
   tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc: new FakeRpc(), logger: silentLogger },
+    {
+      consensus,
+      ipfs,
+      watch,
+      rpc: new FakeRpc(),
+      logger: silentLogger,
+      reporter: new CopyReporter({ consensus, ipfs, logger: silentLogger }),
+    },
     {
       directory: await nodes.directory(),
       concurrency: 2,

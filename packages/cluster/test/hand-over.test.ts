@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
-import { CHECK, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
+import { CopyReporter } from '../src/provenance/copy-reporter.ts'
+import { VERIFY_COPIES, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -37,7 +38,7 @@ function held(text: string, ...allocations: readonly PeerId[]): Pin {
 
 function respond(network: FakeRpc, peerId: PeerId, infos: (cids: readonly CID[]) => Promise<PinInfoResponse[]>): void {
   network.respond(peerId, STATUS, ({ cids }) => infos(cids))
-  network.respond(peerId, CHECK, (items) => infos(items.map(({ cid }) => cid)))
+  network.respond(peerId, VERIFY_COPIES, (items) => infos(items.map(({ cid }) => cid)))
 }
 
 function upload(cid: CID): void {
@@ -86,7 +87,7 @@ describe('PinTracker: hand-over', () => {
     await consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
-    rpc.respond(CAROL, CHECK, () => [])
+    rpc.respond(CAROL, VERIFY_COPIES, () => [])
     await consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(asked()).toBeGreaterThan(20))
     expect(ipfs.pinned.size).toBe(1)
@@ -177,12 +178,12 @@ describe('PinTracker: hand-over', () => {
     await becomes(pinOf('a'), 'pinned')
     const pinned = { status: 'pinned', timestampMs: 0, error: '', attemptCount: 0, ipfsAddresses: [] } as const
     statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
-    rpc.respond(CAROL, CHECK, async (items) => {
+    rpc.respond(CAROL, VERIFY_COPIES, async (items) => {
       await consensus.put(held('a', SELF, BOB))
       return items.map(() => ({ ...pinned, ipfsPeerId: 'node of carol' }))
     })
     await consensus.put(held('a', BOB, CAROL))
-    await eventually(() => expect(rpc.calls).toContain(`${CAROL} ${CHECK.name}`))
+    await eventually(() => expect(rpc.calls).toContain(`${CAROL} ${VERIFY_COPIES.name}`))
     await becomes(pinOf('a'), 'pinned')
     expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
   })
@@ -298,6 +299,7 @@ class LaggingPeer {
         watch: this.#watch,
         rpc,
         logger: silentLogger,
+        reporter: new CopyReporter({ consensus: this.#consensus, ipfs: this.ipfs, logger: silentLogger }),
       },
       {
         directory: mkdtempSync(join(directory, 'peer-')),

@@ -2,7 +2,7 @@ import { MAX_CIDS_ASKED } from '@pinset/interface'
 import { beforeEach, describe, expect, it } from 'vitest'
 
 import { askStat, askStatus, askVerify, hasContent } from '../src/members/member-copies.ts'
-import { CHECK, type CopyStatus, STAT, STATUS } from '../src/rpc/methods.ts'
+import { VERIFY_COPIES, type CopyStatus, STAT, STATUS } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf } from './fakes/samples.ts'
 
@@ -32,7 +32,7 @@ describe('the client for the copies of members', () => {
   })
 
   it('makes smaller pages of checks with many bases', async () => {
-    rpc.respond(BOB, CHECK, (checks) => checks.map(() => PINNED))
+    rpc.respond(BOB, VERIFY_COPIES, (checks) => checks.map(() => PINNED))
     const checks = CIDS.slice(0, 9).map((cid) => ({ cid, releaseId: 1, maxAgeMs: 0, bases: CIDS.slice(0, 256) }))
     expect((await askVerify(rpc, BOB, checks)).results).toHaveLength(9)
     expect(rpc.calls).toHaveLength(2)

@@ -2,7 +2,15 @@ import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { movePinsAway } from '../src/allocator/move-pins-away.ts'
-import { CHECK, type CopyStatus, INFO, LEAVE, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import {
+  VERIFY_COPIES,
+  type CopyStatus,
+  INFO,
+  LEAVE,
+  type PinInfoResponse,
+  STATUS,
+  UNFINISHED,
+} from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
@@ -20,7 +28,7 @@ describe('movePinsAway', () => {
     rpc = new FakeRpc()
     rpc.respond(leader.peerId, LEAVE, () => nothing)
     rpc.respond(leaving.peerId, INFO, () => toResponse())
-    rpc.respond(leader.peerId, CHECK, () => statusOf('pinned'))
+    rpc.respond(leader.peerId, VERIFY_COPIES, () => statusOf('pinned'))
   })
 
   async function move(): Promise<readonly Partial<RemovalProgress>[]> {
@@ -168,7 +176,7 @@ describe('movePinsAway', () => {
     await consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId], replicationFactorMin: 1 }))
     rpc.respond(leaving.peerId, UNFINISHED, () => [])
     rpc.respond(leaving.peerId, STATUS, () => statusOf('pinned'))
-    rpc.respond(leaving.peerId, CHECK, () => statusOf('pinned'))
+    rpc.respond(leaving.peerId, VERIFY_COPIES, () => statusOf('pinned'))
     const reported = [statusOf('pinning')]
     rpc.respond(leader.peerId, STATUS, () => reported.shift() ?? statusOf('pinned'))
     expect(await move()).toEqual([{ pins: 0, copies: 1 }])
@@ -181,7 +189,7 @@ describe('movePinsAway', () => {
     rpc.respond(leaving.peerId, STATUS, () => statusOf('pinned'))
     const [reported, checked] = [[statusOf('pinning')], [statusOf('pin_queued')]]
     rpc.respond(leader.peerId, STATUS, () => reported.shift() ?? statusOf('pinned'))
-    rpc.respond(leader.peerId, CHECK, () => checked.shift() ?? statusOf('pinned'))
+    rpc.respond(leader.peerId, VERIFY_COPIES, () => checked.shift() ?? statusOf('pinned'))
     expect(await move()).toEqual([
       { pins: 0, copies: 1 },
       { pins: 0, copies: 0 },

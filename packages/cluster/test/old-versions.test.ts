@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { releaseOldVersions } from '../src/release/old-versions.ts'
 import { beginRelease, verifyCopies } from '../src/release/verify-copies.ts'
-import { CHECK, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
+import { VERIFY_COPIES, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
@@ -43,7 +43,7 @@ describe('releaseOldVersions', () => {
   async function keepsOldVersion(): Promise<boolean> {
     const rpc = new FakeRpc()
     rpc.respond(HOLDER.peerId, STATUS, ({ cids }) => Promise.all(cids.map((cid) => responseOf(cid, reported))))
-    rpc.respond(HOLDER.peerId, CHECK, (items) => Promise.all(items.map(({ cid }) => responseOf(cid, checked))))
+    rpc.respond(HOLDER.peerId, VERIFY_COPIES, (items) => Promise.all(items.map(({ cid }) => responseOf(cid, checked))))
     const leading = new AbortController()
     const task = releaseOldVersions({ consensus, rpc, logger: silentLogger })({ term: 1, signal: leading.signal })
     try {
@@ -71,7 +71,7 @@ describe('releaseOldVersions', () => {
       ])
     }
     const asked: number[] = []
-    rpc.respond(HOLDER.peerId, CHECK, (items) => {
+    rpc.respond(HOLDER.peerId, VERIFY_COPIES, (items) => {
       asked.push(...items.map((item) => item.bases.length))
       return []
     })

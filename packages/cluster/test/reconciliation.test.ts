@@ -12,6 +12,7 @@ import { leaf, parent, readable, store } from '../../ipfs-connector/test/conform
 import { builtInNode } from '../../ipfs-connector/test/conformance/kinds.ts'
 import type { NodeUnderTest } from '../../ipfs-connector/test/conformance/node.ts'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import { CopyReporter } from '../src/provenance/copy-reporter.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { pinOf } from './fakes/samples.ts'
@@ -50,7 +51,14 @@ describe('PinTracker: reconciliation', () => {
 
   const createTracker = (): PinTracker =>
     new PinTracker(
-      { consensus, ipfs, watch, rpc: new FakeRpc(), logger: silentLogger },
+      {
+        consensus,
+        ipfs,
+        watch,
+        rpc: new FakeRpc(),
+        logger: silentLogger,
+        reporter: new CopyReporter({ consensus, ipfs, logger: silentLogger }),
+      },
       { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true },
     )
   const statusOf = async ({ cid }: Pin): Promise<unknown> =>

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, vi } from 'vitest'
 
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import type { NodeAccess } from '../src/privacy/node-access.ts'
+import { CopyReporter } from '../src/provenance/copy-reporter.ts'
 import type { PinInfoResponse } from '../src/rpc/methods.ts'
 import type { PinTrackerComponents, PinTrackerInit } from '../src/tracker/context.ts'
 import type { Row } from '../src/tracker/copy-row.ts'
@@ -76,7 +77,7 @@ export function watchWrites(): Disposable & { readonly rows: () => readonly (Row
 function createTracker(init: Partial<PinTrackerInit> = {}, logger: Logger = silentLogger): void {
   watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 5 })
   tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc, logger },
+    { consensus, ipfs, watch, rpc, logger, reporter: new CopyReporter({ consensus, ipfs, logger }) },
     { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true, ...init },
   )
 }
@@ -96,7 +97,12 @@ export async function startForAccess({
 > {
   const folder = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
   const started = new PinTracker(
-    { ...components, rpc: new FakeRpc(), logger: silentLogger },
+    {
+      ...components,
+      rpc: new FakeRpc(),
+      logger: silentLogger,
+      reporter: new CopyReporter({ ...components, logger: silentLogger }),
+    },
     { directory: folder, concurrency: 1, isAllocatedHere: () => false },
   )
   await Promise.all([access.start(), started.start()])

@@ -23,6 +23,7 @@ import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
 import { PoolContent } from '../../cluster/src/pool/pool-content.ts'
 import { Pool } from '../../cluster/src/pool/pool.ts'
 import { VisibilityGate } from '../../cluster/src/privacy/visibility-gate.ts'
+import { CopyReporter } from '../../cluster/src/provenance/copy-reporter.ts'
 import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
 import { cidOf, memberOf, toResponse, withReports } from '../../cluster/test/fakes/samples.ts'
@@ -63,7 +64,14 @@ async function peerWithNewcomer(
   const ipfs = new FakeIpfs()
   const watch = new IpfsWatch({ ipfs, logger: silentLogger })
   const tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc, logger: silentLogger },
+    {
+      consensus,
+      ipfs,
+      watch,
+      rpc,
+      logger: silentLogger,
+      reporter: new CopyReporter({ consensus, ipfs, logger: silentLogger }),
+    },
     { directory: 'never opened', concurrency: 1, isAllocatedHere: () => true },
   )
   const { reports, awayCopies } = withReports({ consensus, rpc })

@@ -14,7 +14,7 @@ import {
 import type { CID } from 'multiformats/cid'
 
 import {
-  CHECK,
+  VERIFY_COPIES,
   type CheckRequest,
   type CopyStatus,
   MAX_CIDS_PER_REQUEST,
@@ -65,7 +65,7 @@ export async function askVerify(
 ): Promise<MemberResults<CopyStatus>> {
   const mostBases = checks.reduce((most, { bases }) => Math.max(most, bases.length), 1)
   const pages = splitList(checks, Math.min(MAX_CIDS_PER_REQUEST, Math.floor(MAX_BASES_PER_REQUEST / mostBases)))
-  return await askPages(peerId, pages, (page) => rpc.call(peerId, CHECK, page, { signal }), signal)
+  return await askPages(peerId, pages, (page) => rpc.call(peerId, VERIFY_COPIES, page, { signal }), signal)
 }
 
 /**

@@ -1,10 +1,10 @@
-import type { ExtensionHost } from '@pinset/consensus/internal'
-import { IDENTITY, RAW } from '@pinset/dag'
 /**
  * Every pin request passes this gate on its way to the log. Content of the cluster becomes public only in `#publish`.
  * Only a wish for `public` and a token that only adds make it ask the members.
  * `docs/decisions/privacy.md` has the rules as a table.
  */
+import type { ExtensionHost } from '@pinset/consensus/internal'
+import { IDENTITY, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
   type Consensus,

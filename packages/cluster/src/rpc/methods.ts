@@ -121,7 +121,7 @@ const peerResponse = z.object({
   addedPins: count,
   /** Bytes that this peer still has to fetch for pins of known size. */
   queuedBytes: count,
-  /** Bytes that this peer has read for `CHECK` since its start. */
+  /** Bytes that this peer has read for `VERIFY_COPIES` since its start. */
   checkedBytes: optional(count),
   /** New pins that a member has, and that wait to be fetched. See `WriteThrottle`. */
   backlog: count,
@@ -202,7 +202,7 @@ const checkRequest = z.object({
 export type CheckRequest = ValueOf<typeof checkRequest>
 
 /** See `askVerify` and `PinTracker.check`. */
-export const CHECK = declareCall('copy.verify', batch(checkRequest), copyStatuses, { timeoutMs: 15_000 })
+export const VERIFY_COPIES = declareCall('copy.verify', batch(checkRequest), copyStatuses, { timeoutMs: 15_000 })
 
 const statRequest = z.object({
   cids: list(cid, MAX_CIDS_ASKED),
@@ -306,7 +306,7 @@ export const COLLECT_GARBAGE = declareCall('ipfs.collectGarbage', z.null(), garb
 const verification = z.object({ blocks: count, repaired: count, lost: list(cid, MAX_DAMAGED_LISTED), missing: count })
 
 /** Checks the content of these pins, or of all pins. */
-export const VERIFY = declareCall('ipfs.verify', cids, verification, UNTIL_DONE)
+export const VERIFY_STORE = declareCall('ipfs.verify', cids, verification, UNTIL_DONE)
 
 /** Sends a CID, and returns a recursive public pin that contains it, if the member knows one. */
 export const PUBLIC_PARENT = declareCall('ipfs.public-parent', cid, cid.nullable())

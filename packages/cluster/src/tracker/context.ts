@@ -21,14 +21,12 @@ export interface PinTrackerComponents {
   readonly reports?: Pick<MemberReports, 'current'>
   /** See `findRemovedSizes`. Without it, no content counts as removed. */
   readonly findRemovedSizes?: (cids: readonly CID[], options: AbortOptions) => Promise<readonly (number | undefined)[]>
-  /** Without it, the tracker reports only sizes. */
-  readonly reporter?: CopyReporter
+  readonly reporter: CopyReporter
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
   readonly logger: Logger
 }
 
 export interface TrackerContext extends PinTrackerComponents {
-  readonly reporter: CopyReporter
   readonly settings: TrackerSettings
   readonly store: CopyStore
   readonly pace: WritePace

@@ -17,7 +17,6 @@ import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { WritePace } from '../monitor/write-pace.ts'
-import { CopyReporter } from '../provenance/copy-reporter.ts'
 import type { Changes, CopyStatus, CheckRequest } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { ChangedPins } from './changed-pins.ts'
@@ -79,7 +78,6 @@ export class PinTracker implements Startable {
 
     const context = {
       ...components,
-      reporter: components.reporter ?? new CopyReporter({ ...components, access: undefined }),
       settings,
       store,
       changed,

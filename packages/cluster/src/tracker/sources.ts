@@ -1,4 +1,3 @@
-import { IDENTITY } from '@pinset/dag'
 /**
  * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets other
  * slots. So pins that nobody has delay no other pin. A small pin needs no request if a guess finds its source.
@@ -8,6 +7,7 @@ import { IDENTITY } from '@pinset/dag'
  *
  * An origin gives no such sign. So each list of origins is asked regularly, but only about a few of its pins.
  */
+import { IDENTITY } from '@pinset/dag'
 import type { DagStat, PeerId, Pin } from '@pinset/interface'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'

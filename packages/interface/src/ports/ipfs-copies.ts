@@ -255,13 +255,9 @@ export interface IpfsCopies {
    * The size of stored content in bytes. Each block counts once, as in `ipfs dag stat`. Fetches nothing. A Kubo reads
    * all blocks for this.
    *
-   * @param options.maxBytes - a node with an index need not measure larger content.
    * @returns undefined for content that is not complete on the node.
    */
-  sizes(
-    pins: readonly Omit<WantedPin, 'name'>[],
-    options?: AbortOptions & { readonly maxBytes?: number },
-  ): Promise<readonly (number | undefined)[]>
+  sizes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
   /** Like `sizes`, but also for incomplete content: the bytes of the blocks that the node has. */
   storedBytes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly number[]>
   /**

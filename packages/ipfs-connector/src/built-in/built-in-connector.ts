@@ -165,7 +165,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     this.#call('askOrigins', { pins: pins.map(({ cid, origins }) => ({ cid, origins })) }, options)
 
   readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
-    this.#call('sizes', { pins: pins.map(toNodePin), maxBytes: options?.maxBytes }, options)
+    this.#call('sizes', { pins: pins.map(toNodePin) }, options)
 
   readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
     this.#call('storedBytes', { pins: pins.map(toNodePin) }, options)

@@ -86,7 +86,7 @@ export interface NodeCalls {
   ownPins(request: Owned<{ readonly after: number }>): Cids & { readonly position: number }
   stat(request: Cids & Pick<StatOptions, 'needs'>): readonly DagStat[]
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
-  sizes(request: Pins & { readonly maxBytes?: number | undefined }): readonly (number | undefined)[]
+  sizes(request: Pins): readonly (number | undefined)[]
   storedBytes(request: Pins): readonly number[]
   verify(
     request: Owned<NodePin & Omit<VerifyOptions, 'onProgress' | 'signal'>>,

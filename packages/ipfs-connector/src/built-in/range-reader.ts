@@ -1,8 +1,8 @@
-import { toError } from '@pinset/interface'
 /**
  * Reads parts of files, with few system calls and a limited number of threads. All reads of one turn of the event loop
  * share one open file. It stays open no longer, so a later read notices that the file was deleted or replaced.
  */
+import { toError } from '@pinset/interface'
 import { type FileHandle, open } from 'node:fs/promises'
 import pLimit, { type LimitFunction } from 'p-limit'
 

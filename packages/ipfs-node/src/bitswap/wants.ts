@@ -1,4 +1,3 @@
-import { waitBriefly } from '@pinset/resources'
 /**
  * Gets blocks from connected IPFS nodes.
  *
@@ -14,6 +13,7 @@ import { waitBriefly } from '@pinset/resources'
  * - Outsiders and routing servers hear of a block only if `Access.mayAskOutsiders` allows it.
  * - When the last caller stops waiting for a block, all requests for it are cancelled.
  */
+import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'

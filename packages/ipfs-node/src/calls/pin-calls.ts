@@ -143,11 +143,11 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
       return cids.map((cid) => byCid.get(cid) ?? { has: 'nothing' })
     },
     askOrigins: ({ pins: wanted }, { signal }) => pins.askOrigins(wanted, signal),
-    async sizes({ pins: wanted, maxBytes }, call) {
+    async sizes({ pins: wanted }, call) {
       call.report()
       const sizes: (number | undefined)[] = []
       for (const pin of wanted.map((each) => toPin(each, ''))) {
-        sizes.push(await dagSize(store, pin, { maxBytes, signal: call.signal }))
+        sizes.push(await dagSize(store, pin, call.signal))
       }
       return sizes
     },
@@ -199,7 +199,7 @@ async function statDag({ store }: IpfsNode, cid: CID, { needs, signal }: StatOpt
   if (estimatedBytes === row.length) return { has: 'all', estimatedBytes, bytes: row.length }
   if (needs !== 'size') return { has: 'all', estimatedBytes }
 
-  const bytes = await dagSize(store, { cid, isRecursive: true }, { signal })
+  const bytes = await dagSize(store, { cid, isRecursive: true }, signal)
   return { has: bytes === undefined ? 'root' : 'all', estimatedBytes, bytes }
 }
 

@@ -16,21 +16,18 @@ const CHILDREN = 'SELECT id, pack, length, pending, dagBytes FROM links JOIN blo
 const ROWS_PER_TURN = 5_000
 const COMPLETE_ROOT = 'SELECT length, dagBytes FROM blocks WHERE multihash = ? AND codec = ? AND pending = 0'
 
-/** The bytes of the distinct blocks of a pin. Undefined if blocks are missing, or if it may exceed `maxBytes`. */
+/** The bytes of the distinct blocks of a pin. Undefined if blocks are missing. */
 export async function dagSize(
   store: Store,
   pin: Omit<Pin, 'owner'>,
-  { maxBytes = Infinity, signal }: { readonly maxBytes?: number | undefined; readonly signal: AbortSignal | undefined },
+  signal: AbortSignal | undefined,
 ): Promise<number | undefined> {
   const { db, index } = store
   const { multihash, code } = pin.cid
-  if (!pin.isRecursive) {
-    const length = index.size(multihash.bytes)
-    return length !== undefined && length <= maxBytes ? length : undefined
-  }
+  if (!pin.isRecursive) return index.size(multihash.bytes)
 
   const root = db.get<Pick<BlockRow, 'length' | 'dagBytes'>>(COMPLETE_ROOT, multihash.bytes, code)
-  if (root === undefined || root.dagBytes > maxBytes) return undefined
+  if (root === undefined) return undefined
   if (root.dagBytes === root.length) return root.length
 
   const bytes = await storedBytes(store, pin, signal)

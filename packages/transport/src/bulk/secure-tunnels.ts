@@ -1,5 +1,5 @@
-import { messageOf, type PeerId, PeerUnreachableError, type Rpc } from '@pinset/interface'
 /** Encrypts tunnels between two peers. The caller gets the key for the handshake by an RPC. */
+import { messageOf, type PeerId, PeerUnreachableError, type Rpc } from '@pinset/interface'
 import { connectWithKey, HANDSHAKE_KEY_BYTES, HandshakeKeys } from '@pinset/libp2p'
 import { declareCall, field } from '@pinset/protocol'
 import { addAbortListener } from 'node:events'
