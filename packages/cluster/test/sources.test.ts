@@ -1,6 +1,6 @@
 import { OVER_QUOTA, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import { beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { STAT } from '../src/rpc/methods.ts'
 import { stepOf } from '../src/tracker/copy-row.ts'
@@ -341,8 +341,10 @@ describe('PinTracker: what somebody has comes first', () => {
   describe('a batch on a slow line', () => {
     const CHECK_MS = 2 * STUCK.firstSliceMs
 
-    beforeEach(async () => {
-      rpc.respondStat(BOB.peerId, () => ({ has: 'root', estimatedBytes: BYTES.photo / 2 }))
+    afterEach(() => void vi.useRealTimers())
+
+    async function startBatch(estimatedBytes = BYTES.photo / 2): Promise<void> {
+      rpc.respondStat(BOB.peerId, () => ({ has: 'root', estimatedBytes }))
       await startTracker(STUCK)
       await eventually(() => expect(tracker.isBehind).toBe(false))
       vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
@@ -352,8 +354,7 @@ describe('PinTracker: what somebody has comes first', () => {
       }
 
       await eventually(() => expect(ipfs.fetching.size).toBe(16))
-      return () => vi.useRealTimers()
-    })
+    }
 
     /** Reports the total so far, and returns whether the call still runs after the next check. */
     function continuesAfter(mebibytes: number): boolean {
@@ -363,15 +364,23 @@ describe('PinTracker: what somebody has comes first', () => {
       return call?.options.signal?.aborted === false
     }
 
-    it('continues while its data arrives, and ends when it stops', () => {
+    it('continues while its data arrives, and ends when it stops', async () => {
+      await startBatch()
       expect([3, 6, 6].map(continuesAfter)).toEqual([true, true, false])
     })
 
-    it('ends when far more arrives than its pins have declared', () => {
+    it('continues with tiny pins while any data arrives', async () => {
+      await startBatch(1024)
+      expect([1, 2, 2].map((pins) => continuesAfter(pins / 1024))).toEqual([true, true, false])
+    })
+
+    it('ends when far more arrives than its pins have declared', async () => {
+      await startBatch()
       expect(continuesAfter(20)).toBe(false)
     })
 
     it('sends the waiting pins of a dead source back to the members, instead of trying each batch', async () => {
+      await startBatch()
       {
         using _ = stallQueues()
         await pinSome(100, 'later')
@@ -384,6 +393,7 @@ describe('PinTracker: what somebody has comes first', () => {
     })
 
     it('is split to fit the line, although no pin is complete yet', async () => {
+      await startBatch()
       using fetch = vi.spyOn(ipfs, 'fetch')
       expect(continuesAfter(1.5)).toBe(false)
       await eventually(() => expect(fetch.mock.calls.map(([pins]) => pins.length)).toEqual([3, 3]))
