@@ -259,8 +259,9 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       await withKubo.admin.pin(cid, { ...onlyOn(withKubo), origins: outsider.origins })
       await withKubo.untilPinned(cid)
 
-      for (const each of [upload, cid])
+      for (const each of [upload, cid]) {
         await withKubo.admin.pin(each, { replicationFactorMin: -1, origins: outsider.origins })
+      }
 
       await until(() => isServed(builtIn, cid))
       await builtIn.untilPinned(upload)

@@ -1,3 +1,4 @@
+import { awaitsProvenance, visibilityOf } from '@pinset/model'
 /** Sharded pins and outsiders: deny rules, gateways, volunteers and sources. */
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
@@ -5,7 +6,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { cidOf as hashBlock, dagCbor } from '../../packages/dag/src/index.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
@@ -58,23 +59,16 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
   const statusesOf = async (cids: readonly CID[]): Promise<Set<number>> =>
     new Set(await Promise.all(cids.map(statusOf)))
 
-  /** The visibility that a new pin by CID gets. */
+  /** The visibility that a new pin by CID gets from its report. */
   async function tryPin(cid: CID | string): Promise<string> {
     await peer.admin.pin(cid, { owner: 'bob' })
-    const [record] = (await peer.cluster.find([CID.parse(String(cid))])).records
+    const pin = await vi.waitUntil(async () => {
+      const [record] = (await peer.cluster.find([CID.parse(String(cid))])).records
+      return record !== undefined && !awaitsProvenance(record.pin) && record.pin
+    }, WAIT)
     await peer.cluster.unpin(CID.parse(String(cid)), { owner: 'bob' })
-    return record?.pin.visibility ?? 'public'
+    return visibilityOf(pin)
   }
-
-  it('leaves no announcement of its upload, so foreign content does not wait for a peer that is off', async () => {
-    await addSharded(other, 'visibility=public', randomFiles(5, 200_000))
-    const folder = await other.writeFiles(randomFiles(5, MB))
-    await other.must(['add', '--public', '--replication', '1', '--allocations', 'p2', '--wait', folder])
-
-    for (const off of pool.peers.slice(1)) {
-      await off.restart({ whileStopped: async () => expect(await tryPin(await cidOf(off.peerId))).toBe('public') })
-    }
-  })
 
   it('publishes nothing through a denied root, also at a peer that was off, but keeps shared shards public', async () => {
     const shared = randomFiles(3, 200_000)

@@ -15,7 +15,7 @@ import {
   type PinUpdate,
   type Startable,
 } from '@pinset/interface'
-import { awaitsProvenance, cidKey } from '@pinset/model'
+import { awaitsProvenance, cidKey, isShard } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -30,7 +30,7 @@ export interface CopyReporterComponents {
   /** Undefined with a Kubo, which cannot tell who has sent a block. Then the reports have only sizes. */
   readonly access?: Pick<IpfsAccess, 'fetchUnproven' | 'findUnproven' | 'markForeign' | 'permitSearch'> | undefined
   /** Only needed with `access`. */
-  readonly privateContent?: Pick<PrivateContent, 'ask'>
+  readonly privateContent?: Pick<PrivateContent, 'ask' | 'hasKubo'>
   readonly logger: Logger
 }
 
@@ -78,6 +78,8 @@ export class CopyReporter implements Startable {
   /** Whether a report of this peer may make a request public. The bytes in an inline CID come from its caller. */
   mayPublish({ pin, requests }: PinRecord): boolean {
     if (this.#components.access === undefined || pin.cid.multihash.code === IDENTITY) return false
+    // A Kubo may have cut the pin. Its lists would look like uploads, and a private shard is never searched.
+    if (isShard({ requests }) && this.#components.privateContent?.hasKubo === true) return false
     return pin.visibility !== 'private' && requests.some(awaitsProvenance)
   }
 

@@ -1,6 +1,8 @@
 /** Decides which CIDs the IPFS node may send to outsiders, for reads and for pins without a visibility. */
 import type { Consensus, IpfsAccess, Logger } from '@pinset/interface'
+import { isShard } from '@pinset/model'
 import { Worker } from '@pinset/resources'
+import type { CID } from 'multiformats/cid'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import type { CopyReporter } from './copy-reporter.ts'
@@ -10,9 +12,9 @@ const RETRY_MS = 1_000
 
 interface Components {
   readonly consensus: Pick<Consensus, 'find' | 'ready'>
-  readonly access: Pick<IpfsAccess, 'permitSearch' | 'takeSearchRequests'>
+  readonly access: Pick<IpfsAccess, 'markForeign' | 'permitSearch' | 'takeSearchRequests'>
   readonly watch: Pick<IpfsWatch, 'check'>
-  readonly privateContent: Pick<PrivateContent, 'mayLeave'>
+  readonly privateContent: Pick<PrivateContent, 'ask' | 'hasKubo' | 'mayLeave'>
   readonly reporter: Pick<CopyReporter, 'reportUploads'>
   readonly logger: Logger
 }
@@ -55,10 +57,29 @@ async function decideNext(
 
   const cids = open.map(({ cid }) => cid)
   const mayLeave = await privateContent.mayLeave(cids, { signal })
-  const permitted = cids.filter((_, at) => mayLeave[at])
+  const shards = open.flatMap(({ cid, record }) => (record !== undefined && isShard(record) ? cid : []))
+  const lists = await selectExposedLists(privateContent, shards, signal)
+  if (lists.length > 0) await access.markForeign(lists, { signal })
+
+  const permitted = cids.filter((cid, at) => mayLeave[at] === true || lists.includes(cid))
   await access.permitSearch(permitted, { signal })
 
   // Such a pin may never get a complete copy, and must stay private when the nodes forget its blocks.
   const refused = open.flatMap(({ record }, at) => (mayLeave[at] === true ? [] : (record ?? [])))
   await reporter.reportUploads(refused, signal)
+}
+
+/**
+ * The lists of shards whose links outsiders know. A holder gets its list from a member, so the list has no mark yet.
+ * A Kubo stores no marks, but it keeps all lists, and gives them to everybody.
+ */
+async function selectExposedLists(
+  privateContent: Components['privateContent'],
+  lists: readonly CID[],
+  signal: AbortSignal,
+): Promise<readonly CID[]> {
+  if (privateContent.hasKubo) return lists
+
+  const findings = await privateContent.ask(lists, { signal })
+  return lists.filter((_, at) => findings[at]?.provenance === 'foreign')
 }
