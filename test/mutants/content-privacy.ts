@@ -246,7 +246,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-provenance-search-before-the-members',
     file: `${cluster}/provenance/private-content.ts`,
-    find: " && provenance !== 'private'",
+    find: " && provenance !== 'untraced'",
     replace: '',
     harm: 'An origin learns the CID of a block of an upload.',
     test: { file: rules, name: 'tells its origin nothing' },

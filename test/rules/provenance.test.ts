@@ -4,8 +4,10 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
+import { PrivateContent } from '../../packages/cluster/src/provenance/private-content.ts'
+import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
 import type { Block } from '../../packages/dag/src/index.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
@@ -48,6 +50,33 @@ describe('a pin without a visibility', () => {
 
     expect((await peer.visit(`/ipfs/${cid}/a/b`)).text).toBe('of a stranger')
     expect((await peer.admin.get(cid))?.pin).toMatchObject({ isForeign: true })
+  })
+
+  it('shows its owner that it is foreign, and no token that only adds can hide it meanwhile', async () => {
+    const { cid, blocks } = await folderToCar({ a: 'of bob' })
+    using outsider = await startOutsider(blocks)
+    await peer.client('bob').pin(cid)
+
+    await expect(peer.client('ci').pin(cid, { visibility: 'private' })).rejects.toThrow('can only add')
+
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await peer.untilPinned(cid)
+    expect(await peer.client('bob').status(cid)).toMatchObject({ isForeign: true })
+  })
+
+  it('gets no permit if it has become private while the members were asked', async () => {
+    const cid = CID.parse(await cidText('hidden meanwhile'))
+    using ask = vi.spyOn(PrivateContent.prototype, 'ask')
+    ask.mockImplementationOnce(async function (this: PrivateContent, ...question) {
+      await peer.admin.pin(cid, { visibility: 'private' })
+      return await this.ask(...question)
+    })
+    const permits = recordCalls(peer.node.access, 'permitSearch')
+
+    await peer.node.access.requestSearch(cid, undefined)
+
+    expect(permits.flat(2).map(String)).not.toContain(String(cid))
+    await peer.admin.unpin(cid)
   })
 
   it.each(['name=later&visibility=private', 'name=', 'no-pin=true'])(
@@ -111,8 +140,10 @@ describe('a pin without a visibility', () => {
   })
 
   it('leaves the site of its public name up until its content has come @long', async () => {
+    const untilOneVersion = (name: string): Promise<void> =>
+      until(async () => (await Array.fromAsync(peer.admin.requests({ name }))).length === 1)
     const visit = async (): Promise<string> => (await peer.visit('/', { headers: { host: 'site.test' } })).text
-    await peer.untilPinned((await peer.add('root', 'name=site', { 'index.html': 'first' }))[''])
+    await peer.untilPinned((await peer.add('root', 'name=site&keep=1', { 'index.html': 'first' }))[''])
     await peer.admin.publish('site', { domain: 'site.test' })
     const files = { 'index.html': 'second' }
     const { cid, blocks } = await folderToCar(files)
@@ -120,10 +151,14 @@ describe('a pin without a visibility', () => {
     await peer.admin.pin(cid, { name: 'site' })
     await storePart(peer, blocks)
     await peer.untilPinned(cid)
+    // The leader removes this later version only after it has looked at the site.
+    for (const text of ['old', 'new']) await peer.add('root', 'name=control&keep=1', { text })
+    await untilOneVersion('control')
     expect([await visit(), await isServed(peer, cid)]).toEqual(['first', false])
 
     await peer.add('root', 'name=site', files)
     await until(async () => (await visit()) === 'second')
+    await untilOneVersion('site')
   })
 
   it('publishes only the public pins of a followed cluster @long', async () => {
@@ -139,6 +174,28 @@ describe('a pin without a visibility', () => {
     await untilPrivate(peer, file)
     expect(await isServed(peer, file)).toBe(false)
     await peer.admin.rmFollow('box')
+  })
+
+  it.each(['its marks', 'its index'])('can finish its fetch after the node has lost %s @long', async (loss) => {
+    const { cid, blocks } = await folderToCar({ 'a/b': loss })
+    using outsider = await startOutsider(blocks.slice(1))
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await until(() => outsider.heard.has(String(blocks[0]?.cid)))
+
+    // After a power cut, the node reads the newest blocks from its packs again.
+    peer.node.store.db.run('UPDATE blocks SET source = 0 WHERE pending > 0')
+    await peer.shutDown()
+    if (loss === 'its index') await rm(join(peer.directory, 'ipfs', 'blocks', 'index.sqlite'))
+    outsider.blocks.push(...blocks)
+    await peer.start()
+    if (loss === 'its index') {
+      await untilPrivate(peer, cid)
+      await peer.must(['pin', 'set', cid, '--public', '--allow-secrets'])
+    }
+
+    await peer.untilPinned(cid)
+    await until(() => isServed(peer, cid))
+    expect((await peer.visit(`/ipfs/${cid}/a/b`)).text).toBe(loss)
   })
 
   it('still tells foreign blocks from uploads after the index is rebuilt @long', async () => {
@@ -238,6 +295,12 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
         await until(() => outsider.heard.has(inner))
         // Nobody can check it for secrets now.
         expect((await first.admin.pin(upload.cid, { visibility: 'public' })).pin.visibility).toBeUndefined()
+
+        const listed = await cidText('a public line')
+        const list = { stdin: JSON.stringify({ cid: listed, visibility: 'public' }) }
+        await expect(first.must(['state', 'import'], list)).rejects.toThrow('--allow-secrets')
+        await first.must(['state', 'import', '--allow-secrets'], list)
+        expect((await first.admin.unpin(listed)).pin.visibility).toBe('public')
       },
     })
 
@@ -245,6 +308,22 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       await untilPrivate(first, cid)
       expect(await isServed(first, cid)).toBe(false)
     }
+  })
+
+  it('publishes no block of a removed member, whose node is its origin', async () => {
+    const { blocks } = await folderToCar({ a: 'left with its holder' })
+    const cid = String(blocks[0]?.cid)
+    await storePart(holder, blocks)
+    const origins = holder.node.libp2p.getMultiaddrs().map(String)
+    await first.must(['peers', 'rm', 'p2', '--force'])
+    await until(() => !first.node.access.isMember(holder.node.libp2p.peerId.toString()))
+    // The removed node goes on sending to its former members.
+    using _ = vi.spyOn(holder.node.access, 'isMember').mockReturnValue(true)
+
+    await first.admin.pin(cid, { origins })
+    await first.untilPinned(cid)
+
+    expect(await isServed(first, cid)).toBe(false)
   })
 
   it.skipIf(!hasKubo)(
@@ -266,6 +345,14 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       await until(() => isServed(builtIn, cid))
       await builtIn.untilPinned(upload)
       expect(await isServed(builtIn, upload)).toBe(false)
+
+      // The Kubo may run without its peer, and is still no outsider.
+      const id = String((await withKubo.cluster.id()).ipfs?.id)
+      await using _ = await startPeer({ joins: builtIn })
+      await until(() => builtIn.cluster.clusterStatus().members.every(({ suffrage }) => suffrage === 'voter'))
+      await withKubo.shutDown()
+      await builtIn.restart()
+      await expect.poll(() => builtIn.node.access.isMember(id), { timeout: 10_000 }).toBe(true)
     },
   )
 
@@ -303,5 +390,17 @@ describe('a read of a private pin with shards @long', { timeout: 120_000 }, () =
     await expect(reader.getBlock(piece)).rejects.toThrow(piece.toString())
 
     expect(requests).toEqual([])
+  })
+})
+
+describe('a search', () => {
+  it('gets no permit while the state of its peer differs', async () => {
+    await using other = await startPeer()
+    using _ = vi.spyOn(PinsetConsensus.prototype, 'isDiverged').mockReturnValue(true)
+    const cid = CID.parse(await cidText('private in the right state'))
+
+    await other.node.access.requestSearch(cid, undefined)
+
+    expect(other.node.access.provenance(cid)).toBe('unknown')
   })
 })

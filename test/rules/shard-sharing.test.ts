@@ -11,7 +11,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { cidOf as hashBlock, dagCbor } from '../../packages/dag/src/index.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import {
-  cidOf,
   type Files,
   folderToCar,
   readPinset,

@@ -174,7 +174,7 @@ describe('the start of a node', () => {
 
     expect(machine.sent).toHaveLength(2)
     expect(machine.access.mayAskOutsiders(cidOf('open'), undefined)).toBe(false)
-    expect(machine.access.provenance(cidOf('early'))).toBe('private')
+    expect(machine.access.provenance(cidOf('early'))).toBe('untraced')
   })
 
   it('gets the public pins that had gathered before a crash', async () => {

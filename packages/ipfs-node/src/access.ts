@@ -174,6 +174,12 @@ export class Access {
     this.#init.onChange()
   }
 
+  revokePermit(cid: CID): void {
+    const { db } = this.#store
+    if (!this.#hasRoot(cid, 'permitted')) return
+    db.transaction(() => db.run(`DELETE FROM roots WHERE multihash = ? AND +kind = 'permitted'`, cid.multihash.bytes))
+  }
+
   /** Whether outsiders have the bytes of this block. Everybody has the empty blocks. */
   isForeign(cid: CID): boolean {
     return (
@@ -193,8 +199,8 @@ export class Access {
     if (hasRootOrParent && this.#isInPublicPin(cid)) return 'public'
     if (source === SOURCES.uploaded) return 'uploaded'
     if (hasRootOrParent && this.#isExposed(cid)) return 'exposed'
-    if (hasRootOrParent && (this.#hasRoot(cid, 'unpinned') || this.#hasParent(cid, 0))) return 'private'
-    return source !== null && db.get(HAS_CONTENT, bytes) !== undefined ? 'private' : 'unknown'
+    if (hasRootOrParent && (this.#hasRoot(cid, 'unpinned') || this.#hasParent(cid, 0))) return 'untraced'
+    return source !== null && db.get(HAS_CONTENT, bytes) !== undefined ? 'untraced' : 'unknown'
   }
 
   /** See `IpfsAccess.beginRoots`. */

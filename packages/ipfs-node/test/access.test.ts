@@ -1,4 +1,5 @@
 import type { IpfsRoot, PinMode } from '@pinset/interface'
+import { fetchPins } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -139,6 +140,19 @@ describe('a private node', () => {
 
     await setRoots(node, 'private', root.toString())
     expect(access.mayAskOutsiders(inner, root)).toBe(false)
+  })
+
+  it('uses no old permit for a private pin, also if it has missed the change', async () => {
+    const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
+    const { access } = must(node.running)
+    const pin = { cid: CID.parse(await outsider.add('private by now')), mode: 'recursive', name: '' } as const
+    await access.permitSearch([pin.cid])
+    access.changeRoots([], 'first')
+    await node.connect(outsider)
+
+    const fetching = fetchPins(node.ipfs, [{ ...pin, visibility: 'private' }], { signal: AbortSignal.timeout(700) })
+
+    await expect(fetching).rejects.toThrow('timeout')
   })
 
   it('has no public pins after a restart, and forgets them before a listing', async () => {

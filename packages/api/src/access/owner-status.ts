@@ -109,7 +109,11 @@ async function narrowToOwner(
     if (pin === undefined) return undefined
 
     const { cid, name, allocations, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
-    const known = { ...(visibility && { visibility }), ...(bytes !== undefined && { bytes }) }
+    const known = {
+      ...(visibility && { visibility }),
+      ...(pin.isForeign && { isForeign: true }),
+      ...(bytes !== undefined && { bytes }),
+    }
     const peers = {
       peers: info.peers,
       ...(info.away && { away: info.away }),

@@ -4,7 +4,9 @@
  */
 import type { Consensus, IpfsConnector, IpfsSibling, Logger, PeerId, Startable } from '@pinset/interface'
 import { Worker } from '@pinset/resources'
+import { StateFile, type StateFileComponents } from '@pinset/storage'
 import type { Transport, Tunnels } from '@pinset/transport'
+import * as z from 'zod'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
 import type { IpfsConnections } from './ipfs-connections.ts'
@@ -23,6 +25,8 @@ export interface IpfsSiblingsComponents {
   readonly ipfs: Pick<IpfsConnector, 'id' | 'setSiblings'>
   readonly watch: Pick<IpfsWatch, 'onCheck' | 'store'>
   readonly ipfsConnections: Pick<IpfsConnections, 'check'>
+  /** For `kubos.json`. Only a peer with the built-in node needs it. */
+  readonly environment?: StateFileComponents['environment'] | undefined
   readonly logger: Logger
 }
 
@@ -30,6 +34,7 @@ export interface IpfsSiblingsComponents {
 export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId): Startable {
   const { consensus, reports, connections, tunnels, watch, ipfsConnections, logger } = components
   let instance = watch.store?.instance
+  const kubos = new KnownKubos(components)
   let hasChanged = false
   const onChange = (): void => {
     hasChanged = true
@@ -57,7 +62,7 @@ export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId):
     hasChanged = false
 
     try {
-      await sendSiblings(components, self, signal)
+      await sendSiblings(components, self, await kubos.update(), signal)
     } finally {
       const others = reports.current.filter(({ peerId }) => peerId !== self)
       await ipfsConnections.check(others, signal)
@@ -70,12 +75,14 @@ export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId):
 async function sendSiblings(
   { consensus, reports, ipfs, tunnels }: IpfsSiblingsComponents,
   self: PeerId,
+  kubos: KuboIds,
   signal: AbortSignal,
 ): Promise<void> {
   const own = await ipfs.id({ signal })
   const siblings: IpfsSibling[] = []
   for (const { peerId } of consensus.peers().membership.members) {
-    const { node } = reports.get(peerId)
+    const id = kubos[peerId]
+    const node = reports.get(peerId).node ?? (id === undefined ? null : { id, addresses: [] })
     // Two peers may share a Kubo.
     if (peerId === self || node === null || node.id === own.id) continue
     siblings.push({ ...node, tunnel: await tunnels.entrance(peerId) })
@@ -88,4 +95,37 @@ async function sendSiblings(
 /** The part of a report that concerns the connections between IPFS nodes. */
 function summarize({ response, failures }: Report): string {
   return failures > 0 ? '' : JSON.stringify([response?.ipfs, response?.ipfsDisconnected])
+}
+
+/** By member. */
+type KuboIds = Readonly<Record<string, string>>
+
+/** A Kubo may run while its peer is off. After a restart here, it must not pass for an outsider that sends uploads. */
+class KnownKubos {
+  readonly #components: IpfsSiblingsComponents
+  readonly #file: StateFile | undefined
+  #ids: KuboIds | undefined
+
+  constructor(components: IpfsSiblingsComponents) {
+    const { environment, logger } = components
+    this.#components = components
+    this.#file = environment && new StateFile({ environment, logger }, 'kubos.json')
+  }
+
+  /** Writes the file only after a change. */
+  async update(): Promise<KuboIds> {
+    const { consensus, reports } = this.#components
+    const before = this.#ids ?? (await this.#file?.read((json) => z.record(z.string(), z.string()).parse(json))) ?? {}
+
+    const ids: Record<string, string> = {}
+    for (const { peerId } of consensus.peers().membership.members) {
+      const { node } = reports.get(peerId)
+      const id = node === null ? before[peerId] : node.servesEverybody && node.id
+      if (id) ids[peerId] = id
+    }
+
+    this.#ids = ids
+    if (JSON.stringify(ids) !== JSON.stringify(before)) await this.#file?.write(ids)
+    return ids
+  }
 }

@@ -9,6 +9,7 @@ import {
   type AbortOptions,
   type Consensus,
   type ListedPin,
+  PeerUnreachableError,
   type Pin,
   type PinRecord,
   type PinRequest,
@@ -99,6 +100,8 @@ export class VisibilityGate {
 
     const admitted = new Map<PinRequest, PinRequest>()
     for (const [at, request] of open.entries()) {
+      // An import may upload the content next, so a line without its visibility would become private for good.
+      if (verdicts[at] === 'doubtful' && request.allowSecrets !== true) throw cannotCheck(request)
       const visibility = await this.#decidePin(request, verdicts[at], options)
       if (visibility !== request.visibility) admitted.set(request, { ...request, visibility })
     }
@@ -119,6 +122,7 @@ export class VisibilityGate {
   async admit(request: PinRequest, options: PinWriteOptions = {}): Promise<PinRequest> {
     const visibility = await this.#decide(request, options)
     if (visibility === 'public' && options.onlyAdds === true) await this.#checkNoPrivatePin(request, options)
+    if (visibility === 'private' && options.onlyAdds === true) await this.#checkNotAwaited(request, options)
     if (visibility !== 'private' && !mayPublish(options)) await this.#checkPublicAlready(request, options)
     return { ...request, visibility }
   }
@@ -194,15 +198,14 @@ export class VisibilityGate {
     if (wish?.visibility === 'private' || verdict === 'in-public-pin') return wish?.visibility
     if (wish?.from === 'caller') return await this.#decideForCaller(request, verdict, options)
     if (verdict === 'public') return await this.#joinPublicPin(request, wish, options)
-    if (verdict === 'doubtful') return undefined
     if (wish?.from !== 'name') return verdict === 'private' ? verdict : wish?.visibility
     if (verdict === 'private') throw notForPublicName(request, 'is private')
 
     // The version waits for its report, unless no report may come.
     const { code, multihash } = request.cid
-    return this.#components.privateContent.hasKubo || (multihash.code === IDENTITY && code === RAW)
-      ? 'public'
-      : undefined
+    if (!this.#components.privateContent.hasKubo && !(multihash.code === IDENTITY && code === RAW)) return undefined
+    if (verdict === 'doubtful' && request.allowSecrets !== true) throw cannotCheck(request)
+    return 'public'
   }
 
   async #decideForCaller(
@@ -267,6 +270,17 @@ export class VisibilityGate {
     if (own.some(({ pin }) => visibilityOf(pin) === 'private')) throw cannotPublishPrivate()
   }
 
+  /** @throws {RefusedError} when a private pin by CID would end the search of another request. */
+  async #checkNotAwaited(request: PinRequest, { isUpload = false, signal }: PinWriteOptions): Promise<void> {
+    if (isUpload) return
+
+    const records = await this.#findPins(request, { consistency: 'linearizable', signal })
+    if (!records.some(({ pin }) => awaitsProvenance(pin) && pin.bytes === undefined)) return
+    throw new RefusedError(
+      `this token can only add, and a private pin would stop the download of ${request.cid.toString()}; try again when it is pinned`,
+    )
+  }
+
   /** @throws {RefusedError} unless a public pin has all blocks of the request. */
   async #checkPublicAlready(request: PinRequest, { signal }: AbortOptions): Promise<void> {
     const records = await this.#findPins(request, { consistency: 'linearizable', signal })
@@ -324,6 +338,13 @@ function mayPublish({ onlyAdds, defaultVisibility }: PinWriteOptions): boolean {
 function cannotPublish(request: PinRequest): RefusedError {
   return new RefusedError(
     `this token can only add private content, and ${subjectOf(request)} would be public; use a token with the scope "pin"`,
+  )
+}
+
+/** This is no `RefusedError`, so that a list ends instead of trying each line. */
+function cannotCheck({ cid }: PinRequest): PeerUnreachableError {
+  return new PeerUnreachableError(
+    `${cid.toString()} would become public, but a peer that does not respond may have it as private content; start the peers that \`pinset cluster status\` names, or skip this check with --allow-secrets`,
   )
 }
 

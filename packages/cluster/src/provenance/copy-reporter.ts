@@ -56,7 +56,7 @@ export class CopyReporter implements Startable {
   readonly #stopped = new AbortController()
   /** By `cidKey`. They never reject. */
   readonly #proofs = new Map<string, Promise<void>>()
-  /** The `modifiedIndex` of the pins of `reportUploads`. It changes no shard and no version of a public name. */
+  /** Pins already reported. Shards and versions of public names stay unchanged, so their reports would repeat. */
   readonly #reportedUploads = new LRUCache<string, number>({ max: 4096 })
 
   constructor(components: CopyReporterComponents) {
@@ -230,7 +230,7 @@ function judgeRoot({ provenance, isCertain, isOnKubo }: Finding): Verdict {
   if (provenance === 'unknown' || !isCertain) return undefined
 
   // A Kubo may have fetched the content first. It tells everybody its CIDs in any case.
-  return isOnKubo && provenance === 'private' ? 'unproven' : 'uploaded'
+  return isOnKubo && provenance === 'untraced' ? 'unproven' : 'uploaded'
 }
 
 function listCids(records: readonly PinRecord[]): readonly CID[] {

@@ -109,7 +109,7 @@ export class PrivateContent {
       const pin = pins?.[at]
       if (pins === undefined || pin?.visibility === 'private') return false
       if (pin !== undefined && visibilityOf(pin) === 'public') return true
-      return provenance !== 'uploaded' && provenance !== 'private'
+      return provenance !== 'uploaded' && provenance !== 'untraced'
     })
   }
 

@@ -15,7 +15,7 @@ import type {
   PinRequestId,
   StoredRequest,
 } from '@pinset/interface'
-import { type FoundRequest, isRemovalOutdated, requestIdOf, take } from '@pinset/model'
+import { awaitsProvenance, type FoundRequest, isRemovalOutdated, requestIdOf, take, visibilityOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -202,6 +202,7 @@ async function removeReplaced(
   signal: AbortSignal,
 ): Promise<number> {
   if (verified.request.isPartial) return 0
+  const keepsSite = await isUnservedVersion(consensus, verified.request, signal)
 
   // The loop also visits the ids that it adds.
   const ids = new Set([verified.id])
@@ -211,6 +212,7 @@ async function removeReplaced(
       const old = ids.has(id) ? undefined : await findRequest({ consensus }, id, { signal }, 'local')
       if (old?.request.successor !== successor) continue
       if (verified.request.mode === 'direct' && old.request.mode === 'recursive') continue
+      if (keepsSite && visibilityOf(old.request) === 'public') continue
       ids.add(id)
       replaced.push(old)
     }
@@ -229,4 +231,17 @@ async function removeReplaced(
     removed += 1
   }
   return removed
+}
+
+/** Whether a public name cannot serve this version, because its content is not known to be foreign. */
+async function isUnservedVersion(
+  consensus: Pick<Consensus, 'state'>,
+  request: StoredRequest,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!awaitsProvenance(request)) return false
+
+  await using view = await consensus.state({ signal })
+  const [settings] = await view.settings([request])
+  return settings?.visibility === 'public'
 }

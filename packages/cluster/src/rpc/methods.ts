@@ -211,7 +211,7 @@ const statRequest = z.object({
 const dagStat: z.ZodType<DagStat> = z.object({
   // An unknown word must prove neither a copy nor its absence.
   has: word(['nothing', 'root', 'all'], 'root'),
-  provenance: optional(word(PROVENANCES, 'private')),
+  provenance: optional(word(PROVENANCES, 'untraced')),
   estimatedBytes: claimedBytes,
   bytes: optional(count),
 })

@@ -12,7 +12,7 @@ import {
   type PinProgress,
   QuotaExceededError,
 } from '@pinset/interface'
-import { fetchPins, listPublicRoots } from '@pinset/model'
+import { awaitsProvenance, fetchPins, listPublicRoots, rootsOfShard } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
@@ -299,7 +299,8 @@ export class Attempts {
   /** See `FetchedPin.shardOf`. A shard that another member has whole needs no origin, like any other pin. */
   async #findShardOf({ pin, record, row }: Job, signal: AbortSignal): Promise<FetchedPin['shardOf']> {
     const { consensus, jobs, rpc } = this.#context
-    const root = listPublicRoots(record).find((each) => !each.equals(pin.cid))
+    const roots = awaitsProvenance(pin) ? rootsOfShard(record) : listPublicRoots(record)
+    const root = roots.find((each) => !each.equals(pin.cid))
     if (root === undefined || pin.origins.length === 0 || memberNodeOf(row) === undefined) return root
 
     const others = consensus.status().members.filter(({ peerId, reachable }) => reachable && peerId !== jobs.peerId)

@@ -170,7 +170,7 @@ export interface PinChange {
   readonly holder?: PeerId | undefined
   /** The content was just uploaded to a peer. */
   readonly isUpload?: boolean | undefined
-  /** A holder has reported its copy. The requests and the allocations are the same. */
+  /** A holder has reported its copy. Only the size has changed, or waiting requests have become `private`. */
   readonly isReport?: boolean | undefined
 }
 
@@ -232,7 +232,7 @@ export interface Consensus extends Replication {
    * quota, are listed in `refused`; the others are recorded.
    *
    * @param pins - within `PIN_MANY_LIMITS`.
-   * @param options.holder - has the whole content of each pin with a size.
+   * @param options.holder - see `PinWriteOptions.holder`.
    * @param options.shards - only for a list of one pin.
    */
   logPins(

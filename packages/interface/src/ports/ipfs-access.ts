@@ -46,12 +46,12 @@ export interface AccessChanges {
  * - `public`: it is in a public pin.
  * - `uploaded`: somebody has uploaded it to this node.
  * - `exposed`: outsiders know its CID, because a foreign block links to it, or because the node may search for it.
- * - `private`: the node has or had the block, or a link to it.
+ * - `untraced`: the node has or had the block, or a link to it, and does not know its source. This counts as private.
  */
 export type Provenance = (typeof PROVENANCES)[number]
 
 /** All values of `Provenance`, the strongest first. */
-export const PROVENANCES = ['foreign', 'public', 'uploaded', 'exposed', 'private', 'unknown'] as const
+export const PROVENANCES = ['foreign', 'public', 'uploaded', 'exposed', 'untraced', 'unknown'] as const
 
 /** Only the built-in node has this port. After its start, nothing is public until the part `first` or `last`. */
 export interface IpfsAccess {

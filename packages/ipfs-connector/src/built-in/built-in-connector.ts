@@ -296,6 +296,6 @@ function toNodePin({ cid, mode, mayWeaken, keepsIncomplete }: NodePin): NodePin 
   return { cid, mode, mayWeaken, keepsIncomplete }
 }
 
-function toFetchedPin({ cid, mode, mayWeaken, origins, size, shardOf }: NodePin): NodePin {
-  return { cid, mode, mayWeaken, origins, size, shardOf }
+function toFetchedPin({ cid, mode, mayWeaken, origins, size, shardOf, visibility }: NodePin): NodePin {
+  return { cid, mode, mayWeaken, origins, size, shardOf, visibility }
 }

@@ -32,6 +32,7 @@ import type { FileRange } from './range-reader.ts'
 export interface NodePin {
   readonly cid: CID
   readonly mode: PinMode
+  readonly visibility?: Pin['visibility']
   readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined

@@ -4,7 +4,7 @@
  * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and does not limit its memory.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
-import { checkHash, findEmptyBlock, isLeaf, multihashKey, multihashOf } from '@pinset/dag'
+import { checkHash, findEmptyBlock, IDENTITY, isLeaf, multihashKey, multihashOf } from '@pinset/dag'
 import { type Logger, toError } from '@pinset/interface'
 import { attempt } from '@pinset/model'
 import type { FairQueue } from '@pinset/resources'
@@ -120,8 +120,9 @@ export class Bitswap {
     return bytes
   }
 
-  /** Waits until a node sends a block that is stored already. */
-  async getAgain(cid: CID, session: Session, signal: AbortSignal): Promise<void> {
+  /** Waits until an outsider has sent a stored block. Give a session with `skipsMembers`. */
+  async proveForeign(cid: CID, session: Session, signal: AbortSignal): Promise<void> {
+    if (cid.multihash.code === IDENTITY || this.#components.access.isForeign(cid)) return
     await session.limit(() => this.#wants.get(cid, session, signal))
   }
 

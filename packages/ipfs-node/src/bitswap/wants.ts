@@ -49,6 +49,8 @@ export class Session {
   readonly shardOf: CID | undefined
   /** The blocks are stored, and only an outsider can prove that they are foreign. */
   skipsMembers = false
+  /** Called again and again while no member sends a block, and outsiders must not be asked for it. */
+  onBlocked: (() => void) | undefined
 
   constructor(pin?: CID | 'upload', shardOf?: CID) {
     this.shardOf = shardOf
@@ -407,8 +409,12 @@ export class Wants {
   #searchIfDue(want: Want, nowMs: number): void {
     if (want.asked !== undefined || this.#waiting.has(want) || nowMs < want.searchAtMs) return
 
-    if (this.#mayAskOutsiders(want)) void this.#searchFor(want)
-    else want.session.searched = ONLY_MEMBERS
+    if (this.#mayAskOutsiders(want)) {
+      void this.#searchFor(want)
+    } else {
+      want.session.searched = ONLY_MEMBERS
+      want.session.onBlocked?.()
+    }
   }
 
   async #searchFor(want: Want): Promise<void> {
@@ -416,10 +422,11 @@ export class Wants {
     if (want.session.searched === ONLY_MEMBERS) want.session.searched = ''
     want.search = new AbortController()
     const { signal } = want.search
-    const { shardOf } = want.session
+    const { pin, shardOf } = want.session
+    const mayNameRoot = shardOf !== undefined && typeof pin === 'object' && this.#access.mayAskOutsiders(pin, pin)
     // A mirror may have only the shard, and other providers may announce only the root.
     const [ofRoot, ofBlock] = await Promise.all([
-      shardOf && this.#search(shardOf, signal),
+      mayNameRoot ? this.#search(shardOf, signal) : undefined,
       this.#search(want.cid, signal),
     ])
     want.session.searched = ofRoot ?? ofBlock

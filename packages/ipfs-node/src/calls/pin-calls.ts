@@ -41,6 +41,10 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'apply'> {
     async apply(request, call) {
       const { access, pins, unpins, fetches } = request
       if (access !== undefined) changeAccess(node, access, request.revision)
+      // Neither a listing nor a report tells the node that a pin is private.
+      for (const { cid, visibility } of fetches) {
+        if (visibility === 'private') node.access.revokePermit(cid)
+      }
 
       const progress: PinProgress = { blocks: 0, bytes: 0 }
       if (fetches.length > 0) call.report(describeProgress(node, fetches, progress))

@@ -53,7 +53,7 @@ export async function fetchUnproven(node: IpfsNode, pin: NodePin, outer: AbortSi
   try {
     await walkDag(pin.cid, FETCH_CONCURRENCY, async (cid) => {
       if (isSliceOver()) await pause()
-      if (!isProven(node, cid)) await node.bitswap.getAgain(cid, session, signal)
+      await node.bitswap.proveForeign(cid, session, signal)
       signal.throwIfAborted()
       timer.refresh()
       return listLinks(node, pin, cid)

@@ -17,6 +17,7 @@ import {
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
@@ -34,6 +35,7 @@ const STALL_MS = 120_000
 const ASK_ORIGINS_MS = 2_000
 /** The time limit of the search for stored parts. Without a limit, one lost block would stall the whole fetch. */
 const SEARCH_STORED_MS = 5_000
+const PROVE_AGAIN_MS = 10_000
 const FOUND = new Error('a member has the block')
 
 /** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
@@ -67,7 +69,7 @@ export interface FetchOptions {
 
 export interface PinsComponents {
   readonly store: BlockStore
-  readonly bitswap: Pick<Bitswap, 'get'> & Partial<Pick<Bitswap, 'askHas'>>
+  readonly bitswap: Pick<Bitswap, 'get'> & Partial<Pick<Bitswap, 'askHas' | 'proveForeign'>>
   readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'canPullFrom'>
   readonly gateways?: Pick<Gateways, 'expect' | 'pull'>
   readonly origins?: Pick<Origins, 'connect'>
@@ -241,6 +243,17 @@ export class Pins {
         else session.gateways.set(url, toError(err).message)
       })
     }
+
+    let proving: AbortController | undefined
+    session.onBlocked = () => {
+      if (proving !== undefined || !pin.isRecursive) return
+      proving = new AbortController()
+      const again = (): void => {
+        proving = undefined
+      }
+      this.#proveParents(pin, proving.signal).then(again, again)
+    }
+
     try {
       return await this.#add(pin, session, call)
     } catch (cause) {
@@ -249,7 +262,28 @@ export class Pins {
       if (!(call.signal.reason instanceof NotArrivedError)) return new IpfsError(message, { cause })
       const nothingCame = `No block of ${pin.cid.toString()} ${call.signal.reason.message}`
       return new NotArrivedError(`${[nothingCame, session.problem].filter(Boolean).join('; ')}.`)
+    } finally {
+      session.onBlocked = undefined
+      proving?.abort()
     }
+  }
+
+  /**
+   * Only the links of foreign blocks may leave the cluster. But a stored block may have come from a member, or lost its
+   * source in a power cut. So this gets the blocks above the missing ones from outside again, from the top down.
+   */
+  async #proveParents({ cid: root, shardOf }: PinToAdd, signal: AbortSignal): Promise<void> {
+    const { store, bitswap } = this.#components
+    const session = new Session(root, shardOf)
+    session.skipsMembers = true
+    setMaxListeners(0, signal)
+
+    await walkDag(root, FETCH_CONCURRENCY, async (cid) => {
+      if (store.isComplete(cid) || store.size(cid) === undefined) return []
+      await bitswap.proveForeign?.(cid, session, signal)
+      return store.index.links(cid)
+    })
+    await delay(PROVE_AGAIN_MS, undefined, { signal })
   }
 
   async #add(pin: PinToAdd, session: Session, call: Call): Promise<CompleteCopy> {
