@@ -210,8 +210,8 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-removal-trusts-a-silent-member',
     file: `${cluster}/tracker/transitions.ts`,
-    find: 'event.isCertain && row.search',
-    replace: 'row.search',
+    find: 'event.isCertain && row.absence',
+    replace: 'row.absence',
     harm: 'A dead peer with the only copy looks like a peer without any.',
     test: { file: 'packages/cluster/test/never-found.test.ts' },
   },

@@ -154,9 +154,9 @@ function createWrites(
       const valid = options.isUpload === true ? await withSize(components, checked, options) : withInlineSize(checked)
       if (!reserve.hasRoom()) await reserve.check(options)
 
-      const isHere = options.isUpload === true ? options.shards === undefined : valid.cid.multihash.code !== IDENTITY
+      const isHere = options.isUpload === true && options.shards === undefined
       const writing = isHere ? { ...options, holder: options.holder ?? init.peerId } : options
-      const isLocalUpload = options.isUpload === true && isHere && options.holder === undefined
+      const isLocalUpload = isHere && options.holder === undefined
       const placed = isLocalUpload ? await components.pool.storedPins.placeUpload(valid, options) : valid
       const written = await counters.write(logWholeOrSharded(components, placed, writing))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
@@ -191,9 +191,7 @@ function createWrites(
           await reserve.check(options)
           // An adoption has found its holders already.
           const placer = options.adopt === true ? undefined : components.pool.storedPins
-          return await counters.write(
-            gate.logPins(pins.map(withInlineSize), { ...writing, holder: init.peerId }, placer),
-          )
+          return await counters.write(gate.logPins(pins.map(withInlineSize), writing, placer))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: async (...query) => withoutShards(await consensus.state(...query)),

@@ -243,14 +243,16 @@ describe('PinTracker: what somebody has comes first', () => {
   it('fetches small pins with a few calls', async () => {
     respond('small')
     await startTracker()
-    const fetch = vi.spyOn(ipfs, 'fetch')
+    const apply = vi.spyOn(ipfs, 'apply')
     {
       using _ = stallQueues()
       for (const { cid } of await pinSome(1_000, 'small')) ipfs.available.add(cid.toString())
     }
 
     await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
-    expect([fetch.mock.calls.length, rpc.calls.length]).toEqual([2, 2])
+    expect(apply.mock.calls.filter(([{ fetches }]) => fetches !== undefined)).toHaveLength(2)
+    // The second batch needs no question if the first one has found its source in time.
+    expect(rpc.calls.length).toBeLessThanOrEqual(2)
   })
 
   it('fetches the pins of an owner with a quota together, as far as their measured sizes fit', async () => {

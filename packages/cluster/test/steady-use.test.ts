@@ -151,6 +151,21 @@ describe('a pin that succeeds', () => {
   })
 })
 
+describe('a list of absent pins', () => {
+  it('writes each row once, and after its first batch makes no attempt to pin', async () => {
+    ipfs.isAlone = true
+    await startQuietly({ retryDelayMs: 600_000 })
+    const pinStored = vi.spyOn(ipfs, 'pinStored')
+    using written = watchWrites()
+
+    for (const pins of [100, 200]) {
+      await putTogether(Array.from({ length: 100 }, (_, n) => pinOf(`absent ${pins + n}`)))
+      await eventually(async () => expect((await tracker.counts(pins)).byStatus).toEqual({ pin_error: pins }))
+    }
+    expect([written.rows().length, pinStored.mock.calls.length]).toEqual([200, 1])
+  })
+})
+
 describe('new pins that exceed one batch', () => {
   it('use both workers, one for the newest pins and one for the oldest', async () => {
     const pins = sizedPins(100, 1 << 20)

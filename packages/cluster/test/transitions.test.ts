@@ -35,9 +35,9 @@ const ROWS = {
   unknown: rowIn({ state: 'fetching', source: { kind: 'unknown' } }),
   batch: rowIn({ state: 'fetching', source }),
   single: rowIn({ state: 'fetching', source: { kind: 'single' } }),
-  source: rowIn({ state: 'waiting', reason: 'source' }),
-  room: rowIn({ state: 'waiting', reason: 'room', neededBytes: 1, source: undefined }),
-  report: rowIn({ state: 'waiting', reason: 'report', bytes: 1 }),
+  search: rowIn({ state: 'searching' }),
+  blocked: rowIn({ state: 'blocked', neededBytes: 1, source: undefined }),
+  report: rowIn({ state: 'reporting', bytes: 1 }),
   over: rowIn({ state: 'handing-over' }),
   unpin: rowIn({ state: 'unpinning' }),
 }
@@ -49,7 +49,7 @@ const EVENTS = {
   damaged: { kind: 'damaged', wanted: want('pin'), damage: 'damaged' },
   'woken source': { kind: 'woken', reason: 'source', source },
   'woken data': { kind: 'woken', reason: 'data' },
-  'woken room': { kind: 'woken', reason: 'room' },
+  'woken space': { kind: 'woken', reason: 'space' },
   'woken report': { kind: 'woken', reason: 'report' },
   'woken repair': { kind: 'woken', reason: 'repair', mode: 'recursive' },
   succeeded: { kind: 'succeeded' },
@@ -60,7 +60,7 @@ const EVENTS = {
   'failed absent': { kind: 'failed', reason: 'absent', isCertain: true, maySearch: true },
   'failed preempted': { kind: 'failed', reason: 'preempted', hadData: false },
   'failed preempted data': { kind: 'failed', reason: 'preempted', hadData: true },
-  'failed room': { kind: 'failed', reason: 'room', neededBytes: 1, failure },
+  'failed space': { kind: 'failed', reason: 'space', neededBytes: 1, failure },
   'failed unconfirmed': { kind: 'failed', reason: 'unconfirmed' },
   'failed error': { kind: 'failed', reason: 'error', failure },
   'failed error data': { kind: 'failed', reason: 'error', failure, hadData: true },
@@ -68,14 +68,14 @@ const EVENTS = {
 
 /** The stage after each event. A dot: it stays. */
 const EXPECTED = `
-                        | none  own     unknown batch   single  source  room    report  over    unpin
+                        | none  own     unknown batch   single  search  blocked report  over    unpin
   changed pin           | own   .       own     own     own     own     own     own     own     own
   changed hand-over     | over  over    over    over    over    over    over    over    .       over
   changed unpin         | unpin unpin   unpin   unpin   unpin   unpin   unpin   unpin   unpin   .
   damaged               | own   .       own     own     own     own     own     own     .       .
   woken source          | .     batch   batch   .       batch   batch   .       .       .       .
   woken data            | .     .       .       .       .       .       .       .       .       .
-  woken room            | .     .       .       .       .       .       own     .       .       .
+  woken space           | .     .       .       .       .       .       own     .       .       .
   woken report          | .     .       .       .       .       .       .       none    .       .
   woken repair          | .     .       .       .       .       .       .       .       .       .
   succeeded             | .     .       .       .       .       .       .       none    none    none
@@ -83,12 +83,12 @@ const EXPECTED = `
   failed postponed      | .     .       .       .       .       .       .       .       .       .
   failed miss           | .     unknown .       unknown unknown .       .       .       .       .
   failed batch          | .     .       .       single  .       .       .       .       .       .
-  failed absent         | .     source  source  source  source  .       .       .       .       .
-  failed preempted      | .     source  source  source  source  .       source  .       .       .
+  failed absent         | .     search  search  search  search  .       .       .       .       .
+  failed preempted      | .     search  search  search  search  .       search  .       .       .
   failed preempted data | .     single  single  single  .       single  single  .       .       .
-  failed room           | .     room    room    room    room    room    .       .       .       .
+  failed space          | .     blocked blocked blocked blocked blocked .       .       .       .
   failed unconfirmed    | .     .       .       .       .       .       .       .       .       .
-  failed error          | .     source  source  source  source  .       source  .       .       .
+  failed error          | .     search  search  search  search  .       search  .       .       .
   failed error data     | .     single  single  single  .       single  single  .       .       .`
 
 /** Each row, also without the duty to report and with damage, and what each event makes of it. */
@@ -102,8 +102,9 @@ function nameOf(row: Row | undefined): string {
 
   const { stage } = row
   if (stage.state === 'fetching') return stage.source.kind
-  if (stage.state === 'waiting') return stage.reason
-  return stage.state === 'unpinning' ? 'unpin' : 'over'
+  return { searching: 'search', blocked: 'blocked', reporting: 'report', 'handing-over': 'over', unpinning: 'unpin' }[
+    stage.state
+  ]
 }
 
 function run(first: Row | undefined, ...names: readonly (keyof typeof EVENTS)[]): Row {
@@ -166,14 +167,15 @@ describe('next', () => {
 
   it('takes the word of the pinset for a complete copy only if there is no row', () => {
     const event = { ...EVENTS['changed pin'], completeMode: 'recursive' } as const
-    expect([undefined, ROWS.source].map((row) => next(row, event, TIMING)?.mode)).toEqual(['recursive', undefined])
+    expect([undefined, ROWS.search].map((row) => next(row, event, TIMING)?.mode)).toEqual(['recursive', undefined])
   })
 
-  it('lets a holder that had the content report before the first holder, if that one has copied it', () => {
-    const dueMsOf = (turn: number, storedBy: 'self' | 'holder'): number =>
-      next({ ...ROWS.batch, report: { ...report, turn } }, { ...EVENTS['succeeded copy'], storedBy }, TIMING)?.dueMs ??
-      0
-    expect([dueMsOf(0, 'self'), dueMsOf(2, 'self'), dueMsOf(0, 'holder')]).toEqual([1_000, 1_050, 2_000])
+  it('lets a holder that knows the provenance report before the others, if the log needs it', () => {
+    const dueMsOf = (turn: number, knowsProvenance: boolean, mayPublish = true): number | undefined => {
+      const copy = { ...EVENTS['succeeded copy'].copy, knowsProvenance }
+      return next({ ...ROWS.batch, report: { turn, mayPublish } }, { kind: 'succeeded', copy }, TIMING)?.dueMs
+    }
+    expect([dueMsOf(2, true), dueMsOf(1, false), dueMsOf(1, true, false)]).toEqual([1_050, 3_000, 3_000])
   })
 
   it('needs no report if the log has got one during the fetch', () => {
@@ -198,8 +200,8 @@ describe('next', () => {
     ['the first failure', ROWS.unpin, 100],
     ['the fourth failure', { ...ROWS.unpin, attempts: 3 }, 800],
     ['many failures', { ...ROWS.unpin, attempts: 99 }, 10_000],
-    ['many searches for an absent pin', { ...ROWS.source, attempts: 99 }, 50_000],
-    ['many searches for a repair', { ...ROWS.source, attempts: 99, damage: 'missing' }, 10_000],
+    ['many searches for an absent pin', { ...ROWS.search, attempts: 99 }, 50_000],
+    ['many searches for a repair', { ...ROWS.search, attempts: 99, damage: 'missing' }, 10_000],
   ] as const)('backs off after %s', (_, row, pauseMs) => {
     expect(run(row, 'failed error').dueMs - TIMING.nowMs).toBe(pauseMs)
   })

@@ -76,7 +76,7 @@ export class StoredPins implements PinPlacer {
     try {
       const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, signal })
       const { shards, ...placed } = placement ?? {}
-      return await write([{ ...request, ...placed }], shards && { shards, holder: undefined })
+      return await write([{ ...request, ...placed }], shards && { shards })
     } finally {
       await members.endUpload(uploadId)
     }

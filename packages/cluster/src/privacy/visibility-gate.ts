@@ -36,7 +36,7 @@ export interface VisibilityGateComponents extends SecretFilesComponents {
 
 export type PlacedWrite<Result> = (
   requests: readonly PinRequest[],
-  options?: Pick<PinWriteOptions, 'holder' | 'shards'>,
+  options?: Pick<PinWriteOptions, 'shards'>,
 ) => Promise<Result>
 
 export interface PlaceOptions extends AbortOptions {

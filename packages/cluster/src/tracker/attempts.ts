@@ -25,7 +25,6 @@ import {
   type KnownCopy,
   type Row,
   sourceOf,
-  waitsFor,
 } from './copy-row.ts'
 import { rowKey } from './copy-table.ts'
 import { completed, type Job, type JobContext, toFailure } from './jobs.ts'
@@ -94,7 +93,7 @@ export class Attempts {
 
     const isRecent = (timeMs = -Infinity): boolean => performance.now() - timeMs < settings.silentMs
     const attempt = this.find(cid)
-    const awaitsFirstSearch = waitsFor(row, 'source') && row.dueMs < 0
+    const awaitsFirstSearch = row.stage?.state === 'searching' && row.dueMs < 0
     const isHopeful = row.failure === undefined && (row.stage?.state === 'fetching' || awaitsFirstSearch)
     if (attempt !== undefined) return isRecent(attempt.lastDataMs) && (isHopeful || attempt.progress !== undefined)
 
@@ -235,7 +234,7 @@ export class Attempts {
     const { row, record } = job
     const { signal } = attempt.abort
     const { roomBytes = 0 } = watch
-    if (roomBytes < neededBytesOf(row) && row.failure !== undefined) return lacksRoom(row.failure, neededBytesOf(row))
+    if (roomBytes < neededBytesOf(row) && row.failure !== undefined) return lacksSpace(row.failure, neededBytesOf(row))
 
     const fetch: Fetch = (fetching, onBytes) => this.#fetch(job, attempt, { onBytes, signal: fetching })
     const wasComplete = row.mode === 'recursive' || row.mode === job.pin.mode || row.damage !== 'none'
@@ -244,7 +243,7 @@ export class Attempts {
     } catch (error) {
       if (!signal.aborted) await watch.check()
       if (error instanceof NoSpaceError) return await this.#afterNoSpace(job, roomBytes, error)
-      if (error instanceof QuotaExceededError) return lacksRoom(toFailure(error, error.code), 0)
+      if (error instanceof QuotaExceededError) return lacksSpace(toFailure(error, error.code), 0)
       return this.#afterEnd(attempt, error)
     }
   }
@@ -256,13 +255,13 @@ export class Attempts {
   ): Promise<CompleteCopy> {
     const { ipfs, jobs, store, watch } = this.#context
     const { row, pin } = job
-    let { search } = row
+    let { absence } = row
     const onProgress = (progress: PinProgress): void => {
       attempt.progress = progress
       attempt.lastDataMs = performance.now()
       if (progress.bytes > 0) this.#noteDelivery(row)
-      if (search !== 'unknown' && hasData(progress)) {
-        search = 'unknown'
+      if (absence !== 'unknown' && hasData(progress)) {
+        absence = 'unknown'
         void store.send([{ cid: pin.cid, event: { kind: 'woken', reason: 'data' } }])
       }
       this.#context.changed.add(pin.cid)
@@ -340,7 +339,7 @@ export class Attempts {
     const neededBytes = neededBytesOf(row) < bytes ? Math.min(grownBytes, bytes) : grownBytes
 
     const message = `${DOES_NOT_FIT} ${error.message}`
-    return lacksRoom({ code: error.code, text: message }, neededBytes)
+    return lacksSpace({ code: error.code, text: message }, neededBytes)
   }
 
   /** The result of an attempt that was ended, or has failed. */
@@ -359,8 +358,8 @@ export class Attempts {
   }
 }
 
-function lacksRoom(failure: Failure, neededBytes: number): CopyEvent {
-  return { kind: 'failed', reason: 'room', neededBytes, failure }
+function lacksSpace(failure: Failure, neededBytes: number): CopyEvent {
+  return { kind: 'failed', reason: 'space', neededBytes, failure }
 }
 
 function neededBytesOf({ stage }: Row): number {

@@ -11,7 +11,7 @@ import { setImmediate } from 'node:timers/promises'
 import { type BatchSource, desiredOf, type Row, sourceOf } from './copy-row.ts'
 import { BATCH_ROWS, completed, type Job, type JobContext, MISS, type Results } from './jobs.ts'
 import type { Sources } from './sources.ts'
-import type { CopyEvent, Succeeded } from './transitions.ts'
+import type { CopyEvent } from './transitions.ts'
 
 /** A batch that is ready for `IpfsCopies.apply`. */
 interface Download {
@@ -53,9 +53,13 @@ export class Batches {
     this.#checkMs = 2 * context.settings.firstSliceMs
   }
 
+  get hasSlot(): boolean {
+    return this.#running.size < PARALLEL_BATCHES
+  }
+
   /** The time until `take` has a batch. */
   waitMs(): number {
-    return this.#running.size < PARALLEL_BATCHES ? this.#context.store.waitMs('batch') : Infinity
+    return this.hasSlot ? this.#context.store.waitMs('batch') : Infinity
   }
 
   async ended(): Promise<void> {
@@ -86,13 +90,13 @@ export class Batches {
   async #refuse(due: readonly Job[]): Promise<ReadonlyMap<Job, CopyEvent | undefined>> {
     const { quotas, sources, watch } = this.#context
     const refused = new Map<Job, CopyEvent | undefined>()
-    const isGuess = due[0] && sourceOfJob(due[0]).isGuess
+    const isGuess = due[0] !== undefined && sourceOfJob(due[0]).isGuess === true
 
     let { roomBytes = Infinity } = watch
     for (const job of due) {
       const source = sourceOfJob(job)
       if (sources.doubted.has(source.node)) refused.set(job, MISS)
-      else if (source.isGuess !== isGuess) refused.set(job, undefined)
+      else if ((source.isGuess === true) !== isGuess) refused.set(job, undefined)
       else if (source.bytes > roomBytes) refused.set(job, giveUp(job))
       else roomBytes -= source.bytes
     }
@@ -111,14 +115,12 @@ export class Batches {
   }
 
   #prepare(batch: readonly Job[], signal: AbortSignal): Download {
-    const { jobs, logger, sources, wake } = this.#context
+    const { jobs, logger, wake } = this.#context
     const pins = batch.map((job) => jobs.toMake(job))
     const running: Running = { batch, pins, cut: new AbortController(), reportedBytes: 0 }
 
     const isGuess = batch.some((job) => sourceOfJob(job).isGuess)
-    const { doubted, lastSource } = sources
     const nodes = new Set(batch.map((job) => sourceOfJob(job).node))
-    if (isGuess && lastSource !== undefined && !doubted.has(lastSource)) nodes.add(lastSource)
 
     const options: ApplyOptions = {
       sources: [...nodes],
@@ -162,7 +164,7 @@ export class Batches {
     const checks = (performance.now() - startMs) / this.#checkMs
     const mayContinue = cut.signal.reason === REMOVED || this.#learn(running, copies, { checks, wasCut: !results })
     return batch.map((job, at) => {
-      if (copies[at] !== undefined) return completed(job, copies[at], findStorer(job, running))
+      if (copies[at] !== undefined) return completed(job, copies[at])
       return mayContinue ? undefined : giveUp(job)
     })
   }
@@ -227,13 +229,6 @@ export class Batches {
 /** The step `batch` gets only rows with such a source. */
 function sourceOfJob({ row }: Job): BatchSource {
   return sourceOf(row) as BatchSource
-}
-
-/** Only the built-in node takes guesses, and reports each byte that it fetches. */
-function findStorer(job: Job, { reportedBytes }: Running): Succeeded['storedBy'] {
-  if (sourceOfJob(job).isGuess !== true) return undefined
-  if (reportedBytes === 0) return 'self'
-  return job.pin.allocations.length === 0 ? 'holder' : undefined
 }
 
 function giveUp(job: Job): CopyEvent {

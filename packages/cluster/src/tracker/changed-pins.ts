@@ -4,29 +4,28 @@ import type { CID } from 'multiformats/cid'
 
 import { type Changes, MAX_CHANGED_PINS } from '../rpc/methods.ts'
 
+interface Change {
+  readonly cid: CID
+  readonly number: number
+}
+
 export class ChangedPins {
-  /** The latest changes, the newest at the end. */
-  readonly #kept = new Map<string, { readonly cid: CID; readonly number: number }>()
+  /** The latest changes, the newest at the end. A pin may repeat until `#compact`, so most changes need no key. */
+  #kept: Change[] = []
   /** The number of the last change. The numbers of a later process are higher. */
   #last = Date.now() * 1000
   /** The last change that is not known any more. */
   #forgotten = this.#last
 
   add(cid: CID): void {
-    const key = cidKey(cid)
     this.#last += 1
-    this.#kept.delete(key)
-    this.#kept.set(key, { cid, number: this.#last })
-    if (this.#kept.size <= MAX_CHANGED_PINS) return
-
-    const [[oldest, { number }]] = this.#kept as unknown as [[string, { readonly number: number }]]
-    this.#kept.delete(oldest)
-    this.#forgotten = number
+    this.#kept.push({ cid, number: this.#last })
+    if (this.#kept.length >= 8 * MAX_CHANGED_PINS) this.#compact()
   }
 
   /** Any number of pins may have changed. */
   addAll(): void {
-    this.#kept.clear()
+    this.#kept = []
     this.#last += 1
     this.#forgotten = this.#last
   }
@@ -37,8 +36,24 @@ export class ChangedPins {
    * @param after - `last` of the previous response, or 0 for the first request.
    */
   since(after: number): Changes {
+    this.#compact()
     const isComplete = after >= this.#forgotten && after <= this.#last
-    const changed = isComplete ? [...this.#kept.values()].filter(({ number }) => number > after) : []
+    const changed = isComplete ? this.#kept.filter(({ number }) => number > after) : []
     return { last: this.#last, isComplete, cids: changed.map(({ cid }) => cid) }
+  }
+
+  /** Keeps the last change of the newest pins. */
+  #compact(): void {
+    const newest = new Map<string, Change>()
+    for (const change of this.#kept.toReversed()) {
+      const key = cidKey(change.cid)
+      if (newest.has(key)) continue
+      if (newest.size === MAX_CHANGED_PINS) {
+        this.#forgotten = change.number
+        break
+      }
+      newest.set(key, change)
+    }
+    this.#kept = [...newest.values()].toReversed()
   }
 }

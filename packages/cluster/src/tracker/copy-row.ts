@@ -28,16 +28,15 @@ export interface BatchSource {
 export type Stage =
   | { readonly state: 'fetching'; readonly source: Source }
   /** No member has the content. */
-  | { readonly state: 'waiting'; readonly reason: 'source' }
-  /** The pin exceeds its quota, or needs this much room on the node. */
+  | { readonly state: 'searching' }
+  /** The pin exceeds its quota, or needs this much space on the node. */
   | {
-      readonly state: 'waiting'
-      readonly reason: 'room'
+      readonly state: 'blocked'
       readonly neededBytes: number
       readonly source: Source | undefined
     }
   /** The copy is complete and has about these bytes, but the log lacks its report. */
-  | { readonly state: 'waiting'; readonly reason: 'report'; readonly bytes: number }
+  | { readonly state: 'reporting'; readonly bytes: number; readonly isExact?: boolean | undefined }
   /** Other peers hold the pin now. This peer unpins it when enough of them have the content. */
   | { readonly state: 'handing-over' }
   | { readonly state: 'unpinning' }
@@ -49,7 +48,7 @@ export type Stage =
  * - `not-found`: also, all members have said that they lack the first block, and no data has come.
  * - `unknown`: anything else. Another peer may have the content.
  */
-export type Search = 'new' | 'not-found' | 'unknown'
+export type Absence = 'new' | 'not-found' | 'unknown'
 
 /** What has happened to a copy that was complete. See `Copy`. */
 export type Damage = 'none' | 'damaged' | 'missing'
@@ -80,14 +79,14 @@ export interface Row extends PinFacts {
   readonly stage: Stage
   /** Grows when a running step becomes pointless. Then its result does not count. */
   readonly serial: number
-  /** A step works on the row. Only the store changes this. */
-  readonly isTaken: boolean
+  /** A step works on the row. Only the store changes this, in place. */
+  isTaken: boolean
   /**
    * When the next step is due, on the clock of the store. The lowest value runs first. New work has its time with a
    * minus sign, so the newest runs first.
    */
   readonly dueMs: number
-  /** While it waits for a source: when to ask the members and origins again, on the same clock, or `RESTING_MS`. */
+  /** While it waits for a source: when to ask the members and origins again, on the same clock, or `NO_TIMER_MS`. */
   readonly askMs: number
   /** When the work began, and when it last failed, in Unix milliseconds. */
   readonly changedMs: number
@@ -97,7 +96,7 @@ export interface Row extends PinFacts {
   /** How often an attempt was ended early. Each turn is longer, or a huge pin would never be complete. */
   readonly turns: number
   readonly failure: Failure | undefined
-  readonly search: Search
+  readonly absence: Absence
   /** It stays until the copy is complete again. */
   readonly damage: Damage
   /** The mode of the complete copy that the node has. */
@@ -108,7 +107,7 @@ export interface Row extends PinFacts {
 export type KnownCopy = Omit<Row, 'stage'> & { readonly stage: Stage | undefined }
 
 /** The `askMs` of a row without a timer of its own. See `sources.ts`. */
-export const RESTING_MS = 2 ** 52
+export const NO_TIMER_MS = 2 ** 52
 /** Urgent work ranks as if it began this much later. */
 export const URGENT_MS = 2 ** 40
 
@@ -117,13 +116,13 @@ export const NO_COPY: KnownCopy = {
   serial: 0,
   isTaken: false,
   dueMs: 0,
-  askMs: RESTING_MS,
+  askMs: NO_TIMER_MS,
   changedMs: 0,
   sinceMs: 0,
   attempts: 0,
   turns: 0,
   failure: undefined,
-  search: 'unknown',
+  absence: 'unknown',
   damage: 'none',
   mode: undefined,
   pinBytes: 0,
@@ -139,21 +138,24 @@ export type AttemptStep = (typeof ATTEMPT_STEPS)[number]
 export type Step = (typeof BATCH_STEPS)[number] | AttemptStep
 
 const STEP_OF_SOURCE = { own: 'pin', unknown: 'locate', batch: 'batch', single: 'download' } as const
-const STEP_OF_REASON = { source: 'search', room: 'download', report: 'report' } as const
+const STEP_OF_STATE = {
+  searching: 'search',
+  blocked: 'download',
+  reporting: 'report',
+  'handing-over': 'hand-over',
+  unpinning: 'unpin',
+} as const
 
 /** Each step has its own slots, so content that somebody has never waits for a search. */
 export function stepOf({ stage, dueMs }: Row): Step {
-  if (stage.state === 'handing-over') return 'hand-over'
-  if (stage.state === 'unpinning') return 'unpin'
-
-  const step = stage.state === 'fetching' ? STEP_OF_SOURCE[stage.source.kind] : STEP_OF_REASON[stage.reason]
+  const step = stage.state === 'fetching' ? STEP_OF_SOURCE[stage.source.kind] : STEP_OF_STATE[stage.state]
   return (step === 'download' || step === 'search') && dueMs < 0 ? `first-${step}` : step
 }
 
 export function statusOf(copy: KnownCopy): PinStatus {
   const { stage, failure, isTaken } = copy
   if (stage === undefined) return 'pinned'
-  if (waitsFor(copy, 'report')) return copy.report?.mayPublish === true && copy.attempts === 0 ? 'pinning' : 'pinned'
+  if (stage.state === 'reporting') return copy.report?.mayPublish === true && copy.attempts === 0 ? 'pinning' : 'pinned'
 
   if (desiredOf(copy) !== 'pin') {
     if (failure !== undefined) return 'unpin_error'
@@ -174,13 +176,9 @@ export function sourceOf({ stage }: KnownCopy): Source | undefined {
   return stage !== undefined && 'source' in stage ? stage.source : undefined
 }
 
-export function waitsFor({ stage }: KnownCopy, reason: 'source' | 'room' | 'report'): boolean {
-  return stage?.state === 'waiting' && stage.reason === reason
-}
-
 /** Whether the node has the copy that the pinset wants on this peer. */
 export function isComplete(copy: KnownCopy | undefined): boolean {
-  return copy !== undefined && (copy.stage === undefined || waitsFor(copy, 'report'))
+  return copy !== undefined && (copy.stage === undefined || copy.stage.state === 'reporting')
 }
 
 /** Whether the peer has a complete copy, or had one until it was damaged. */

@@ -73,6 +73,8 @@ interface MemoryRow extends KeyedRow {
 /** The rows in memory that wait for one step, the oldest first. */
 interface Waiting {
   readonly rows: Set<MemoryRow>
+  /** A part of `rows`. */
+  readonly urgent: Set<MemoryRow>
   /** No row is due earlier. */
   dueMs: number
   /** The last batch took the newest rows, and left older rows waiting. */
@@ -93,7 +95,7 @@ export class CopyStore {
   /** By key, the oldest first. */
   readonly #memory = new Map<string, MemoryRow>()
   readonly #waiting = new Map<Step, Waiting>(
-    BATCH_STEPS.map((step) => [step, { rows: new Set(), dueMs: Infinity, isOvertaken: false }]),
+    BATCH_STEPS.map((step) => [step, { rows: new Set(), urgent: new Set(), dueMs: Infinity, isOvertaken: false }]),
   )
   readonly #tasks = new Map<string, Task>()
   #pageDueMs: number | undefined
@@ -125,13 +127,13 @@ export class CopyStore {
 
   // ---- events and writes: they never fail, but call `onFailure` ----
 
-  /** Takes a change of the feed. It gathers until the next other call. */
+  /** Takes a change of the feed. It is pending until the next other call. */
   receive(change: PinChange, event: CopyEvent | undefined): void {
     this.#inbox.push({ cid: change.cid, key: rowKey(change.cid), event, change, cursor: this.cursor })
   }
 
-  /** The number of changes that gather. */
-  get gathered(): number {
+  /** The number of pending changes. */
+  get pending(): number {
     return this.#inbox.length
   }
 
@@ -173,8 +175,8 @@ export class CopyStore {
   async forgetChanges(): Promise<void> {
     await this.#write(async () => {
       const rows = new Map(Array.from(this.#memory, ([key, { row }]) => [key, row]))
+      for (const kept of this.#memory.values()) this.#dequeue(kept)
       this.#memory.clear()
-      for (const waiting of this.#waiting.values()) waiting.rows.clear()
 
       if (rows.size > 0) await this.#table.write(rows)
       this.#init.onChange()
@@ -207,7 +209,7 @@ export class CopyStore {
     this.#init.onChange()
   }
 
-  /** The time until a row is due for this step. Infinity: no row waits. Changes that gather do not count. */
+  /** The time until a row is due for this step. Infinity: no row waits. Pending changes do not count. */
   waitMs(step: Step | 'ask-again'): number {
     if (this.failure !== null) return Infinity
 
@@ -254,13 +256,14 @@ export class CopyStore {
       if (this.waitMs(step) > 0) return []
 
       const waiting = this.#waiting.get(step)
-      const due = await this.#sortDue(step, limit)
+      const due = await this.#sortDue(step, limit + 1)
       const selected = selectFitting(due.slice(0, limit), maxBytes)
       const written = new Map<string, Row>()
       const tasks = selected.map((each) => this.#createTask(each, written))
 
-      if (waiting !== undefined) {
-        waiting.isOvertaken = !waiting.isOvertaken && selected.length < due.length
+      const hasMore = selected.length < due.length
+      if (waiting !== undefined) waiting.isOvertaken = !waiting.isOvertaken && hasMore
+      if (waiting !== undefined && !hasMore) {
         waiting.dueMs = Infinity
         for (const { row } of waiting.rows) waiting.dueMs = Math.min(waiting.dueMs, row.dueMs)
       }
@@ -359,9 +362,9 @@ export class CopyStore {
       if (task !== undefined) this.#tasks.delete(key)
       else if (after?.serial !== before?.serial) this.#interrupt(key, after)
 
-      const isTaken = this.#tasks.has(key)
-      const row = after === undefined || after.isTaken === isTaken ? after : { ...after, isTaken }
-      if (!this.#keepInMemory(input, before, row) && row !== before) written.set(key, row)
+      if (after !== undefined) after.isTaken = task === undefined && this.#tasks.has(key)
+      const hasChanged = after !== before || (after !== undefined && task !== undefined)
+      if (!this.#keepInMemory(input, before, after) && hasChanged) written.set(key, after)
     }
 
     if (written.size > 0) await table.write(written)
@@ -377,7 +380,7 @@ export class CopyStore {
   }
 
   /** @returns false if the table has to get this change of the row. */
-  #keepInMemory({ cid, key, change, cursor }: Input, before: Row | undefined, row: Row | undefined): boolean {
+  #keepInMemory({ cid, key, change, cursor, task }: Input, before: Row | undefined, row: Row | undefined): boolean {
     let kept = this.#memory.get(key)
     if (kept === undefined) {
       const isNew = before === undefined && row !== undefined
@@ -386,8 +389,8 @@ export class CopyStore {
       this.#memory.set(key, kept)
     } else {
       if (change !== undefined) kept.change = change.isReport ? { ...kept.change, record: change.record } : change
-      if (row === before) return true
-      this.#waiting.get(stepOf(kept.row))?.rows.delete(kept)
+      if (row === before && task === undefined) return true
+      this.#dequeue(kept)
     }
 
     const waiting = row !== undefined && isOnTrack(row) ? this.#waiting.get(stepOf(row)) : undefined
@@ -400,6 +403,7 @@ export class CopyStore {
     if (!row.isTaken) {
       waiting.dueMs = Math.min(waiting.rows.size === 0 ? Infinity : waiting.dueMs, row.dueMs)
       waiting.rows.add(kept)
+      if (isUrgent(kept)) waiting.urgent.add(kept)
     }
     return true
   }
@@ -411,22 +415,33 @@ export class CopyStore {
   async #sortDue(step: Step, limit: number): Promise<readonly KeyedRow[]> {
     const waiting = this.#waiting.get(step)
     const stored = await this.#table.findDue(step, limit)
-    const { nowMs } = this.#table
-    const fresh = [...(waiting?.rows ?? [])].filter(({ row }) => row.dueMs <= nowMs)
+    if (waiting === undefined) return stored
 
-    const due = waiting?.isOvertaken === true ? [...stored, ...fresh] : [...fresh.toReversed(), ...stored]
+    const { nowMs } = this.#table
+    const { isOvertaken } = waiting
+    const fresh = new Set<MemoryRow>()
+    for (const rows of [waiting.urgent, waiting.rows]) {
+      for (const kept of isOvertaken ? rows : [...rows].toReversed()) {
+        if (fresh.size === limit) break
+        if (kept.row.dueMs <= nowMs) fresh.add(kept)
+      }
+    }
+
+    const due = isOvertaken ? [...stored, ...fresh] : [...fresh, ...stored]
     return [...due.filter(isUrgent), ...due.filter((each) => !isUrgent(each))]
   }
 
-  #createTask({ cid, key, row: due }: KeyedRow, written: Map<string, Row>): Task {
-    const row = { ...due, isTaken: true }
+  #dequeue(kept: MemoryRow): void {
+    const waiting = this.#waiting.get(stepOf(kept.row))
+    waiting?.rows.delete(kept)
+    waiting?.urgent.delete(kept)
+  }
+
+  #createTask({ cid, key, row }: KeyedRow, written: Map<string, Row>): Task {
+    row.isTaken = true
     const kept = this.#memory.get(key)
-    if (kept === undefined) {
-      written.set(key, row)
-    } else {
-      this.#waiting.get(stepOf(due))?.rows.delete(kept)
-      kept.row = row
-    }
+    if (kept === undefined) written.set(key, row)
+    else this.#dequeue(kept)
 
     const task = { cid, key, row, change: kept?.change, isStale: false, onStale: undefined }
     this.#tasks.set(key, task)

@@ -16,12 +16,11 @@ import {
   BATCH_STEPS,
   type Damage,
   NO_COPY,
-  RESTING_MS,
+  NO_TIMER_MS,
   type Row,
   statusOf,
   type Step,
   stepOf,
-  waitsFor,
 } from './copy-row.ts'
 import { SqliteThread, type Statement } from './sqlite-thread.ts'
 
@@ -74,16 +73,16 @@ export type AbsentQuery =
   /** Their `askMs` has come. */
   | { readonly by: 'due' }
   /** They have no timer of their own. The oldest come first. */
-  | { readonly by: 'resting'; readonly afterId: number }
-  /** They rest, and have these origins. The newest come first. */
+  | { readonly by: 'dormant'; readonly afterId: number }
+  /** They are dormant, and have these origins. The newest come first. */
   | { readonly by: 'origins'; readonly originsId: number; readonly beforeId: number }
-  /** They rest, and have a higher `originsId`. The lowest comes first. */
+  /** They are dormant, and have a higher `originsId`. The lowest comes first. */
   | { readonly by: 'next-origins'; readonly originsId: number }
 
 type DueTimes = { readonly [Name in Step | 'ask-again']?: number | null }
 type Selected = readonly [id: number, key: string, json: string, checksum: number]
 
-const AWAITS_ORIGINS = `askMs NOT NULL AND askMs = ${RESTING_MS} AND originsId <> 0`
+const AWAITS_ORIGINS = `askMs NOT NULL AND askMs = ${NO_TIMER_MS} AND originsId <> 0`
 /**
  * Rows are stored in the order of their creation, so a batch changes few pages. A taken row has no `step`, and only a
  * row that waits for a source has an `askMs`.
@@ -189,9 +188,9 @@ export class CopyTable {
     switch (query.by) {
       case 'due':
         return await this.#select(`${absent} AND askMs <= ? ORDER BY askMs LIMIT ?`, this.nowMs, limit)
-      case 'resting':
+      case 'dormant':
         return await this.#select(
-          `${absent} AND askMs = ${RESTING_MS} AND id > ? ORDER BY id LIMIT ?`,
+          `${absent} AND askMs = ${NO_TIMER_MS} AND id > ? ORDER BY id LIMIT ?`,
           query.afterId,
           limit,
         )
@@ -283,7 +282,7 @@ function rowToColumns(key: string, row: Row): readonly unknown[] {
 
   const json = JSON.stringify(fields)
   const step = row.isTaken ? null : stepOf(row)
-  const askMs = waitsFor(row, 'source') ? row.askMs : null
+  const askMs = row.stage.state === 'searching' ? row.askMs : null
   return [key, step, row.dueMs, askMs, row.originsId, statusOf(row), row.damage, row.pinBytes, json, crc32(key + json)]
 }
 

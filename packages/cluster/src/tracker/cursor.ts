@@ -37,7 +37,7 @@ interface Missed {
 }
 
 /** With more changes that wait for the store, the cursor drops the next ones, and reads them again later. */
-const MAX_GATHERED = 100_000
+const MAX_PENDING = 100_000
 const REPORTED: CopyEvent = { kind: 'woken', reason: 'report' }
 
 export class Cursor {
@@ -76,7 +76,7 @@ export class Cursor {
 
     // After a crash, the table may have these changes although the pinset lacks them. So a missing row proves nothing.
     const wanted = { ...NO_COPY, desired: 'pin' } as const
-    const event = { kind: 'changed', wanted, search: 'unknown' } as const
+    const event = { kind: 'changed', wanted, absence: 'unknown' } as const
     await store.send([...(pins ?? []), ...unapplied.unpins()].map((cid) => ({ cid, event })))
 
     this.#appliedAtStart = consensus.position().revision
@@ -168,7 +168,7 @@ export class Cursor {
 
     const { consensus, onChanges, pace, store } = this.#context
     const { changes, source } = item
-    if (store.gathered + changes.length > MAX_GATHERED) return this.#seek(store.cursor.history)
+    if (store.pending + changes.length > MAX_PENDING) return this.#seek(store.cursor.history)
 
     for (const change of changes) {
       store.receive(change, source === 'live' ? this.#liveToEvent(change) : this.#missedToEvent(change, source))
@@ -211,18 +211,18 @@ export class Cursor {
     if (!isAhead || jobs.hasCaughtUp) store.cursor = position
   }
 
-  #liveToEvent({ cid, record, before, holder, isUpload = false, isReport }: PinChange): CopyEvent | undefined {
+  #liveToEvent({ cid, record, before, isUpload = false, isReport }: PinChange): CopyEvent | undefined {
     const { jobs, reporter } = this.#context
     if (record !== undefined && isReport === true) return reporter.isNeeded(record) ? undefined : REPORTED
 
-    const wanted = jobs.want(record, holder)
+    const wanted = jobs.want(record)
     if (wanted.desired === 'hand-over' && !this.#mayStore(cid, record?.pin, before?.pin)) return undefined
 
     // A peer that catches up sees old pins as new ones.
-    const firstSearch = jobs.hasCaughtUp && !isUpload ? 'new' : 'unknown'
-    const search = before === undefined || isUpload ? firstSearch : undefined
+    const firstAbsence = jobs.hasCaughtUp && !isUpload ? 'new' : 'unknown'
+    const absence = before === undefined || isUpload ? firstAbsence : undefined
     const completeMode = this.#missed?.isReplaced !== true && this.#isFollowed(before) ? before.pin.mode : undefined
-    return { kind: 'changed', wanted, isUrgent: isUpload, search, completeMode }
+    return { kind: 'changed', wanted, isUrgent: isUpload, absence, completeMode }
   }
 
   /** Whether the node may store blocks of a pin that is allocated to other peers. */
@@ -236,7 +236,7 @@ export class Cursor {
 
   #missedToEvent({ record }: PinChange, source: 'log' | 'pinset'): CopyEvent | undefined {
     const { jobs } = this.#context
-    const event = jobs.begin(record, { search: 'unknown' })
+    const event = jobs.begin(record, { absence: 'unknown' })
     if (record === undefined) return event
     // A report leaves the revision of a pin as it is, and causes no work.
     if (source === 'log') return record.modifiedIndex > (this.#missed?.after ?? 0) ? event : undefined
@@ -302,7 +302,7 @@ export class Cursor {
     )
 
     await store.send(
-      lacking.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { search: 'unknown' }) })),
+      lacking.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { absence: 'unknown' }) })),
     )
     doubtful.splice(0, records.length)
   }

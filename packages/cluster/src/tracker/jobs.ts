@@ -1,12 +1,12 @@
 /** What all steps of the tracker share. A job is a taken row together with its present pin. */
 import {
-  type CompleteCopy,
   type FoundPins,
   type IpfsCopy,
   messageOf,
   type PeerId,
   type Pin,
   type PinErrorCode,
+  type PinnedCopy,
   type PinRecord,
   type PinToMake,
 } from '@pinset/interface'
@@ -17,7 +17,7 @@ import type { TrackerContext } from './context.ts'
 import { type Desired, desiredOf, type Failure, type Row, statusOf, type Step } from './copy-row.ts'
 import type { Task } from './copy-store.ts'
 import type { QuotaGuard } from './quota-guard.ts'
-import type { Changed, CopyEvent, Succeeded, Wanted } from './transitions.ts'
+import type { Changed, CopyEvent, Wanted } from './transitions.ts'
 
 export interface Job {
   readonly task: Task
@@ -73,17 +73,16 @@ export class Jobs {
     return this.#context.settings.isAllocatedHere(record.pin) ? 'pin' : 'hand-over'
   }
 
-  /** @param holder - see `PinChange.holder`. */
-  want(record: PinRecord | undefined, holder?: PeerId): Wanted {
+  want(record: PinRecord | undefined): Wanted {
     if (record === undefined) return UNPIN
 
     const { bytes: pinBytes = 0, origins } = record.pin
     const originsId = origins.length === 0 ? 0 : 1 + hash('sha256', origins.join(' '), 'buffer').readUIntBE(0, 6)
-    return { desired: this.desire(record), pinBytes, originsId, report: this.#findDuty(record, holder) }
+    return { desired: this.desire(record), pinBytes, originsId, report: this.#findDuty(record) }
   }
 
   /** The event that begins the work for a record anew. */
-  begin(record: PinRecord | undefined, options?: Pick<Changed, 'isUrgent' | 'search'>): Changed {
+  begin(record: PinRecord | undefined, options?: Pick<Changed, 'isUrgent' | 'absence'>): Changed {
     return { kind: 'changed', wanted: this.want(record), ...options }
   }
 
@@ -101,7 +100,7 @@ export class Jobs {
       const { change, row } = task
       const record = change === undefined ? records.next().value : change.record
       if (record !== undefined && this.#matches(row, record)) jobs.push({ task, row, record, pin: record.pin })
-      else misplaced.set(task, this.begin(record, { search: 'unknown' }))
+      else misplaced.set(task, this.begin(record, { absence: 'unknown' }))
     }
     await store.finish([...misplaced.keys()], [...misplaced.values()])
     return jobs
@@ -135,9 +134,17 @@ export class Jobs {
 
   /** The pin of a job, as the IPFS node needs it. */
   toMake({ pin: { cid, mode, name }, row }: Job): PinToMake {
+    const needsFacts = row.report === undefined ? undefined : true
     const isDamaged = row.damage !== 'none'
-    if (mode === 'recursive') return { cid, mode, name, isDamaged }
-    return { cid, mode, name, isDamaged, mayWeaken: this.hasCaughtUp && !this.#context.consensus.isDiverged() }
+    if (mode === 'recursive') return { cid, mode, name, needsFacts, isDamaged }
+    return {
+      cid,
+      mode,
+      name,
+      needsFacts,
+      isDamaged,
+      mayWeaken: this.hasCaughtUp && !this.#context.consensus.isDiverged(),
+    }
   }
 
   /** Tells the watchers and the log about a transition that people want to see. */
@@ -186,31 +193,28 @@ export class Jobs {
     }
   }
 
-  /**
-   * The peer that got the request reports first. Without it, the leader does, because its writes need no forwarding.
-   */
-  #findDuty(record: PinRecord, holder: PeerId | undefined): Wanted['report'] {
+  /** Of all peers, the leader reports first, because its writes need no forwarding. */
+  #findDuty(record: PinRecord): Wanted['report'] {
     const { consensus, reporter } = this.#context
     if (!reporter.isNeeded(record)) return undefined
 
     const { allocations } = record.pin
     const holders =
       allocations.length > 0 ? allocations : consensus.peers().membership.members.map(({ peerId }) => peerId)
-    const first = holder !== undefined && holders.includes(holder) ? holder : (allocations[0] ?? consensus.leader())
+    const first = allocations[0] ?? consensus.leader()
     const turn = first === this.peerId ? 0 : holders.filter((each) => each !== first).indexOf(this.peerId) + 1
 
     const mayPublish = reporter.mayPublish(record)
-    return { turn: mayPublish ? Math.min(turn, MAX_PUBLISHING_TURN) : turn, mayPublish }
+    if (!mayPublish) return { turn, mayPublish }
+
+    // If all peers hold the pin, one of them usually knows its provenance. That peer gets the first turn.
+    return { turn: Math.min(allocations.length === 0 ? turn + 1 : turn, MAX_PUBLISHING_TURN), mayPublish }
   }
 }
 
 /** The node has pinned a verified copy. */
-export function completed(
-  { pin: { mode } }: Job,
-  { bytes }: CompleteCopy,
-  storedBy?: Succeeded['storedBy'],
-): CopyEvent {
-  return { kind: 'succeeded', copy: { mode, bytes }, storedBy }
+export function completed({ pin: { mode } }: Job, { bytes, isExact, knowsProvenance }: PinnedCopy): CopyEvent {
+  return { kind: 'succeeded', copy: { mode, bytes, isExact, knowsProvenance } }
 }
 
 export function postponed(delayMs: number): CopyEvent {

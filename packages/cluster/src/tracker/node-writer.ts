@@ -2,7 +2,7 @@
  * The short path from the feed to the IPFS node. One call carries the pins whose content may be stored, and a batch of
  * downloads. The next call does not wait for these downloads.
  */
-import { type AppliedBatch, type CompleteCopy, DivergedError, type NodeBatch } from '@pinset/interface'
+import { type AppliedBatch, type PinnedCopy, DivergedError, type NodeBatch } from '@pinset/interface'
 import { unpinAll } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -21,10 +21,10 @@ export class NodeWriter {
   readonly #context: WriterContext
   readonly #batches: Batches
   readonly #worker: Worker
-  /** When the last batch has taken all changes that had gathered, as in `performance.now()`. */
+  /** When the last batch has taken all pending changes, as in `performance.now()`. */
   #lastBatchMs = -Infinity
   /** The number of changes since then. */
-  #gathered = 0
+  #pending = 0
 
   constructor(context: WriterContext) {
     const { logger } = context
@@ -48,10 +48,10 @@ export class NodeWriter {
   }
 
   /** Call this with the number of changes that the feed has delivered. */
-  gather(changes: number): void {
-    // Otherwise the worker already waits for the end of the gathering.
-    if (this.#gathered === 0 || this.#gathered + changes >= BATCH_ROWS) this.wake()
-    this.#gathered += changes
+  expect(changes: number): void {
+    // Otherwise the worker already waits for the next batch.
+    if (this.#pending === 0 || this.#pending + changes >= BATCH_ROWS) this.wake()
+    this.#pending += changes
   }
 
   async #round(signal: AbortSignal): Promise<number> {
@@ -63,13 +63,13 @@ export class NodeWriter {
     return Math.min(this.#untilChangesMs(), this.#batches.waitMs())
   }
 
-  /** In a stream, changes gather until they fill a batch. */
+  /** In a stream, changes wait until they fill a batch. */
   #untilChangesMs(): number {
     const { jobs, pace, store } = this.#context
-    if (this.#gathered >= BATCH_ROWS) return 0
+    if (this.#pending >= BATCH_ROWS) return 0
 
     const dueMs =
-      this.#gathered > 0 ? 0 : Math.min(store.waitMs('pin'), jobs.hasCaughtUp ? store.waitMs('unpin') : Infinity)
+      this.#pending > 0 ? 0 : Math.min(store.waitMs('pin'), jobs.hasCaughtUp ? store.waitMs('unpin') : Infinity)
     return Math.max(dueMs, this.#lastBatchMs + pace.gatherMs() - performance.now())
   }
 
@@ -77,7 +77,7 @@ export class NodeWriter {
   async #writeChanges(signal: AbortSignal): Promise<void> {
     const { jobs, onBatch, store } = this.#context
     onBatch?.()
-    this.#gathered = 0
+    this.#pending = 0
     this.#lastBatchMs = performance.now()
     const unpins = jobs.hasCaughtUp ? await store.take('unpin', BATCH_ROWS) : []
 
@@ -96,7 +96,7 @@ export class NodeWriter {
     const { jobs, quotas, sources } = this.#context
     const tasks = batch.map(({ task }) => task)
     const areLimited = await jobs.guard(tasks, signal, () => quotas.areLimited(batch.map(({ record }) => record)))
-    const hints = sources.readHints(batch)
+    const hints = sources.suggest(batch, this.#batches)
 
     const passed = new Map<Job, CopyEvent>()
     for (const [at, job] of batch.entries()) {
@@ -133,15 +133,15 @@ export class NodeWriter {
     })
   }
 
-  #storedToEvent(job: Job, copy: CompleteCopy | undefined): CopyEvent {
-    const { jobs, sources } = this.#context
+  #storedToEvent(job: Job, copy: PinnedCopy | undefined): CopyEvent {
+    const { jobs } = this.#context
     const { pin, row } = job
 
     // The node keeps all blocks of a pin that has become direct, until the peer has caught up.
     const mayBeRecursive = row.mode === undefined ? copy !== undefined : row.mode === 'recursive'
     if (pin.mode === 'direct' && !jobs.hasCaughtUp && mayBeRecursive) return postponed(WEAKEN_AGAIN_MS)
 
-    return copy === undefined ? (sources.guess(job) ?? MISS) : completed(job, copy, 'self')
+    return copy === undefined ? MISS : completed(job, copy)
   }
 
   /** Reads the pinset again, so an unpin never rests on a pinset from before the pins. */

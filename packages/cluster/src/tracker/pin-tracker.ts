@@ -92,7 +92,7 @@ export class PinTracker implements Startable {
     const cursor: Cursor = new Cursor({
       ...base,
       isUploaded: (cid) => this.uploads.has(cid),
-      onChanges: (count) => writer.gather(count),
+      onChanges: (count) => writer.expect(count),
       onReset: () => reconciler.expectSurplus(),
     })
     const verifier = new Verifier({ ...base, cursor })
@@ -280,7 +280,7 @@ export class PinTracker implements Startable {
     return countQueuedBytes(store.lastCounts, attempts.running)
   }
 
-  /** The number of new pins that a member has, and that wait to be fetched. Repairs and absent pins do not count. */
+  /** The number of new pins that wait to be fetched from a member. An absent pin counts until its guess has failed. */
   get backlog(): number {
     const { store, watch } = this.#parts
     return watch.error === null ? store.listFresh('batch').filter(isNewPin).length : 0
@@ -377,7 +377,7 @@ export class PinTracker implements Startable {
 
     const waiting = records.flatMap((record, at) => (arePinned[at] === true ? [] : (record ?? [])))
     await store.send(
-      waiting.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { search: 'unknown' }) })),
+      waiting.map((record) => ({ cid: record.pin.cid, event: jobs.begin(record, { absence: 'unknown' }) })),
     )
     return arePinned
   }
@@ -402,7 +402,7 @@ export class PinTracker implements Startable {
     const wanted = await this.reconciled(signal)
 
     const { attempts, ipfs } = this.#parts
-    if (ipfs.ownCollections !== undefined) return await collect({ wanted, signal })
+    if (ipfs.policy.collectsDuringFetches) return await collect({ wanted, signal })
 
     // A Kubo collects only after all running pins have ended, and blocks uploads while it waits for them.
     return await attempts.pauseDuring(() => collect({ wanted, signal }))
@@ -476,7 +476,7 @@ export class PinTracker implements Startable {
         ...(watch.error === null && row?.mode === 'recursive' && { isComplete: true }),
         ...(record && keepsCopy(row, record.pin) && { keepsCopy: true }),
         // A change that the tracker has missed may be an upload.
-        ...(watch.error === null && !isNew && row?.search === 'not-found' && { isNeverFound: true }),
+        ...(watch.error === null && !isNew && row?.absence === 'not-found' && { isNeverFound: true }),
         ...(row && { isAdvancing: attempts.isAdvancing(cid, row) }),
       }
     })

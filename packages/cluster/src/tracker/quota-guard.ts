@@ -202,7 +202,7 @@ export class QuotaGuard {
       const fitting = await this.#takeFitting().finally(() => {
         this.#lastReadMs = performance.now()
       })
-      await store.send(fitting.map((cid) => ({ cid, event: { kind: 'woken', reason: 'room' } })))
+      await store.send(fitting.map((cid) => ({ cid, event: { kind: 'woken', reason: 'space' } })))
     }
     return this.#lastReadMs + settings.quotaPauseMs - performance.now()
   }

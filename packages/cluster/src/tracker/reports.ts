@@ -2,11 +2,10 @@
  * The step `report`. The holders of a pin wait for different times, and a report in the log ends all their rows. So
  * usually one peer writes, and any other can take its place.
  */
-import { code as RAW } from 'multiformats/codecs/raw'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
-import type { Job, JobContext, Results } from './jobs.ts'
+import { BATCH_ROWS, type Job, type JobContext, type Results } from './jobs.ts'
 
 /** A Kubo may read all blocks to measure a pin. So larger copies are reported one by one, beside the others. */
 const LARGE_BYTES = 100e6
@@ -20,13 +19,20 @@ export class Reports {
     this.#context = context
   }
 
+  /** Makes no pause between full batches, or the other holders would take over and write the same reports. */
   async runDue(signal: AbortSignal): Promise<void> {
+    while ((await this.#runBatch(signal)) === BATCH_ROWS) signal.throwIfAborted()
+  }
+
+  /** @returns the number of its jobs. */
+  async #runBatch(signal: AbortSignal): Promise<number> {
     const { jobs } = this.#context
     const due = await jobs.take('report', signal)
     for (const job of due.filter((each) => bytesOf(each) > LARGE_BYTES)) this.#startLarge(job, signal)
 
     const small = due.filter((job) => bytesOf(job) <= LARGE_BYTES)
     await jobs.run(small, signal, () => this.#report(small, signal))
+    return due.length
   }
 
   #startLarge(job: Job, stopping: AbortSignal): void {
@@ -42,10 +48,9 @@ export class Reports {
   async #report(batch: readonly Job[], signal: AbortSignal): Promise<Results> {
     const { logger, reporter } = this.#context
     const open = batch.filter(({ record, row, pin }) => row.mode === pin.mode && reporter.isNeeded(record))
-    // In a DAG, the bytes of a copy count a block once for each link to it.
-    const copies = open.map((job) => ({
-      record: job.record,
-      bytes: job.pin.cid.code === RAW ? bytesOf(job) : undefined,
+    const copies = open.map(({ record, row: { stage } }) => ({
+      record,
+      bytes: stage.state === 'reporting' && stage.isExact === true ? stage.bytes : undefined,
     }))
 
     let areDone: readonly boolean[] = []

@@ -54,7 +54,7 @@ export async function scrubIfDue(context: ScrubContext, settings: ScrubSettings,
 }
 
 async function runPass(context: ScrubContext, settings: ScrubSettings, signal: AbortSignal): Promise<void> {
-  const { consensus, ipfs, logger, reconciler, store } = context
+  const { consensus, logger, reconciler, store } = context
   const notes = store.notes.scrub
   const beganMs = notes?.pass === undefined ? Date.now() : notes.beganMs
   const after = notes?.pass && parseCid(notes.pass.after)
@@ -81,8 +81,8 @@ async function runPass(context: ScrubContext, settings: ScrubSettings, signal: A
   await store.note({ scrub: { beganMs, oldestMs } })
   if (copies > 0) logger.info('The scrub has checked the copies that were due', { copies })
 
-  // The first start has compared everything, and a Kubo is compared every hour.
-  if (notes === undefined || ipfs.policy.comparePauseMs < Infinity) return
+  // The first start has compared everything.
+  if (notes === undefined) return
   for await (const _ of reconciler.removeSurplus(signal)) await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
 }
 

@@ -2,8 +2,8 @@
  * Finds out who has the content of waiting pins. One request asks about many pins, and a pin with a source gets other
  * slots. So pins that nobody has delay no other pin. A small pin needs no request if a guess finds its source.
  *
- * Such pins rest. A _sweep_ asks the members about all resting pins. It runs when a member returns or its stored bytes
- * change, and otherwise every six hours. This peer counts as a member too.
+ * Absent pins are dormant. A _sweep_ asks the members about all dormant pins. It runs when a member returns or its
+ * stored bytes change, and otherwise every six hours. This peer counts as a member too.
  *
  * An origin gives no such sign. So each list of origins is asked regularly, but only about a few of its pins.
  */
@@ -15,7 +15,7 @@ import type { CID } from 'multiformats/cid'
 import { askStat } from '../members/member-copies.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Attempts } from './attempts.ts'
-import { type Failure, hadCopy, RESTING_MS, type Source } from './copy-row.ts'
+import { type Failure, hadCopy, NO_TIMER_MS, type Source } from './copy-row.ts'
 import type { RowEvent } from './copy-store.ts'
 import type { StoredRow } from './copy-table.ts'
 import { needsGateway, postponeForFirstHolder } from './first-holder.ts'
@@ -69,14 +69,14 @@ export class Sources {
   /** The IPFS nodes that completed no pin of a batch that was cut, until their members respond to a question. */
   readonly doubted = new Set<string>()
   /** The IPFS node of a member that had pins of the last question. It often has the next ones too. */
-  lastSource: string | undefined
+  #lastSource: string | undefined
   readonly #context: SourcesContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
-  /** Nobody had any pin of the last question, and these were many. So a guess is not worth its cost. */
+  /** Nobody had any pin of the last question, and these were many. So the next list begins with the question. */
   #isInAbsentList = false
   #nextSkipMs = 0
-  /** The `usedBytes` of each member before it was last asked about all resting pins. */
+  /** The `usedBytes` of each member before it was last asked about all dormant pins. */
   readonly #swept = new Map<PeerId, number>()
   /** As in `performance.now()`. */
   #lastSweep = { endMs: 0, pauseMs: 0 }
@@ -94,30 +94,24 @@ export class Sources {
   }
 
   /**
-   * For each job, a source that the log suggests. The fetch of such a pin needs no call before it, and also finds
-   * stored content.
+   * For each job, a source that needs no question: the peer of its upload, or else the member that had the last pins. A
+   * fetch also finds stored content. Undefined: the job begins with the node of this peer.
    */
-  readHints(batch: readonly Job[]): Results {
-    const { consensus, jobs, reports } = this.#context
-    const hasHolders = batch.some(({ task }) => (task.change?.holder ?? jobs.peerId) !== jobs.peerId)
-    const reachable = hasHolders ? consensus.status().members.filter((member) => member.reachable) : []
-    const reported = new Map(reports?.current.map(({ peerId, ipfs }) => [peerId, ipfs?.id]))
-    const nodes = new Map(reachable.map(({ peerId }) => [peerId, reported.get(peerId)]))
+  suggest(batch: readonly Job[], { hasSlot }: { readonly hasSlot: boolean }): Results {
+    const uploaders = this.#findUploaders(batch)
+    const isList = batch.length >= LIST_PINS
+    // A few pins must not wait for other downloads only because of a guess.
+    const guessed = isList || hasSlot ? this.#lastSource : undefined
 
     return batch.map((job) => {
-      const { holder, isUpload = false } = job.task.change ?? {}
-      const isSized = job.pin.bytes !== undefined
-      // Some member has had a complete copy of each pin with a size.
-      if (holder === undefined) return isSized && !isUpload ? this.#suggest(job, this.lastSource, true) : undefined
-      if (holder === jobs.peerId) return undefined
-      if (this.#isInAbsentList && !isSized && !hadCopy(job.row)) return MISS
-      return this.#suggest(job, nodes.get(holder), !(isUpload && isSized))
-    })
-  }
+      const { pin, row, task } = job
+      if (hadCopy(row) || pin.cid.multihash.code === IDENTITY) return undefined
 
-  /** A source for a pin that was requested on this peer, but is not stored here. */
-  guess(job: Job): CopyEvent | undefined {
-    return job.task.change?.holder === undefined ? undefined : this.#suggest(job, this.lastSource, true)
+      const isSized = pin.bytes !== undefined
+      if (task.change?.isUpload === true) return this.#suggest(pin, uploaders.get(task.change.holder), !isSized)
+      // Some member has had a complete copy of each pin with a size.
+      return isList && this.#isInAbsentList && !isSized ? MISS : this.#suggest(pin, guessed, true)
+    })
   }
 
   /** Runs one batch of the step `locate`. It leaves the origins to the first search, because a dial may take long. */
@@ -140,7 +134,7 @@ export class Sources {
   }
 
   /**
-   * Asks the next origins about samples of their resting pins. While an origin has some of them, it gets larger samples
+   * Asks the next origins about samples of their dormant pins. While an origin has some of them, it gets larger samples
    * without a pause.
    *
    * @returns the pause before the next call.
@@ -160,7 +154,7 @@ export class Sources {
   }
 
   /**
-   * Asks about all resting pins, if a member has returned or has more blocks.
+   * Asks about all dormant pins, if a member has returned or has more blocks.
    *
    * @returns the pause before the next call.
    */
@@ -180,13 +174,22 @@ export class Sources {
     return 2 * settings.retryDelayMs * Math.max(1, members.length / MEMBERS_PER_PROBE_PAUSE)
   }
 
-  #suggest({ pin, row }: Job, node: string | undefined, isGuess: boolean): CopyEvent | undefined {
+  /** The IPFS nodes of the other members that are reachable. A status takes long, so only an upload reads it. */
+  #findUploaders(batch: readonly Job[]): ReadonlyMap<PeerId | undefined, string | undefined> {
+    const { consensus, jobs, reports } = this.#context
+    if (batch.every(({ task }) => (task.change?.holder ?? jobs.peerId) === jobs.peerId)) return new Map()
+
+    const others = consensus.status().members.filter(({ peerId, reachable }) => reachable && peerId !== jobs.peerId)
+    const reported = new Map(reports?.current.map(({ peerId, ipfs }) => [peerId, ipfs?.id]))
+    return new Map(others.map(({ peerId }) => [peerId, reported.get(peerId)]))
+  }
+
+  #suggest(pin: Pin, node: string | undefined, isGuess: boolean): CopyEvent | undefined {
     // The content of a new pin with origins is usually outside.
     const { bytes = pin.origins.length === 0 ? GUESSED_BYTES : Infinity } = pin
-    const isUsual = bytes <= SMALL_PIN_BYTES && !hadCopy(row) && pin.cid.multihash.code !== IDENTITY
     // A peer that catches up sees old holders.
     const isUsable = node !== undefined && !this.doubted.has(node) && this.#context.jobs.hasCaughtUp
-    return isUsual && isUsable ? foundAt({ kind: 'batch', node, bytes, ...(isGuess && { isGuess }) }) : undefined
+    return bytes <= SMALL_PIN_BYTES && isUsable ? foundAt({ kind: 'batch', node, bytes, isGuess }) : undefined
   }
 
   /** Without outsiders, a search would only ask the members again. So if many such pins wait, they fail here. */
@@ -195,7 +198,7 @@ export class Sources {
     const cids = batch.map(({ pin }) => pin.cid)
     const { findings, isCertain } = await this.#askMembers(this.#others(), cids, signal)
     const sources = await this.#toSources(batch, await this.#addOwnNode(cids, findings, signal), signal)
-    this.lastSource = sources.find((source) => source?.kind === 'batch')?.node
+    this.#lastSource = sources.find((source) => source?.kind === 'batch')?.node
     this.#isInAbsentList = batch.length >= LIST_PINS && sources.every((source) => source === undefined)
 
     const hopeless = new Set(batch.filter(({ pin }, at) => sources[at] === undefined && !this.#mayFindOutside(pin)))
@@ -229,7 +232,7 @@ export class Sources {
     return rows
   }
 
-  /** The newest resting rows with these origins, and up to `limit` older rows. The older rows rotate. */
+  /** The newest dormant rows with these origins, and up to `limit` older rows. The older rows rotate. */
   async #sample(originsId: number, limit: number): Promise<readonly StoredRow[]> {
     const { store } = this.#context
     const newest = await store.listAbsent({ by: 'origins', originsId, beforeId: Number.MAX_SAFE_INTEGER }, SAMPLE_ROWS)
@@ -285,7 +288,7 @@ export class Sources {
     try {
       const asked = { members: [...usedBytes.keys()], asksOrigins: false }
       for (let afterId: number | undefined = 0; afterId !== undefined;) {
-        const rows: readonly StoredRow[] = await store.listAbsent({ by: 'resting', afterId }, BATCH_ROWS)
+        const rows: readonly StoredRow[] = await store.listAbsent({ by: 'dormant', afterId }, BATCH_ROWS)
         await this.#askAbout(rows, asked, signal)
         afterId = rows[BATCH_ROWS - 1]?.id
       }
@@ -333,8 +336,8 @@ export class Sources {
     const absent = { kind: 'failed', reason: 'absent', isCertain, maySearch: true } as const
     const events = batch.flatMap(({ pin: { cid }, row: readRow }, at): RowEvent | [] => {
       if (sources[at] !== undefined) return { cid, readRow, event: foundAt(sources[at]) }
-      // A sweep must not read each resting row twice.
-      return readRow.askMs === RESTING_MS && readRow.search !== 'new' ? [] : { cid, readRow, event: absent }
+      // A sweep must not read each dormant row twice.
+      return readRow.askMs === NO_TIMER_MS && readRow.absence !== 'new' ? [] : { cid, readRow, event: absent }
     })
     const removed = rows.filter((_, at) => records[at] === undefined)
     await store.send([

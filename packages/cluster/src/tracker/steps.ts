@@ -28,7 +28,7 @@ export interface Steps extends Startable {
 
 /** Pins that nobody has may use this part of the time. */
 const ASK_AGAIN_SHARE = 0.1
-/** Pins that are fetched alone end one by one. Their reports gather, so that they share a write. */
+/** Pins that are fetched alone end one by one. Their reports wait briefly, so that they share a write. */
 const REPORT_SHARE = 0.5
 const SCRUB_RETRY_MS = 5_000
 

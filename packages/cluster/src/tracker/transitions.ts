@@ -1,5 +1,5 @@
 /** All changes of a row. Like `raft`, this has no I/O, clock or randomness. */
-import type { PinMode } from '@pinset/interface'
+import type { PinMode, PinnedCopy } from '@pinset/interface'
 
 import {
   type Desired,
@@ -9,14 +9,14 @@ import {
   type KnownCopy,
   NO_COPY,
   type PinFacts,
-  RESTING_MS,
+  type ReportDuty,
+  NO_TIMER_MS,
   type Row,
-  type Search,
+  type Absence,
   type Source,
   sourceOf,
   type Stage,
   URGENT_MS,
-  waitsFor,
 } from './copy-row.ts'
 
 export type CopyEvent = Changed | Woken | Succeeded | Failed | Damaged
@@ -30,7 +30,7 @@ export interface Changed {
   /** It runs before all work that is not urgent. */
   readonly isUrgent?: boolean | undefined
   /** By default, it stays as it is. */
-  readonly search?: Search | undefined
+  readonly absence?: Absence | undefined
   /** If the CID has no row, it has a complete copy in this mode. */
   readonly completeMode?: PinMode | undefined
 }
@@ -38,7 +38,7 @@ export interface Changed {
 /** Something has come for which a row may wait. */
 type Woken = { readonly kind: 'woken' } & (
   | { readonly reason: 'source'; readonly source: Source }
-  | { readonly reason: 'data' | 'room' | 'report' }
+  | { readonly reason: 'data' | 'space' | 'report' }
   /** A check has found the copy complete. */
   | { readonly reason: 'repair'; readonly mode: PinMode }
 )
@@ -46,9 +46,7 @@ type Woken = { readonly kind: 'woken' } & (
 /** The step of a row has done its work. A fetch names its verified copy. */
 export interface Succeeded {
   readonly kind: 'succeeded'
-  readonly copy?: { readonly mode: PinMode; readonly bytes: number }
-  /** Who had the content before its pin, if that is known. */
-  readonly storedBy?: 'self' | 'holder' | undefined
+  readonly copy?: Omit<PinnedCopy, 'checkedMs'> & { readonly mode: PinMode }
 }
 
 export type Failed = { readonly kind: 'failed' } & (
@@ -66,7 +64,7 @@ export type Failed = { readonly kind: 'failed' } & (
     }
   /** The attempt has given its slot to another pin. */
   | { readonly reason: 'preempted'; readonly hadData: boolean }
-  | { readonly reason: 'room'; readonly neededBytes: number; readonly failure: Failure }
+  | { readonly reason: 'space'; readonly neededBytes: number; readonly failure: Failure }
   /** The other holders or the log have not confirmed yet. `mode`: the node has this verified copy. */
   | { readonly reason: 'unconfirmed'; readonly mode?: PinMode | undefined }
   /** `mayBeUnpinned`: the node may have removed the pin nevertheless. */
@@ -104,11 +102,11 @@ const FIRST_STAGES: Readonly<Record<Desired, Stage>> = {
 }
 const LOCATING: Stage = { state: 'fetching', source: { kind: 'unknown' } }
 const CONTINUING: Stage = { state: 'fetching', source: { kind: 'single' } }
-const ABSENT: Stage = { state: 'waiting', reason: 'source' }
+const ABSENT: Stage = { state: 'searching' }
 
 /** As `dueMs`: after all new work, and before all retries. */
 const BEFORE_RETRIES = 0
-/** Holders that had the content before its pin take turns of this length. */
+/** Several holders may have fetched a pin from outside. They take turns of this length, so that few of them write. */
 const SHORT_TURN = 1 / 80
 /** After a member has failed to send a pin, the pause is this multiple of the time that the pin has waited. */
 const MEMBER_PAUSE_FACTOR = 4
@@ -143,13 +141,13 @@ function change(row: Row | undefined, event: Omit<Changed, 'kind'>, { nowMs, uni
     serial: known.serial + 1,
     isTaken: known.isTaken,
     dueMs: -nowMs - (isUrgent ? URGENT_MS : 0),
-    askMs: RESTING_MS,
+    askMs: NO_TIMER_MS,
     changedMs: unixMs,
     sinceMs: unixMs,
     attempts: 0,
     turns: known.turns,
     failure: undefined,
-    search: desired === 'pin' ? (event.search ?? known.search) : 'unknown',
+    absence: desired === 'pin' ? (event.absence ?? known.absence) : 'unknown',
     damage: known.damage,
     mode: row === undefined ? event.completeMode : row.mode,
     pinBytes,
@@ -168,13 +166,13 @@ function damage(row: Row | undefined, event: Damaged, timing: Timing): Row {
 function wake(row: Row, event: Woken, timing: Timing): Row | undefined {
   switch (event.reason) {
     case 'source':
-      return row.stage.state === 'fetching' || waitsFor(row, 'source') ? useSource(row, event.source) : row
+      return row.stage.state === 'fetching' || row.stage.state === 'searching' ? useSource(row, event.source) : row
     case 'data':
-      return row.search === 'unknown' ? row : { ...row, search: 'unknown' }
-    case 'room':
-      return waitsFor(row, 'room') ? beginAgain(row, timing) : row
+      return row.absence === 'unknown' ? row : { ...row, absence: 'unknown' }
+    case 'space':
+      return row.stage.state === 'blocked' ? beginAgain(row, timing) : row
     case 'report':
-      if (waitsFor(row, 'report')) return undefined
+      if (row.stage.state === 'reporting') return undefined
       return row.report === undefined ? row : { ...row, report: undefined }
     case 'repair':
       return row.damage === 'none' ? row : { ...beginAgain(row, timing), damage: 'none', mode: event.mode }
@@ -186,30 +184,30 @@ function beginAgain(row: Row, timing: Timing): Row {
 }
 
 function useSource(row: Row, source: Source): Row {
-  const search = source.kind === 'batch' && source.isGuess === true ? row.search : 'unknown'
+  const absence = source.kind === 'batch' && source.isGuess === true ? row.absence : 'unknown'
   // The row gets a first turn, after the new pins.
   const dueMs = Math.min(row.dueMs, BEFORE_RETRIES - 1)
-  return { ...row, stage: { state: 'fetching', source }, serial: row.serial + 1, dueMs, search }
+  return { ...row, stage: { state: 'fetching', source }, serial: row.serial + 1, dueMs, absence }
 }
 
-function succeed(row: Row, { copy, storedBy }: Succeeded, timing: Timing): Row | undefined {
+function succeed(row: Row, { copy }: Succeeded, timing: Timing): Row | undefined {
   if (!lacksContent(row)) return undefined
   // A pin without a row counts as complete.
   if (copy === undefined) return row
   if (row.report === undefined) return undefined
 
-  const dueMs = chooseReportMs(row.report.turn, storedBy, timing)
-  const stage = { state: 'waiting', reason: 'report', bytes: copy.bytes } as const
+  const dueMs = chooseReportMs(row.report, copy.knowsProvenance === true, timing)
+  const stage = { state: 'reporting', bytes: copy.bytes, isExact: copy.isExact } as const
   const { mode } = copy
-  return { ...row, stage, dueMs, mode, attempts: 0, turns: 0, failure: undefined, damage: 'none', search: 'unknown' }
+  return { ...row, stage, dueMs, mode, attempts: 0, turns: 0, failure: undefined, damage: 'none', absence: 'unknown' }
 }
 
-/** A holder that had the content is done first, and knows its provenance without a question. So it comes first. */
-function chooseReportMs(turn: number, storedBy: Succeeded['storedBy'], { nowMs, pauses }: Timing): number {
-  if (storedBy === 'self') return nowMs + Math.ceil(turn * SHORT_TURN * pauses.reportTurnMs)
+/** A holder that knows the provenance comes first, because the others would have to ask it. */
+function chooseReportMs({ turn, mayPublish }: ReportDuty, knowsProvenance: boolean, { nowMs, pauses }: Timing): number {
+  if (mayPublish && knowsProvenance) return nowMs + Math.ceil(turn * SHORT_TURN * pauses.reportTurnMs)
 
   // Rounding lets many late reports share one write.
-  const delayMs = (storedBy === 'holder' ? turn + 1 / 2 : turn) * pauses.reportTurnMs
+  const delayMs = turn * pauses.reportTurnMs
   const stepMs = Math.ceil(pauses.reportTurnMs / 4)
   return delayMs === 0 ? nowMs : Math.ceil((nowMs + delayMs) / stepMs) * stepMs
 }
@@ -234,13 +232,13 @@ function failFetch(row: Row, event: Exclude<Failed, { reason: 'postponed' }>, ti
       if (source?.kind !== 'batch') return row
       return { ...useSource(row, { kind: 'single', node: source.node, bytes: source.bytes }), turns: 1 }
     case 'absent':
-      return waitsFor(row, 'room') ? row : rest(row, event, timing)
+      return row.stage.state === 'blocked' ? row : awaitSource(row, event, timing)
     case 'preempted': {
       const dueMs = event.hadData ? timing.nowMs : BEFORE_RETRIES
       return { ...endAttempt(row, event.hadData, timing), dueMs, turns: row.turns + 1 }
     }
-    case 'room': {
-      const stage = { state: 'waiting', reason: 'room', neededBytes: event.neededBytes, source } as const
+    case 'space': {
+      const stage = { state: 'blocked', neededBytes: event.neededBytes, source } as const
       return backOff({ ...row, stage }, event.failure, timing)
     }
     case 'error':
@@ -250,28 +248,29 @@ function failFetch(row: Row, event: Exclude<Failed, { reason: 'postponed' }>, ti
   }
 }
 
-function rest(row: Row, event: Failed & { readonly reason: 'absent' }, timing: Timing): Row {
+function awaitSource(row: Row, event: Failed & { readonly reason: 'absent' }, timing: Timing): Row {
   const isNew = Math.abs(timing.unixMs - row.changedMs) < NEW_PIN_FACTOR * timing.pauses.retryDelayMs
-  const askMs = row.originsId !== 0 && isNew ? chooseAskMs(row, timing) : RESTING_MS
-  const search = event.isCertain && row.search === 'new' ? 'not-found' : row.search
-  if (waitsFor(row, 'source')) return askMs === row.askMs && search === row.search ? row : { ...row, askMs, search }
+  const askMs = row.originsId !== 0 && isNew ? chooseAskMs(row, timing) : NO_TIMER_MS
+  const absence = event.isCertain && row.absence === 'new' ? 'not-found' : row.absence
+  if (row.stage.state === 'searching')
+    return askMs === row.askMs && absence === row.absence ? row : { ...row, askMs, absence }
 
   // A first search would only ask the members again, unless somebody else can be asked.
   const dueMs = event.maySearch ? Math.min(row.dueMs, BEFORE_RETRIES - 1) : BEFORE_RETRIES
-  const absent: Row = { ...row, stage: ABSENT, askMs, search, dueMs }
+  const absent: Row = { ...row, stage: ABSENT, askMs, absence, dueMs }
   return event.failure === undefined ? absent : backOff(absent, event.failure, timing)
 }
 
 /** A source that has failed once may work the next time, so the members are asked again after a pause. */
 function endAttempt(row: Row, hadData: boolean, timing: Timing): Row {
   if (hadData) return { ...row, stage: CONTINUING }
-  return waitsFor(row, 'source') ? row : { ...row, stage: ABSENT, askMs: chooseAskMs(row, timing) }
+  return row.stage.state === 'searching' ? row : { ...row, stage: ABSENT, askMs: chooseAskMs(row, timing) }
 }
 
-/** The pauses grow, and those of a resting pin may grow to hours. */
+/** The pauses grow, and those of a dormant pin may grow to hours. */
 function backOff(row: Row, failure: Failure | undefined, { nowMs, unixMs, jitter, pauses }: Timing): Row {
-  const isResting = waitsFor(row, 'source') && row.askMs === RESTING_MS && row.damage === 'none'
-  const maxDelayMs = pauses.maxRetryDelayMs * (isResting ? pauses.searchPauseFactor : 1)
+  const isDormant = row.stage.state === 'searching' && row.askMs === NO_TIMER_MS && row.damage === 'none'
+  const maxDelayMs = pauses.maxRetryDelayMs * (isDormant ? pauses.searchPauseFactor : 1)
 
   // The removal of a peer waits for its hand-overs, so their pauses stay a small part of the time so far.
   const growth = row.stage.state === 'handing-over' ? 1.2 : 2

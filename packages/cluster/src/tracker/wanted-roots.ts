@@ -148,9 +148,9 @@ export class PinsetRoots implements WantedRoots {
     const safeElsewhere = await this.#findPinnedByHolders(
       pins.filter((pin) => tooLarge.has(pin) || !settings.isAllocatedHere(pin)),
     )
-    // A pin that was refused before its download keeps its blocks. Only the built-in node tells the difference.
+    // A pin that was refused before its download keeps its blocks, if the node tells the difference.
     const hasFilled = (pin: Pin): boolean =>
-      ipfs.ownCollections === undefined ? tooLarge.has(pin) : this.#tooLarge.has(cidKey(pin.cid.toV1()))
+      ipfs.policy.namesTooLarge ? this.#tooLarge.has(cidKey(pin.cid.toV1())) : tooLarge.has(pin)
     const failedDownloads = await this.#selectNeverComplete(pins.filter(hasFilled))
 
     const needed = records.filter(({ pin }) => !safeElsewhere.has(pin) && !failedDownloads.has(pin))

@@ -81,7 +81,9 @@ export class FakeIpfs implements IpfsConnector {
     if (fetches.length > 0 && options.guessedBytes === undefined) {
       return { pinned, unpinned, fetched: this.fetch(fetches, options) }
     }
-    const guessed = fetches.map((pin) => (this.available.has(pin.cid.toString()) ? this.#pin(pin) : undefined))
+    const guessed = fetches.map((pin) =>
+      this.#isStored(pin) || this.available.has(pin.cid.toString()) ? this.#pin(pin) : undefined,
+    )
     return { pinned, unpinned, fetched: Promise.resolve(guessed) }
   }
 

@@ -102,7 +102,7 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
-  /** The member that others ask first for the content. Except for an upload, this is a guess. Only the log keeps it. */
+  /** The member that has the whole upload, so the others need not ask. Only the log keeps it. */
   readonly holder?: PeerId | undefined
   /** Sets `Pin.shards`, unless the pin has some. They must cover the DAG, so they must not come from a user. */
   readonly shards?: readonly Shard[] | undefined

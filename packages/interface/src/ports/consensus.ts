@@ -232,12 +232,11 @@ export interface Consensus extends Replication {
    * quota, are listed in `refused`; the others are recorded.
    *
    * @param pins - within `PIN_MANY_LIMITS`.
-   * @param options.holder - see `PinWriteOptions.holder`.
    * @param options.shards - only for a list of one pin.
    */
   logPins(
     pins: readonly PinRequest[],
-    options?: PinManyOptions & NameConditions & Pick<PinWriteOptions, 'holder' | 'shards'>,
+    options?: PinManyOptions & NameConditions & Pick<PinWriteOptions, 'shards'>,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /** Removes requests for a CID. The pin ends with its last request. Throws the same errors as `logPin`. */
   logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>

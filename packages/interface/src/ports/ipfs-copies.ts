@@ -24,6 +24,8 @@ export interface PinToMake extends PinToCheck {
    * protected meanwhile.
    */
   readonly mayWeaken?: boolean | undefined
+  /** The log still needs a report, so the result should have the optional fields of `PinnedCopy`. */
+  readonly needsFacts?: boolean | undefined
 }
 
 /** A pin of `NodeBatch.pins`. */
@@ -67,8 +69,16 @@ export interface FetchOptions extends AbortOptions {
   readonly onSearch?: (found: string) => void
 }
 
+/** A copy that `IpfsCopies.apply` has pinned. The node adds only facts that cost it no further read. */
+export interface PinnedCopy extends CompleteCopy {
+  /** No block counts twice in `bytes`. */
+  readonly isExact?: boolean | undefined
+  /** A user or an outsider has given the first block to this node, so its report needs no question to the members. */
+  readonly knowsProvenance?: boolean | undefined
+}
+
 /** The result of one pin of `NodeBatch.fetches`. */
-export type Fetched = CompleteCopy | NoSpaceError | NotArrivedError | IpfsError
+export type Fetched = PinnedCopy | NoSpaceError | NotArrivedError | IpfsError
 
 /** The changes of one call of `IpfsCopies.apply`, in the order in which the node makes them. */
 export interface NodeBatch {
@@ -105,7 +115,7 @@ export interface ApplyOptions extends FetchOptions {
 /** The results for the lists of a `NodeBatch`, in their order. */
 export interface AppliedBatch {
   /** Undefined: no verified copy is pinned now. */
-  readonly pinned: readonly (CompleteCopy | undefined)[]
+  readonly pinned: readonly (PinnedCopy | undefined)[]
   /** `kept` where a Kubo has a pin of somebody else, and an error where it refuses. */
   readonly unpinned: readonly ('unpinned' | 'kept' | IpfsError)[]
   /**
@@ -127,6 +137,10 @@ export interface NodePolicy {
   readonly hidesPrivatePins: boolean
   /** The node knows all pins that contain a damaged block. */
   readonly tracesDamage: boolean
+  /** A garbage collection does not wait for the running downloads. */
+  readonly collectsDuringFetches: boolean
+  /** A garbage collection names the downloads that have filled the node. See `WantedRoots.find`. */
+  readonly namesTooLarge: boolean
 }
 
 /**

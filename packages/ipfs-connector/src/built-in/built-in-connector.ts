@@ -39,6 +39,8 @@ export const BUILT_IN_POLICY: NodePolicy = {
   isStorageCheap: true,
   hidesPrivatePins: true,
   tracesDamage: true,
+  collectsDuringFetches: true,
+  namesTooLarge: true,
 }
 
 /** The longest delay of a timer. */
@@ -292,10 +294,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 }
 
 /** The caller may pass a pin of the pinset, which has many more fields. */
-function toNodePin({ cid, mode, mayWeaken, keepsIncomplete }: NodePin): NodePin {
-  return { cid, mode, mayWeaken, keepsIncomplete }
+function toNodePin({ cid, mode, mayWeaken, needsFacts, keepsIncomplete }: NodePin): NodePin {
+  return { cid, mode, mayWeaken, needsFacts, keepsIncomplete }
 }
 
-function toFetchedPin({ cid, mode, mayWeaken, origins, size, shardOf, visibility }: NodePin): NodePin {
-  return { cid, mode, mayWeaken, origins, size, shardOf, visibility }
+function toFetchedPin({ cid, mode, mayWeaken, needsFacts, origins, size, shardOf, visibility }: NodePin): NodePin {
+  return { cid, mode, mayWeaken, needsFacts, origins, size, shardOf, visibility }
 }

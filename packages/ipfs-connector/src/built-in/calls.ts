@@ -4,7 +4,6 @@
  */
 import type {
   AccessChanges,
-  CompleteCopy,
   DagStat,
   ExpectedSize,
   Fetched,
@@ -19,6 +18,7 @@ import type {
   MultiaddrText,
   Pin,
   PinMode,
+  PinnedCopy,
   PinProgress,
   PinsetPosition,
   StatOptions,
@@ -35,6 +35,7 @@ export interface NodePin {
   readonly visibility?: Pin['visibility']
   readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
+  readonly needsFacts?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   readonly origins?: readonly MultiaddrText[] | undefined
   readonly size?: ExpectedSize | undefined
@@ -141,7 +142,7 @@ export interface CallProgress extends Partial<PinProgress> {
   /** A sentence about the search for nodes that have the content. */
   readonly searched?: string | undefined
   /** The node has made all changes of `apply` that need no download. */
-  readonly pinned?: readonly (CompleteCopy | undefined)[] | undefined
+  readonly pinned?: readonly (PinnedCopy | undefined)[] | undefined
 }
 
 /** The messages on a socket. The caller chooses the `id` of a call. An error with the id 0 ends the connection. */

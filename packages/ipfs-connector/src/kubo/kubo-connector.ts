@@ -92,6 +92,8 @@ export const KUBO_POLICY: NodePolicy = {
   isStorageCheap: false,
   hidesPrivatePins: false,
   tracesDamage: false,
+  collectsDuringFetches: false,
+  namesTooLarge: false,
 }
 
 export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc {

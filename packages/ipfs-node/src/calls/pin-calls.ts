@@ -226,6 +226,19 @@ function toCopy(copy: CompleteCopy | undefined): IpfsCopy {
   return copy === undefined ? { state: 'damaged', isOwn: true } : { state: 'complete', isOwn: true, ...copy }
 }
 
-function toPin({ cid, mode, mayWeaken, keepsIncomplete, origins, size, shardOf }: NodePin, owner: string): PinToAdd {
-  return { cid, isRecursive: mode === 'recursive', owner, mayWeaken, keepsIncomplete, origins, size, shardOf }
+function toPin(
+  { cid, mode, mayWeaken, needsFacts, keepsIncomplete, origins, size, shardOf }: NodePin,
+  owner: string,
+): PinToAdd {
+  return {
+    cid,
+    isRecursive: mode === 'recursive',
+    owner,
+    mayWeaken,
+    needsFacts,
+    keepsIncomplete,
+    origins,
+    size,
+    shardOf,
+  }
 }

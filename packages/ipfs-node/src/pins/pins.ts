@@ -12,6 +12,7 @@ import {
   IpfsError,
   NoSpaceError,
   NotArrivedError,
+  type PinnedCopy,
   toError,
 } from '@pinset/interface'
 import { parseGateway } from '@pinset/sources'
@@ -23,6 +24,7 @@ import { raceSignal } from 'race-signal'
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import type { Gateways } from '../bitswap/gateways.ts'
 import { Session } from '../bitswap/wants.ts'
+import { SOURCES } from '../blockstore/block-index.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { DagTransfer } from '../dag-transfer/dag-transfer.ts'
 import type { Origins } from '../routing/origins.ts'
@@ -37,12 +39,19 @@ const ASK_ORIGINS_MS = 2_000
 const SEARCH_STORED_MS = 5_000
 const PROVE_AGAIN_MS = 10_000
 const FOUND = new Error('a member has the block')
+const WHOLE_COPY = `SELECT dagBytes AS bytes, checkedMs, length, source FROM blocks
+  WHERE multihash = ? AND codec = ? AND pending = 0`
+const DIRECT_COPY = `SELECT length AS bytes, checkedMs, length, source FROM blocks
+  WHERE multihash = ? AND codec = ? AND +pack IS NOT NULL AND NOT isDamaged`
+
+type CopyRow = CompleteCopy & { readonly length: number; readonly source: number }
 
 /** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
   /** See `FetchedPin.shardOf`. */
   readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
+  readonly needsFacts?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   /** Addresses of nodes that are likely to have the content. */
   readonly origins?: readonly string[] | undefined
@@ -105,12 +114,18 @@ export class Pins {
    * Undefined unless the store has all blocks that this pin would need. Reads no block. In `bytes`, a block counts once
    * for each block that links to it.
    */
-  copy({ cid, isRecursive }: Omit<Pin, 'owner'>): CompleteCopy | undefined {
-    const sql = isRecursive
-      ? 'SELECT dagBytes AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND pending = 0'
-      : 'SELECT length AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND +pack IS NOT NULL AND NOT isDamaged'
-    const row = this.#components.store.db.get<CompleteCopy>(sql, cid.multihash.bytes, cid.code)
-    return row && { bytes: row.bytes, checkedMs: row.checkedMs }
+  copy({ cid, isRecursive, needsFacts }: Omit<PinToAdd, 'owner'>): PinnedCopy | undefined {
+    const row = this.#components.store.db.get<CopyRow>(
+      isRecursive ? WHOLE_COPY : DIRECT_COPY,
+      cid.multihash.bytes,
+      cid.code,
+    )
+    if (row === undefined) return undefined
+
+    const { bytes, checkedMs, length, source } = row
+    if (needsFacts !== true) return { bytes, checkedMs }
+    const knowsProvenance = source === SOURCES.uploaded || source === SOURCES.foreign
+    return { bytes, checkedMs, isExact: bytes === length, knowsProvenance }
   }
 
   /**
@@ -161,7 +176,7 @@ export class Pins {
   async addPresent(
     pins: readonly PinToAdd[],
     { isRestoring = false, signal }: { readonly isRestoring?: boolean; readonly signal?: AbortSignal } = {},
-  ): Promise<(CompleteCopy | undefined)[]> {
+  ): Promise<(PinnedCopy | undefined)[]> {
     const { store } = this.#components
     store.disk.addInline(pins.map(({ cid }) => cid))
     // Blocks that arrive during the sync are not durable yet.
@@ -220,7 +235,7 @@ export class Pins {
     if (known?.isRecursive === true && !pin.isRecursive && pin.mayWeaken === true) this.#onUnpin()
   }
 
-  async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(CompleteCopy | undefined)[]> {
+  async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(PinnedCopy | undefined)[]> {
     const { store, dagTransfer } = this.#components
     using transfer = store.begin(...pins.map(({ cid }) => cid))
     for (const [isRecursive, group] of Map.groupBy(pins, (pin) => pin.isRecursive)) {
