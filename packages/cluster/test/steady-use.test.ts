@@ -151,6 +151,29 @@ describe('a pin that succeeds', () => {
   })
 })
 
+describe('the second holder of a pin', () => {
+  it('leaves the report to a first holder that is late, and takes over when its reports end', async () => {
+    const reportTurnMs = 600_000
+    using open = vi.spyOn(CopyStore.prototype, 'open')
+    addBob(1)
+    await startQuietly({ reportTurnMs })
+    const store = open.mock.contexts[0] as CopyStore
+    const allocations = [BOB.peerId, consensus.status().peerId]
+    const [early, late] = [pinOf('early', { allocations }), pinOf('late', { allocations })]
+    await consensus.putAll([early, late])
+    await untilAllPinned(2)
+
+    using clock = vi.spyOn(Date, 'now').mockReturnValue(new Date().getTime() + reportTurnMs)
+    await consensus.logUpdates([{ cid: early.cid, bytes: 1 }])
+    store.skip(2 * reportTurnMs)
+    await eventually(() => expect(store.waitMs('report') / reportTurnMs).toBeCloseTo(1, 0))
+
+    clock.mockReturnValue(Date.now() + reportTurnMs)
+    store.skip(reportTurnMs)
+    await eventually(async () => expect(await consensus.allPins()).toMatchObject([{ bytes: 1 }, { bytes: 1 }]))
+  })
+})
+
 describe('a list of absent pins', () => {
   it('writes each row once, and after its first batch makes no attempt to pin', async () => {
     ipfs.isAlone = true

@@ -36,7 +36,13 @@ export type Stage =
       readonly source: Source | undefined
     }
   /** The copy is complete and has about these bytes, but the log lacks its report. */
-  | { readonly state: 'reporting'; readonly bytes: number; readonly isExact?: boolean | undefined }
+  | {
+      readonly state: 'reporting'
+      readonly bytes: number
+      readonly isExact?: boolean | undefined
+      /** Since this Unix time, this peer waits for the report of another holder. */
+      readonly waitsSinceMs?: number | undefined
+    }
   /** Other peers hold the pin now. This peer unpins it when enough of them have the content. */
   | { readonly state: 'handing-over' }
   | { readonly state: 'unpinning' }

@@ -30,6 +30,7 @@ import { NodeWriter } from './node-writer.ts'
 import { describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
+import { Reports } from './reports.ts'
 import { Sources } from './sources.ts'
 import { createSteps, type TrackerParts, type Steps } from './steps.ts'
 import { Uploads } from './uploads.ts'
@@ -69,7 +70,10 @@ export class PinTracker implements Startable {
       directory: settings.directory,
       onChange: wake,
       pauses: { ...settings, searchPauseFactor: components.ipfs.policy.searchPauseFactor },
-      onTransition: (cid, before, after) => this.#parts.jobs.announce(cid, before, after),
+      onTransition: (cid, before, after) => {
+        this.#parts.jobs.announce(cid, before, after)
+        this.#parts.ownReports.observe(before, after)
+      },
       onFailure: (err) => {
         components.logger.error(`The pin tracker has stopped; ${this.#advice}`, { err })
         changed.addAll()
@@ -97,7 +101,7 @@ export class PinTracker implements Startable {
     })
     const verifier = new Verifier({ ...base, cursor })
     const reconciler: Reconciler = new Reconciler({ ...base, cursor, verifier })
-    this.#parts = { ...base, attempts, sources, writer, cursor, verifier, reconciler }
+    this.#parts = { ...base, attempts, sources, writer, cursor, verifier, reconciler, ownReports: new Reports(base) }
     this.#steps = createSteps(this.#parts)
     this.uploads = new Uploads(this.#parts)
 

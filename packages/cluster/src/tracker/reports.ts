@@ -5,34 +5,60 @@
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
-import { BATCH_ROWS, type Job, type JobContext, type Results } from './jobs.ts'
+import { splitList } from '../rpc/methods.ts'
+import type { Row } from './copy-row.ts'
+import { BATCH_ROWS, type Job, type JobContext, postponed, type Results } from './jobs.ts'
 
 /** A Kubo may read all blocks to measure a pin. So larger copies are reported one by one, beside the others. */
 const LARGE_BYTES = 100e6
+/** Each write waits for its commit, and the reports have to keep up with a list. */
+const PARALLEL_WRITES = 8
+/** The late reports may be those of a third holder, so the wait has a limit. */
+const MAX_WAITED_TURNS = 15
 const CHANGED = new Error('the pin has changed')
 
 export class Reports {
   readonly #context: JobContext
   readonly #inTurn = pLimit(1)
+  /** When a late report of another holder last came, in Unix milliseconds. */
+  #lateReportMs = -Infinity
 
   constructor(context: JobContext) {
     this.#context = context
   }
 
-  /** Makes no pause between full batches, or the other holders would take over and write the same reports. */
-  async runDue(signal: AbortSignal): Promise<void> {
-    while ((await this.#runBatch(signal)) === BATCH_ROWS) signal.throwIfAborted()
+  /** Call this for each transition of a row. */
+  observe(before: Row | undefined, after: Row | undefined): void {
+    if (before === undefined || before.isTaken || after !== undefined) return
+
+    const isLate = (waitedMsOf(before) ?? 0) > this.#context.settings.reportTurnMs / 2
+    if (isLate) this.#lateReportMs = Date.now()
   }
 
-  /** @returns the number of its jobs. */
-  async #runBatch(signal: AbortSignal): Promise<number> {
-    const { jobs } = this.#context
-    const due = await jobs.take('report', signal)
-    for (const job of due.filter((each) => bytesOf(each) > LARGE_BYTES)) this.#startLarge(job, signal)
+  async runDue(signal: AbortSignal): Promise<void> {
+    const { jobs, settings } = this.#context
+    const taken = await jobs.take('report', signal, PARALLEL_WRITES * BATCH_ROWS)
+    const {
+      left = [],
+      large = [],
+      small = [],
+    } = Object.groupBy(taken, (job) => {
+      if (this.#leavesToOthers(job.row)) return 'left'
+      return bytesOf(job) > LARGE_BYTES ? 'large' : 'small'
+    })
 
-    const small = due.filter((job) => bytesOf(job) <= LARGE_BYTES)
-    await jobs.run(small, signal, () => this.#report(small, signal))
-    return due.length
+    for (const job of large) this.#startLarge(job, signal)
+    await Promise.all([
+      jobs.run(left, signal, async () => left.map(() => postponed(settings.reportTurnMs))),
+      ...splitList(small, BATCH_ROWS).map((batch) => jobs.run(batch, signal, () => this.#report(batch, signal))),
+    ])
+  }
+
+  /** While late reports arrive, the first holder is only busy. Repeating its reports would add to the load. */
+  #leavesToOthers(row: Row): boolean {
+    const { reportTurnMs } = this.#context.settings
+    const isOtherBusy = Math.abs(Date.now() - this.#lateReportMs) < reportTurnMs
+    return isOtherBusy && (waitedMsOf(row) ?? Infinity) < MAX_WAITED_TURNS * reportTurnMs
   }
 
   #startLarge(job: Job, stopping: AbortSignal): void {
@@ -65,6 +91,12 @@ export class Reports {
     const waiting = new Set(open.filter((_, at) => areDone[at] !== true))
     return batch.map((job) => (waiting.has(job) ? { kind: 'failed', reason: 'unconfirmed' } : { kind: 'succeeded' }))
   }
+}
+
+/** Undefined unless the row waits for the report of another holder. */
+function waitedMsOf({ stage }: Row): number | undefined {
+  const sinceMs = stage.state === 'reporting' ? stage.waitsSinceMs : undefined
+  return sinceMs === undefined ? undefined : Math.abs(Date.now() - sinceMs)
 }
 
 function bytesOf({ row: { stage } }: Job): number {

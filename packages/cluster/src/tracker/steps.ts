@@ -8,7 +8,7 @@ import type { RowContext } from './cursor.ts'
 import { handOver } from './hand-over.ts'
 import type { NodeWriter } from './node-writer.ts'
 import type { Reconciler } from './reconciler.ts'
-import { Reports } from './reports.ts'
+import type { Reports } from './reports.ts'
 import { scrubIfDue } from './scrubber.ts'
 import type { Sources } from './sources.ts'
 import type { Verifier } from './verifier.ts'
@@ -18,6 +18,7 @@ export interface TrackerParts extends RowContext {
   readonly sources: Sources
   readonly attempts: Attempts
   readonly reconciler: Reconciler
+  readonly ownReports: Reports
   readonly verifier: Verifier
 }
 
@@ -34,7 +35,6 @@ const SCRUB_RETRY_MS = 5_000
 
 export function createSteps(parts: TrackerParts): Steps {
   const { attempts, jobs, logger, quotas, reconciler, settings, sources, store, watch, writer } = parts
-  const reports = new Reports(parts)
 
   /** A worker that runs while the IPFS node works, and a row is due for its step. */
   const whenDue = (
@@ -58,7 +58,7 @@ export function createSteps(parts: TrackerParts): Steps {
       // Before the reconciliation, the node may lack the pin of a copy that it still stores.
       mayRun: () => jobs.hasCaughtUp && reconciler.isReconciled,
     }),
-    whenDue('report', (signal) => reports.runDue(signal), {
+    whenDue('report', (signal) => parts.ownReports.runDue(signal), {
       task: 'report copies',
       mayRun: () => jobs.hasCaughtUp,
       share: () => REPORT_SHARE,

@@ -9,7 +9,6 @@ import {
   type KnownCopy,
   NO_COPY,
   type PinFacts,
-  type ReportDuty,
   NO_TIMER_MS,
   type Row,
   type Absence,
@@ -196,20 +195,23 @@ function succeed(row: Row, { copy }: Succeeded, timing: Timing): Row | undefined
   if (copy === undefined) return row
   if (row.report === undefined) return undefined
 
-  const dueMs = chooseReportMs(row.report, copy.knowsProvenance === true, timing)
-  const stage = { state: 'reporting', bytes: copy.bytes, isExact: copy.isExact } as const
-  const { mode } = copy
+  // A holder that knows the provenance comes first, because the others would have to ask it.
+  const { turn, mayPublish } = row.report
+  const isFirst = turn === 0 || (mayPublish && copy.knowsProvenance === true)
+  const dueMs = chooseReportMs(turn, isFirst, timing)
+
+  const { bytes, isExact, mode } = copy
+  const stage = { state: 'reporting', bytes, isExact, waitsSinceMs: isFirst ? undefined : timing.unixMs } as const
   return { ...row, stage, dueMs, mode, attempts: 0, turns: 0, failure: undefined, damage: 'none', absence: 'unknown' }
 }
 
-/** A holder that knows the provenance comes first, because the others would have to ask it. */
-function chooseReportMs({ turn, mayPublish }: ReportDuty, knowsProvenance: boolean, { nowMs, pauses }: Timing): number {
-  if (mayPublish && knowsProvenance) return nowMs + Math.ceil(turn * SHORT_TURN * pauses.reportTurnMs)
+function chooseReportMs(turn: number, isFirst: boolean, { nowMs, pauses }: Timing): number {
+  if (isFirst) return nowMs + Math.ceil(turn * SHORT_TURN * pauses.reportTurnMs)
 
   // Rounding lets many late reports share one write.
   const delayMs = turn * pauses.reportTurnMs
   const stepMs = Math.ceil(pauses.reportTurnMs / 4)
-  return delayMs === 0 ? nowMs : Math.ceil((nowMs + delayMs) / stepMs) * stepMs
+  return Math.ceil((nowMs + delayMs) / stepMs) * stepMs
 }
 
 function fail(row: Row, event: Failed, timing: Timing): Row {
@@ -252,8 +254,9 @@ function awaitSource(row: Row, event: Failed & { readonly reason: 'absent' }, ti
   const isNew = Math.abs(timing.unixMs - row.changedMs) < NEW_PIN_FACTOR * timing.pauses.retryDelayMs
   const askMs = row.originsId !== 0 && isNew ? chooseAskMs(row, timing) : NO_TIMER_MS
   const absence = event.isCertain && row.absence === 'new' ? 'not-found' : row.absence
-  if (row.stage.state === 'searching')
+  if (row.stage.state === 'searching') {
     return askMs === row.askMs && absence === row.absence ? row : { ...row, askMs, absence }
+  }
 
   // A first search would only ask the members again, unless somebody else can be asked.
   const dueMs = event.maySearch ? Math.min(row.dueMs, BEFORE_RETRIES - 1) : BEFORE_RETRIES
