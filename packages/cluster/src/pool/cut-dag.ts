@@ -54,6 +54,7 @@ export interface CutOptions {
 
 export interface Link {
   readonly cid: CID
+  readonly parent: CID
   /** The size in the link. Nothing proves it. */
   readonly declaredBytes?: number | undefined
 }
@@ -145,7 +146,7 @@ async function* findPieces(
 function listLinks({ cid, bytes }: Block): readonly Link[] {
   const links = storedLinks(cid, bytes)
   const sizes = cid.code === DAG_PB ? declaredSizes(bytes) : undefined
-  return links.map((link) => ({ cid: link, declaredBytes: sizes?.get(dagKey(link)) }))
+  return links.map((link) => ({ cid: link, parent: cid, declaredBytes: sizes?.get(dagKey(link)) }))
 }
 
 function topTooLarge(root: CID): RefusedError {

@@ -69,15 +69,13 @@ export class OversizedPins implements Startable {
   }
 
   async #shard(cid: CID, signal: AbortSignal): Promise<void> {
-    const { consensus, content, ipfs, members, privateContent } = this.#context
+    const { consensus, content, ipfs, members } = this.#context
     const [record] = (await consensus.find([cid], { signal })).records
     if (record === undefined || !canBeSharded(record.pin) || rootsOfShard(record).length > 0) return
 
     const { pin } = record
     const isPrivate = pin.visibility === 'private'
-    // Only the node itself can note that a block came from outside, and knows which links may leave the cluster.
-    const needsNode = privateContent.isKeptHere && awaitsProvenance(pin)
-    const origins = isPrivate || needsNode ? [] : pin.origins
+    const origins = isPrivate || this.#needsNode(pin) ? [] : pin.origins
     await ipfs.askOrigins([pin], { signal })
     using reader = await content.open(cid, { origins, onlyMembers: isPrivate, signal })
     const expectedBytes = pin.bytes ?? (await readDeclaredBytes(cid, reader.getBlock))
@@ -102,6 +100,11 @@ export class OversizedPins implements Startable {
 
     checkTotalRoom(rooms, { bytes: sumNewBytes(cut, earlier), copies })
     await this.#record(cid, cut, packing, signal)
+  }
+
+  /** Only the node itself can note that a block came from outside, and knows which links may leave the cluster. */
+  #needsNode(pin: Pin): boolean {
+    return this.#context.privateContent.isKeptHere && awaitsProvenance(pin)
   }
 
   /** The sharded pin that this pin updates, or else the newest sharded version of its name. */
@@ -142,8 +145,12 @@ export class OversizedPins implements Startable {
     if (this.#exceededBytes.size >= MAX_WAITING) this.#exceededBytes.clear()
 
     let totalBytes = 0
-    const measureOutside = async ({ cid, declaredBytes }: Link, maxBytes: number): Promise<number> => {
-      const bytes = (quotaBytes === Infinity ? declaredBytes : undefined) ?? (await measure(cid, getBlock, maxBytes))
+    const measureOutside = async (link: Link, maxBytes: number): Promise<number> => {
+      const { cid, declaredBytes } = link
+      const bytes =
+        (quotaBytes === Infinity ? declaredBytes : undefined) ??
+        (await this.#measureAtOrigins(pin, link, maxBytes, signal)) ??
+        (await measure(cid, getBlock, maxBytes))
       // A piece of the previous version needs no new room, also while it is on its way or its holders are off.
       if (bytes <= maxBytes && !earlier.pieces.has(dagKey(cid))) totalBytes += bytes
       this.#exceededBytes.set(key, totalBytes)
@@ -160,6 +167,24 @@ export class OversizedPins implements Startable {
       earlier,
       measureOutside,
     })
+  }
+
+  /** The node would store all that it reads, and has no room for that. Undefined: use the reader of the pin. */
+  async #measureAtOrigins(
+    pin: Pin,
+    { cid, parent }: Link,
+    maxBytes: number,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
+    const { ipfs, privateContent } = this.#context
+    if (!this.#needsNode(pin) || pin.origins.length === 0) return undefined
+
+    // Outsiders know the links of a block that they have sent.
+    const [finding] = await privateContent.ask([parent], { signal })
+    if (finding?.provenance !== 'foreign') return undefined
+
+    using reader = await ipfs.open(cid, { origins: pin.origins, onlyOrigins: true, signal })
+    return await measure(cid, reader.getBlock, maxBytes).catch(() => undefined)
   }
 
   /** The most bytes that each of the owners may give to this pin. */

@@ -343,6 +343,8 @@ export interface OpenOptions extends AbortOptions {
   readonly isOneBlock?: boolean | undefined
   /** The gateways among these addresses are asked first. Give them only for public content. */
   readonly origins?: readonly MultiaddrText[] | undefined
+  /** Reads only from the gateways in `origins`. So a walk sends them no link that they have not sent. */
+  readonly onlyOrigins?: boolean | undefined
   /** The idle timeout for blocks that have to come from other nodes. */
   readonly waitMs?: number | undefined
 }

@@ -80,10 +80,14 @@ export abstract class NodeContent {
     let node: DagReader | undefined
     let isDisposed = false
     const gateways = options.origins?.flatMap((origin) => parseGateway(origin) ?? []) ?? []
-    const getBlock = this.#cache.reader((cid) => {
+    const read: GetBlock = (cid) => {
       node ??= this.#readFromNode(root, options)
       return gateways.length === 0 ? node.getBlock(cid) : this.#readFromGateways(cid, gateways, node, options)
-    })
+    }
+    const getBlock =
+      options.onlyOrigins === true
+        ? (cid: CID) => this.#readFromGateways(cid, gateways, undefined, options)
+        : this.#cache.reader(read)
 
     return {
       getBlock(cid) {
@@ -133,13 +137,14 @@ export abstract class NodeContent {
   async #readFromGateways(
     cid: CID,
     gateways: readonly GatewayAddress[],
-    node: DagReader,
+    node: DagReader | undefined,
     { signal = new AbortController().signal }: OpenOptions,
   ): Promise<Uint8Array> {
     for (const gateway of gateways) {
       const block = await this.gateways.block(gateway, cid, signal).catch(() => undefined)
       if (block !== undefined) return block
     }
+    if (node === undefined) throw new SourceError(`no gateway sends block ${cid.toString()}`)
     return await node.getBlock(cid)
   }
 
