@@ -8,12 +8,10 @@ import {
   type FoundPins,
   type LeaderTask,
   type OwnedName,
-  type PinChange,
   type PinDefaults,
   type PinManyOptions,
   type PinOutcome,
   type PinRequest,
-  type PinsetChange,
   type PinsetPosition,
   type PinsetView,
   type PinUpdate,
@@ -34,6 +32,7 @@ import type { CID } from 'multiformats/cid'
 import { listCids, type PinsetCommand, toCommand } from './codec/command-codec.ts'
 import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-codec.ts'
 import { expiry } from './expiry.ts'
+import { type AppliedChange, changesToEvents } from './machine/applied-change.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
 import type { Allocate } from './machine/complete-pin.ts'
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
@@ -42,7 +41,7 @@ import { HOLD_EXTENSION, isEpochOnHold } from './machine/hold-table.ts'
 import { type Admit, createPinsetMachine } from './machine/machine.ts'
 import { SETTINGS, settingsKey } from './machine/name-table.ts'
 import { recordOfRow } from './machine/pin-row.ts'
-import { type PinReport, PINS } from './machine/pin-table.ts'
+import { PINS } from './machine/pin-table.ts'
 import { findSum, NO_TOTALS, TOTALS } from './machine/totals.ts'
 import { SnapshotView } from './snapshot-view.ts'
 import { findUnapplied } from './unapplied.ts'
@@ -73,14 +72,8 @@ export class PinsetConsensus
 
   constructor({ allocate, admit, extensions = [], ...components }: PinsetConsensusComponents, init: ReplicaInit) {
     // The machine reports changes while it applies an entry. Listeners get them later, when they can be read.
-    const changes: (PinsetChange | PinReport)[] = []
-    const machine = createPinsetMachine({
-      allocate,
-      admit,
-      extensions,
-      onChange: (change) => changes.push(change),
-      onReport: (report) => changes.push(report),
-    })
+    const changes: AppliedChange[] = []
+    const machine = createPinsetMachine({ allocate, admit, extensions, onChange: (change) => changes.push(change) })
     super({ ...components, machine }, init)
 
     this.#extensions = extensions
@@ -245,17 +238,13 @@ export class PinsetConsensus
     return { ...status, members, ...rowToDefaults(this.all(DEFAULTS).get('')) }
   }
 
-  #emitChanges(revision: number, changes: readonly (PinsetChange | PinReport)[]): void {
+  #emitChanges(revision: number, changes: readonly AppliedChange[]): void {
     // If an entry has failed, its changes were undone.
-    const all = changes.filter((change) => change.revision <= revision)
-    this.emitter.emit('record:apply', { revision, changes: all.map(toPinChange) })
+    const applied = changes.filter((change) => change.revision <= revision)
+    this.emitter.emit('record:apply', { revision, changes: applied })
 
-    const applied = all.filter((change) => change.kind !== 'report')
-    for (const [at, change] of applied.entries()) {
-      if (applied[at + 1]?.revision === change.revision) Object.assign(change, { more: true })
-    }
-
-    if (applied.length > 0) this.emitter.emit('pin:apply', { revision, changes: applied })
+    const events = changesToEvents(applied)
+    if (events.length > 0) this.emitter.emit('pin:apply', { revision, changes: events })
   }
 
   /** The casts are safe: an idempotency key returns an earlier outcome only for the same kind of request. */
@@ -270,16 +259,4 @@ export class PinsetConsensus
     const { revision, ...outcome } = committed.outcome
     return { outcome: outcome as Outcome, revision }
   }
-}
-
-function toPinChange(change: PinsetChange | PinReport): PinChange {
-  if (change.kind === 'report') return change
-  if (change.kind === 'unpin') return { cid: change.cid, record: undefined, before: change.before }
-
-  const { pin, requests = [], revision, before, holder, isUpload, owners } = change
-  // Users get an event for a report that publishes a pin, although its revision stays.
-  if (before !== undefined && owners?.length === 0 && before.pin.allocations.join() === pin.allocations.join()) {
-    return { cid: pin.cid, record: { ...before, pin, requests }, before, isReport: true }
-  }
-  return { cid: pin.cid, record: { pin, requests, modifiedIndex: revision }, before, holder, isUpload }
 }

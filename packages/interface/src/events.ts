@@ -29,8 +29,6 @@ export type PinsetChange = {
       readonly isNew: boolean
       /** The content was just uploaded to a peer. Missing: it was not. */
       readonly isUpload?: boolean
-      /** See `PinWriteOptions.holder`. Missing in the HTTP API. */
-      readonly holder?: PeerId
     }
   | { readonly kind: 'unpin'; readonly cid: CID; readonly name: string }
 )

@@ -30,8 +30,7 @@ export class PinPacker {
 
     const model = this.#model
     const request = event.requests[0] as StoredRequest
-    const isSameWriter = model?.event.actor === event.actor && model?.event.holder === event.holder
-    if (model === undefined || !isSameWriter || !areAlike(model.request, request)) {
+    if (model === undefined || model.event.actor !== event.actor || !areAlike(model.request, request)) {
       this.#model = { event, request }
       return event
     }

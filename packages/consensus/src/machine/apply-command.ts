@@ -3,17 +3,18 @@
  *
  * The checks have this order: the idempotency key, `ifModifiedIndex`, the name, the request itself.
  */
-import { NAME_CONFLICT, type PinManyOutcome, type PinsetChange } from '@pinset/interface'
+import { NAME_CONFLICT, type PinManyOutcome } from '@pinset/interface'
 import type { ApplyContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
 import { listCids, type PinsetCommand } from '../codec/command-codec.ts'
 import type { KeyedOutcome, OperationOutcome, PinsetRequest } from '../codec/pin-codec.ts'
+import type { AppliedChange } from './applied-change.ts'
 import { changeDefaults } from './defaults-table.ts'
 import { type Extension, readExtensionRequest, renameReferences } from './extension.ts'
 import { PIN_KEYS } from './idempotency-table.ts'
 import { setQuota } from './owner-table.ts'
-import { type PinReport, PinWriter } from './pin-table.ts'
+import { PinWriter } from './pin-table.ts'
 import { REFUSALS } from './refusals.ts'
 
 /** `revision` is there if the request has finished before, with the same idempotency key. */
@@ -23,7 +24,7 @@ export function applyCommand(
   command: PinsetCommand,
   context: ApplyContext,
   extensions: readonly Extension[],
-  onChange: (change: PinsetChange | PinReport) => void,
+  onChange: (change: AppliedChange) => void,
 ): CommandOutcome {
   const { request, idempotency } = command
   const { rows, index, timeMs } = context

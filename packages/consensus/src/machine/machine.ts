@@ -1,5 +1,5 @@
 /** The pinset as a state machine: LogPin, LogUnpin, quotas, and the commands of its extensions. */
-import { type PinRequest, type PinsetChange, RefusedError } from '@pinset/interface'
+import { type PinRequest, RefusedError } from '@pinset/interface'
 import { neededExtensionVersion, neededVersion } from '@pinset/protocol'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
@@ -8,6 +8,7 @@ import { commandCodec, listCids, type PinsetCommand } from '../codec/command-cod
 import { OPERATION_VERSION } from '../codec/limits.ts'
 import { allocateShards } from './allocate-shards.ts'
 import { ALLOCATIONS } from './allocation-table.ts'
+import type { AppliedChange } from './applied-change.ts'
 import { applyCommand, type CommandOutcome } from './apply-command.ts'
 import { type Allocate, completePins } from './complete-pin.ts'
 import { DEFAULTS } from './defaults-table.ts'
@@ -16,7 +17,7 @@ import { PIN_KEYS } from './idempotency-table.ts'
 import { LISTED_NAMES, NAMES } from './name-changes.ts'
 import { SETTINGS } from './name-table.ts'
 import { OWNERS } from './owner-table.ts'
-import { type PinReport, PINS } from './pin-table.ts'
+import { PINS } from './pin-table.ts'
 import { TOTALS } from './totals.ts'
 
 /**
@@ -34,10 +35,8 @@ interface PinsetMachineOptions {
   readonly extensions?: readonly Extension[] | undefined
   readonly allocate?: Allocate | undefined
   readonly admit?: Admit | undefined
-  /** Called for each change of a pin, in the order of the log. A new size alone is no change. */
-  readonly onChange?: (change: PinsetChange) => void
-  /** Called for each pin that may have got its size. */
-  readonly onReport?: (report: PinReport) => void
+  /** Called for each change of a pin, in the order of the log. */
+  readonly onChange?: (change: AppliedChange) => void
 }
 
 const TABLES = [PINS, DEFAULTS, TOTALS, NAMES, LISTED_NAMES, SETTINGS, OWNERS, ALLOCATIONS, ...PIN_KEYS.tables]
@@ -73,11 +72,7 @@ export function createPinsetMachine(options: PinsetMachineOptions = {}): StateMa
     prepare: (command, context) => prepareCommand(command, context, options),
     // An outcome with a revision is that of an earlier request with the same idempotency key.
     tookEffect: ({ kind, revision }) => revision === undefined && !WITHOUT_EFFECT.has(kind),
-    apply(command, context) {
-      return applyCommand(command, context, extensions, (change) =>
-        change.kind === 'report' ? options.onReport?.(change) : onChange(change),
-      )
-    },
+    apply: (command, context) => applyCommand(command, context, extensions, onChange),
   }
 }
 

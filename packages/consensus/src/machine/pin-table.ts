@@ -2,10 +2,8 @@
 import {
   type ChangeOutcome,
   MAX_ROW_BYTES,
-  type PinChange,
   type PinOutcome,
   type PinRecord,
-  type PinsetChange,
   REQUEST_LIMITS,
   SHARD_OWNER,
   type StoredRequest,
@@ -30,6 +28,7 @@ import type { PinsetCommand } from '../codec/command-codec.ts'
 import { cids } from '../codec/fields.ts'
 import { allocations, encodeRequest, rowRequest, size, type SizedRequest } from '../codec/pin-codec.ts'
 import type { LoggedRequest, LoggedUpdate, Removal, Rename } from '../codec/pin-codec.ts'
+import type { AppliedChange } from './applied-change.ts'
 import { NameWriter } from './name-table.ts'
 import { countUsage, findQuotaRefusal, nextCreatedMs } from './owner-table.ts'
 import { listIndexKeys } from './pin-index.ts'
@@ -47,9 +46,6 @@ import { REFUSALS, refused } from './refusals.ts'
 import { chooseShards, lacksPeers, planShardChanges, type ShardChange } from './shard-rows.ts'
 import { countPin, noteShardChange } from './totals.ts'
 import { VersionCounter } from './version-counter.ts'
-
-/** A holder has reported a size or an upload. Neither changes who gets or keeps the content. */
-export type PinReport = PinChange & { readonly kind: 'report'; readonly revision: number }
 
 /** A report adds one field to a request, and perhaps one byte to its length. */
 const REPORT_BYTES = 4
@@ -96,8 +92,6 @@ export function decodePinRecord(value: Uint8Array): PinRecord {
   return recordOfRow(decodePinRow(value))
 }
 
-type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }
-
 /** Changes pins for one command. */
 export class PinWriter {
   readonly names: NameWriter
@@ -105,11 +99,11 @@ export class PinWriter {
   readonly removed: SizedRequest[] = []
   readonly #command: PinsetCommand
   readonly #context: ApplyContext
-  readonly #onChange: (change: PinsetChange | PinReport) => void
+  readonly #onChange: (change: AppliedChange) => void
   /** All new requests of one owner in one command get the same creation time. */
   readonly #createdMs = new Map<string, number>()
 
-  constructor(command: PinsetCommand, context: ApplyContext, onChange: (change: PinsetChange | PinReport) => void) {
+  constructor(command: PinsetCommand, context: ApplyContext, onChange: (change: AppliedChange) => void) {
     this.#command = command
     this.#context = context
     this.#onChange = onChange
@@ -230,11 +224,10 @@ export class PinWriter {
     const updated = withUpdate(reported, update, this.#context.membership)
     const isMoved = row.allocations.join() !== updated.allocations.join()
     const next = isMoved ? this.#withIndexes(row, updated) : { ...reported, bytes: updated.bytes }
-    const isPublished = provenance === 'foreign' && reported !== row
 
     const after = recordOfRow(next)
     if (reported !== row) this.#writeShards(this.#planShards(before, after))
-    this.#write(cid, next, before, after, isMoved || isPublished ? [] : null)
+    this.#write(cid, next, before, after, [], { isReport: !isMoved })
     if (reported !== row) this.#updateRoots(after, provenance)
     return true
   }
@@ -309,33 +302,25 @@ export class PinWriter {
     return selectedBy({ cid: other, owner, requestId }, other.equals(cid) ? next : this.get(other)).length > 0
   }
 
-  /** @param owners - whose requests have changed. Null: the change is only a `PinReport`. */
+  /** @param owners - whose requests have changed. */
   #write(
     cid: CID,
     next: PinRow | undefined,
     before: PinRecord | undefined,
     after: PinRecord | undefined,
-    owners: readonly string[] | null,
+    owners: readonly string[],
+    { isReport = false } = {},
   ): void {
     const { rows, index: revision } = this.#context
     rows.set(PINS, cid.bytes, next)
 
     // The sums change together with the row, so that quotas and status never have to read the whole pinset.
-    countUsage(rows, before, after, owners ?? [])
+    countUsage(rows, before, after, owners)
     if (before !== undefined) countPin(rows, before, -1)
     if (after !== undefined) countPin(rows, after, 1)
-    if (owners === null) return this.#onChange({ kind: 'report', revision, cid, record: after, before, isReport: true })
 
     const { actor, holder, isUpload } = this.#command
-    const change: Mutable<PinsetChange> =
-      after === undefined
-        ? { kind: 'unpin', revision, owners, cid, name: (before as PinRecord).pin.name }
-        : { kind: 'pin', revision, owners, pin: after.pin, requests: after.requests, isNew: before === undefined }
-    if (isUpload && change.kind === 'pin') change.isUpload = true
-    if (holder !== undefined && change.kind === 'pin') change.holder = holder
-    if (before !== undefined) change.before = before
-    if (actor !== '') change.actor = actor
-    this.#onChange(change)
+    this.#onChange({ cid, record: after, before, holder, isUpload, isReport, revision, owners, actor })
   }
 }
 

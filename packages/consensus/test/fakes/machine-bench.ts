@@ -5,6 +5,7 @@ import { deepStrictEqual } from 'node:assert'
 
 import { listOutcomes, StateBench } from '../../../replica/test/support/state-bench.ts'
 import type { PinsetCommand } from '../../src/codec/command-codec.ts'
+import { changesToEvents } from '../../src/machine/applied-change.ts'
 import type { CommandOutcome } from '../../src/machine/apply-command.ts'
 import { createPinsetMachine } from '../../src/machine/machine.ts'
 import { decodeUsage, OWNERS } from '../../src/machine/owner-table.ts'
@@ -20,7 +21,7 @@ export class MachineBench extends StateBench<PinsetCommand, CommandOutcome> {
 
   constructor() {
     const changes: PinsetChange[] = []
-    super(createPinsetMachine({ onChange: (change) => changes.push(change) }))
+    super(createPinsetMachine({ onChange: (change) => changes.push(...changesToEvents([change])) }))
     this.changes = changes
   }
 
