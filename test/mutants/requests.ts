@@ -106,8 +106,8 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-last-visibility-wins',
     file: merge,
-    find: '...mergeVisibility(requests)',
-    replace: '...mergeVisibility(requests.slice(-1))',
+    find: '= mergeVisibility(requests)',
+    replace: '= mergeVisibility(requests.slice(-1))',
     harm: 'One user takes the public site of another offline.',
   },
   {

@@ -44,7 +44,7 @@ export function mergeRequests(
 ): Pin {
   const first = requests[0] as StoredRequest
   const options = requests.slice(1).reduce(stronger, first)
-  return {
+  const pin: { -readonly [Key in keyof Pin]: Pin[Key] } = {
     cid: first.cid,
     name: options.name,
     mode: options.mode,
@@ -55,12 +55,17 @@ export function mergeRequests(
     metadata: options.metadata,
     pinUpdate: options.pinUpdate,
     origins: options.origins,
-    ...mergeVisibility(requests),
     allocations: options.replicationFactorMax === -1 ? [] : placed.allocations,
     timestampMs: requests.reduce((latestMs, { createdMs }) => Math.max(latestMs, createdMs), 0),
-    ...(placed.bytes !== undefined && { bytes: placed.bytes }),
-    ...(placed.shards !== undefined && { shards: placed.shards }),
   }
+
+  // Spreads would take most of the time of this function, which runs for each change on each peer.
+  const { visibility, isForeign } = mergeVisibility(requests) ?? {}
+  if (visibility !== undefined) pin.visibility = visibility
+  if (isForeign !== undefined) pin.isForeign = isForeign
+  if (placed.bytes !== undefined) pin.bytes = placed.bytes
+  if (placed.shards !== undefined) pin.shards = placed.shards
+  return pin
 }
 
 function stronger(earlier: PinOptions, later: PinOptions): PinOptions {

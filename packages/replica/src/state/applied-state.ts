@@ -276,13 +276,14 @@ export class AppliedState implements Rows {
   }
 
   async #loadMany(names: readonly RowName[]): Promise<void> {
-    const missing = names.filter(([table, key]) => this.#find(table, toId(key)) === undefined)
-    const rowKeys = missing.map(([table, key]) => toRowKey(table, key))
+    const rows = names.map(([table, key]) => ({ table, key, id: toId(key) }))
+    const missing = rows.filter(({ table, id }) => this.#find(table, id) === undefined)
+    const rowKeys = missing.map(({ table, key }) => toRowKey(table, key))
     const stored = await this.store.getMany(rowKeys)
 
-    for (const [at, [table, name]] of missing.entries()) {
+    for (const [at, { table, id }] of missing.entries()) {
       const { key } = rowKeys[at] as RowKey
-      this.#add(table, toId(name), key, this.#toContent(table, key, stored[at]))
+      this.#add(table, id, key, this.#toContent(table, key, stored[at]))
     }
   }
 
@@ -326,7 +327,7 @@ export class AppliedState implements Rows {
 
   /** Readers may still have the old map of a table. So each transaction that changes the table makes a new map. */
   #updateInMemory(): void {
-    const changed = new Set(this.#undo.flatMap(([cell]) => (cell.table.inMemory ? cell : [])))
+    const changed = new Set(this.#undo.filter(([{ table }]) => table.inMemory).map(([cell]) => cell))
     const newMaps = new Map<Table<unknown>, Map<string, unknown>>()
 
     for (const { table, key, present } of changed) {
@@ -357,6 +358,11 @@ function addIndexChanges(
     for (const entry of after) index.puts.push(entry)
     return
   }
+
+  // Most changes keep all entries.
+  const isSame = (entry: IndexKey, at: number): boolean =>
+    entry.index === after[at]?.index && Buffer.compare(entry.key, after[at].key) === 0
+  if (before.length === after.length && before.every(isSame)) return
 
   const toText = (entry: IndexKey): string => `${entry.index} ${bytesKey(entry.key)}`
   const obsolete = new Map(before.map((entry) => [toText(entry), entry]))
