@@ -62,8 +62,8 @@ export class AppliedState implements Rows {
   readonly #unhashed = new Set<Cell>()
   readonly #digest: StateDigest
 
-  /** The changes of the running transaction, with the contents before them. */
-  #undo: (readonly [Cell, Content])[] = []
+  /** The cells that the running transaction has changed, with their contents before it. */
+  #undo = new Map<Cell, Content>()
   /** A read of the running transaction has failed. */
   #readError: unknown
 
@@ -158,12 +158,12 @@ export class AppliedState implements Rows {
       this.#updateInMemory()
       return result
     } catch (err) {
-      for (const [cell, content] of this.#undo.toReversed()) cell.present = content
+      for (const [cell, content] of this.#undo) cell.present = content
       this.position = position
       throw this.#readError ?? err
     } finally {
       this.#readError = undefined
-      this.#undo = []
+      this.#undo = new Map()
     }
   }
 
@@ -306,7 +306,7 @@ export class AppliedState implements Rows {
   }
 
   #change(cell: Cell, content: Content): void {
-    this.#undo.push([cell, cell.present])
+    if (!this.#undo.has(cell)) this.#undo.set(cell, cell.present)
     cell.present = content
     this.#unhashed.add(cell)
     if (cell.table.sync === true) this.needsSync = true
@@ -327,7 +327,7 @@ export class AppliedState implements Rows {
 
   /** Readers may still have the old map of a table. So each transaction that changes the table makes a new map. */
   #updateInMemory(): void {
-    const changed = new Set(this.#undo.filter(([{ table }]) => table.inMemory).map(([cell]) => cell))
+    const changed = [...this.#undo.keys()].filter(({ table }) => table.inMemory)
     const newMaps = new Map<Table<unknown>, Map<string, unknown>>()
 
     for (const { table, key, present } of changed) {
