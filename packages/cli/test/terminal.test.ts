@@ -230,6 +230,23 @@ describe('a terminal window', () => {
     )
   })
 
+  it('says that a pin without a visibility may become public, or that it has stayed private', async () => {
+    const terminal = openWindow(200)
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('still on its way'), name: 'song' })
+    const uploaded = await shared.offer('a page of a diary')
+
+    expect(await terminal.run('pinset pin ls song')).toContain('private, until all its content has come from outside')
+    expect(await terminal.run(`pinset pin add --wait ${uploaded.toString()}`)).toContain('the pin is not public')
+  })
+
+  it('warns that a private pin is not fetched from its origin', async () => {
+    const cid = await cidOf('of a stranger')
+
+    const screen = await openWindow(200).run(`pinset pin add --private --origin http://127.0.0.1:9 ${cid.toString()}`)
+
+    expect(screen).toContain('asks no origin for a private pin')
+  })
+
   it('shows everything about one pin, with the names of peers', async () => {
     const cid = await cidOf('photos that nobody has')
     const options = { replicationFactorMin: 1, replicationFactorMax: 2, metadata: { owner: 'me' } }

@@ -2,7 +2,7 @@
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST, PIN, PIN_TYPES } from '@pinset/endpoints'
 import type { PeerId, Pin } from '@pinset/interface'
-import { countText, isSharded, ownerToName, sizeText } from '@pinset/model'
+import { awaitsProvenance, countText, isSharded, ownerToName, sizeText } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
@@ -176,6 +176,8 @@ async function showPin(context: Context, what: string): Promise<void> {
   ])
   const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = pin
   const bytes = requests[0]?.bytes ?? null
+  const condition =
+    visibility === 'private' && awaitsProvenance(pin) ? ', until all its content has come from outside' : ''
 
   const fields: readonly (readonly [string, string])[] = [
     ['NAME', pin.name],
@@ -184,7 +186,7 @@ async function showPin(context: Context, what: string): Promise<void> {
     ['PEERS', pin.allocations.length === 0 ? allocationsText(pin, peers) : peersText(pin.allocations, peers)],
     ['REPLICATION', max === -1 ? '' : replicationText({ min, max })],
     ['PREFERRED', peersText(pin.userAllocations, peers)],
-    ['VISIBILITY', reason === 'parent' ? 'public, because a public pin contains it' : visibility],
+    ['VISIBILITY', reason === 'parent' ? 'public, because a public pin contains it' : visibility + condition],
     ['MODE', pin.mode === 'direct' ? 'direct: only the first block' : ''],
     ['METADATA', tagsText(pin.metadata)],
     ['KEPT FOR', someOf(requests.map((each) => requestText(each, owner))).join(', ')],

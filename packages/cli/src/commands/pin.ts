@@ -53,7 +53,9 @@ export const PIN_GROUP: Command = {
   description: 'Pin content that has a CID; list, change and remove pins',
   commands: {
     add: {
-      description: 'Pin a CID on the peers of the cluster',
+      summary: 'Pin a CID on the peers of the cluster',
+      description:
+        'Pin a CID on the peers of the cluster. Content from outside becomes public. Uploaded content stays private.',
       arguments: {
         '<cid[/path]>': { about: 'CID or gateway URL of the content, or path below a CID or pin', parse: content },
       },
@@ -109,11 +111,11 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   if (request !== undefined) {
     noteNewExpiry(context, before, request)
     noteStronger(context, flags, request, after)
-    await noteNewVersion(context, request, revision)
   }
 
   await checkPrivate(context, flags, [{ cid: pin.cid, label: flags.name || pin.cid.toString() }])
   await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
+  if (request !== undefined) await noteNewVersion(context, request, revision)
 }
 
 /** If the name has other versions, says whether this one is the newest, and what its domains serve. */

@@ -7,7 +7,7 @@ import type { Context } from '../context.ts'
 import { duration, integer } from '../options/arguments.ts'
 import { pinText } from '../output/format.ts'
 import { findOldestCheck, noteOldestCheck } from '../views/oldest-check.ts'
-import { noteRoutingOff } from '../views/pin-notes.ts'
+import { noteRoutingOff, noteStaysPrivate } from '../views/pin-notes.ts'
 import { printStatus } from '../views/status-list.ts'
 import { waitForStatus } from '../wait.ts'
 
@@ -49,6 +49,9 @@ export async function waitAndPrint(
   } else {
     await context.print(PIN.write(pin), pinText(pin))
   }
-  if (end !== undefined && target === 'pinned') noteOldestCheck(context, findOldestCheck(end.info))
+  if (end !== undefined && target === 'pinned') {
+    noteOldestCheck(context, findOldestCheck(end.info))
+    noteStaysPrivate(context, pin, end.info)
+  }
   if (end !== undefined) context.note(end.summary)
 }

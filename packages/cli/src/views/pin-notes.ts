@@ -10,6 +10,8 @@ import { commandText, dateText, replicationText, requestText, versionText } from
 
 /** A CID may have the requests of thousands of owners. */
 const MOST_NOTES = 3
+const STAYS_PRIVATE =
+  'the pin is not public, because it may contain private files; look with `pinset ls` before you use --public'
 
 /** Says that `--allocations` has no effect, if all peers keep the pin. */
 export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pin | ListedRequest): void {
@@ -25,14 +27,26 @@ export function notePrivate(context: Context, flags: PinFlags, pin: Pin): void {
       'a peer that does not respond may have this content, so it becomes public only if it arrives from outside; to publish it without a check, add --allow-secrets',
     )
   }
-  if (pin.visibility !== 'private' || flags.private === true || !context.isTerminal) return
-  context.note('this content may be private, so the pin is private')
+  if (pin.visibility !== 'private') return
+
+  if (pin.origins.length > 0 && pin.bytes === undefined) {
+    context.note(
+      'the built-in IPFS node asks no origin for a private pin; to fetch and publish the content, pin it with --public --allow-secrets',
+    )
+  } else if (flags.private !== true && context.isTerminal) {
+    context.note('this content may be private, so the pin is private')
+  }
 }
 
 /** Says why a pin without a visibility is not public, although it has a copy. */
 export function noteNotForeign(context: Context, info: GlobalPinInfo): void {
   if (!awaitsProvenance(info) || !context.isTerminal || !info.peers.some(({ status }) => status === 'pinned')) return
-  context.note('this content is not known to come from outside, so only a pin with --public would publish it')
+  context.note(STAYS_PRIVATE)
+}
+
+/** After `--wait`: says that a pin without a visibility has not become public. */
+export function noteStaysPrivate(context: Context, written: Pin, info: GlobalPinInfo): void {
+  if (awaitsProvenance(written) && visibilityOf(info) === 'private' && context.isTerminal) context.note(STAYS_PRIVATE)
 }
 
 /** Says that this peer will not search for the content of a pin. */

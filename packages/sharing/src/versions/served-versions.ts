@@ -290,7 +290,7 @@ function problemOf(
   }
 
   if (usable !== undefined && usable.bytes !== null && awaitsProvenance(usable)) {
-    return `version ${usable.version} is not known to come from outside of the cluster; ${nameCommand('pin set --public', name)} publishes it`
+    return `version ${usable.version} may contain private files; look with ${nameCommand('ls', name)} before you run ${nameCommand('pin set --public', name)}`
   }
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
   if (chosen === newest) return ''

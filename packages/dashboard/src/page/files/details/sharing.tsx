@@ -1,6 +1,6 @@
 /** Who gets the content of a name: its visibility, its domains, and links. */
 import type { ContentVisibility } from '@pinset/interface'
-import { isLoopback } from '@pinset/model'
+import { awaitsProvenance, isLoopback } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
@@ -25,7 +25,7 @@ export function Sharing({ place, shown, versions }: VersionProps): JSX.Element {
   return (
     <section class="panel card stack small" aria-labelledby="sharing-title">
       <h2 id="sharing-title">Sharing</h2>
-      {content !== undefined && <p>{visibilityText(content)}</p>}
+      {content !== undefined && <p>{visibilityText(content, shown)}</p>}
       {pins.findDomains(shown).map((domain) => (
         <PublishedDomain key={domain.domain} {...domain} />
       ))}
@@ -46,13 +46,15 @@ export function Sharing({ place, shown, versions }: VersionProps): JSX.Element {
   )
 }
 
-function visibilityText({ visibility, reason }: ContentVisibility): string {
+function visibilityText({ visibility, reason }: ContentVisibility, shown: VersionProps['shown']): string {
   if (visibility === 'public') {
     const cause = reason === 'parent' ? ', because a public pin contains it' : ''
     return `Public: every IPFS node that knows the CID gets it${cause}.`
   }
 
-  const text = 'Private: it needs a token or a link.'
+  const text = awaitsProvenance(shown)
+    ? 'Not public yet: it becomes public if all its content comes from outside.'
+    : 'Private: it needs a token or a link.'
   if (!cluster.hasKubo.value) return text
   return `${text} But a machine with a Kubo gives it to every IPFS node that can reach it.`
 }
