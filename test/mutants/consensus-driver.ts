@@ -116,7 +116,7 @@ export const consensusDriverMutants: readonly Mutant[] = [
   {
     id: 'c-rollback-keeps-rows',
     file: `${replica}/state/applied-state.ts`,
-    find: 'for (const [cell, content] of this.#undo.toReversed()) cell.present = content',
+    find: 'for (const [cell, content] of this.#undo) cell.present = content',
     replace: '',
     harm: 'Half of a failed entry reaches the disk, and a corrected program applies it twice.',
     test: { file: 'packages/replica/test/state/applied-state.test.ts' },

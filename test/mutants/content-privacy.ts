@@ -91,6 +91,14 @@ export const privacyMutants: readonly Mutant[] = [
     test: restart,
   },
   {
+    id: 'content-privacy-former-kubo-is-outsider',
+    file: `${cluster}/monitor/ipfs-siblings.ts`,
+    find: 'formerKubos: kubos.former',
+    replace: 'formerKubos: []',
+    harm: 'The removal of a member with a Kubo publishes the uploads that it has.',
+    test: { file: 'test/rules/provenance.test.ts', name: 'through the Kubo of a member' },
+  },
+  {
     id: 'content-privacy-missed-removal-is-foreign',
     file: `${cluster}/privacy/root-state.ts`,
     find: "? 'unpinned' : 'not-public'",

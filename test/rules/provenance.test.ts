@@ -133,6 +133,31 @@ describe('a pin without a visibility', () => {
     expect(await isServed(peer, file)).toBe(false)
   })
 
+  it('does not publish the upload below a listed first block, when the import makes it recursive', async () => {
+    const { file = '' } = await peer.add('root', 'name=widened', { file: 'below a listed block' })
+    const { cid, blocks } = await folderToCar({ other: 'below a listed block' })
+    using outsider = await startOutsider(blocks.slice(-1))
+    const line = JSON.stringify({ cid, mode: 'direct', foreign: true })
+
+    await peer.ask('root', 'POST /pins?mode=recursive', { body: `${line}\n` })
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await peer.untilPinned(cid)
+
+    expect(await isServed(peer, file)).toBe(false)
+  })
+
+  it('arrives after the removal of a private pin that never had content', async () => {
+    const { cid, blocks } = await folderToCar({ a: 'first pinned by mistake' })
+    using outsider = await startOutsider(blocks)
+    await peer.admin.pin(cid, { visibility: 'private' })
+    await peer.admin.unpin(cid)
+
+    await peer.client('bob').pin(cid)
+    await peer.admin.pin(cid, { origins: outsider.origins })
+
+    await until(() => isServed(peer, cid))
+  })
+
   it('takes no provenance from a list', async () => {
     const { file: cid = '' } = await peer.add('root', 'name=listed', { file: 'claimed' })
     await peer.ask('root', 'POST /pins', { body: `${JSON.stringify({ cid, foreign: true })}\n` })
@@ -333,6 +358,7 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       await using cluster = await startCluster([{ 'ipfs.api': await kubo.url() }, {}])
       const [withKubo, builtIn = withKubo] = cluster.peers
       const { '': upload } = await withKubo.add('root', 'no-pin=true', { a: 'uploaded to a Kubo' })
+      const { a: left = '' } = await withKubo.add('root', 'no-pin=true', { a: 'left on a Kubo' })
       const { cid, blocks } = await folderToCar({ a: 'through a Kubo' })
       using outsider = await startOutsider(blocks)
       await withKubo.admin.pin(cid, { ...onlyOn(withKubo), origins: outsider.origins })
@@ -353,6 +379,13 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       await withKubo.shutDown()
       await builtIn.restart()
       await expect.poll(() => builtIn.node.access.isMember(id), { timeout: 10_000 }).toBe(true)
+
+      // After its removal, it still has the uploads of the cluster.
+      await builtIn.must(['peers', 'rm', 'p0', '--force'])
+      await until(() => !builtIn.node.access.isMember(id))
+      await builtIn.admin.pin(left, { origins: [await kubo.address()] })
+      await builtIn.untilPinned(left)
+      expect(builtIn.node.access.isForeign(CID.parse(left))).toBe(false)
     },
   )
 

@@ -162,7 +162,7 @@ describe('the start of a node', () => {
   })
 
   it('makes no removed CID foreign, and remembers removed private pins', async () => {
-    const machine = await startMachine([pinOf('open'), pinOf('early', { visibility: 'private' })])
+    const machine = await startMachine([pinOf('open'), { ...pinOf('early', { visibility: 'private' }), bytes: 5 }])
     const { consensus } = machine
     await consensus.logUnpin(cidOf('early'))
     await machine.flush()

@@ -93,7 +93,11 @@ function overridden(given: ListedPin, options: Partial<PinOptions>, owner = give
   // With one name for all lines, the retention of one line would remove the others.
   const settings = (options.name ?? given.name) === given.name ? given.nameSettings : undefined
   const nameSettings = settings && withSettings(settings, options)
-  const request = { ...given, ...options, owner, nameSettings, metadata: { ...given.metadata, ...options.metadata } }
+  // A public first block says nothing about the blocks below it.
+  const isWidened = given.visibility === 'public' && given.mode === 'direct' && options.mode === 'recursive'
+  const line = isWidened ? { ...given, visibility: undefined } : given
+
+  const request = { ...line, ...options, owner, nameSettings, metadata: { ...given.metadata, ...options.metadata } }
   // The id of the successor depends on its owner and name.
   return owner === given.owner && request.name === given.name ? request : { ...request, successor: undefined }
 }

@@ -74,6 +74,7 @@ export class Access {
   readonly #store: Pick<BlockStore, 'db'>
   readonly #init: AccessInit
   #members: ReadonlySet<string> = new Set()
+  #formerKubos: ReadonlySet<string> = new Set()
   #isOnHold = false
   /** A pin may have become private since the last process. */
   #state: RootsState = 'outdated'
@@ -90,7 +91,14 @@ export class Access {
     return this.#members.has(node)
   }
 
-  setMembers(nodes: readonly string[]): void {
+  /** Whether this node has got the uploads of the cluster. Then a block from it may be an upload. */
+  mayHaveUploads(node: string): boolean {
+    return this.isMember(node) || this.#formerKubos.has(node)
+  }
+
+  setMembers(nodes: readonly string[], formerKubos: readonly string[] = []): void {
+    this.#formerKubos = new Set(formerKubos)
+
     const before = this.#members
     this.#members = new Set(nodes)
     for (const node of before) {

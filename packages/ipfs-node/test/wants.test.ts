@@ -35,7 +35,12 @@ describe('Wants', () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] })
     slow = new RecordingPeer()
     other = new RecordingPeer()
-    const access = { isMember: () => true, mayAskOutsiders: () => true, async requestSearch() {} }
+    const access = {
+      isMember: () => true,
+      mayHaveUploads: () => true,
+      mayAskOutsiders: () => true,
+      async requestSearch() {},
+    }
     wants = new Wants(
       { peers: new Map(Object.entries({ slow, other })), access },
       { search: async () => '', onForeign() {}, onDead() {} },
@@ -62,7 +67,12 @@ describe('Wants', () => {
     const outsider = new RecordingPeer()
     const cancel = vi.spyOn(outsider, 'cancel')
     const search = vi.fn<() => Promise<string>>(async () => '')
-    const access = { isMember: () => false, mayAskOutsiders: () => false, async requestSearch() {} }
+    const access = {
+      isMember: () => false,
+      mayHaveUploads: () => false,
+      mayAskOutsiders: () => false,
+      async requestSearch() {},
+    }
     const own = new Wants({ peers: new Map([['outsider', outsider]]), access }, { search, onForeign() {}, onDead() {} })
     const reading = new AbortController()
     const block = own.get(first, new Session(), reading.signal).catch(() => {})

@@ -81,7 +81,7 @@ async function sendSiblings(
   const own = await ipfs.id({ signal })
   const siblings: IpfsSibling[] = []
   for (const { peerId } of consensus.peers().membership.members) {
-    const id = kubos[peerId]
+    const id = kubos.members[peerId]
     const node = reports.get(peerId).node ?? (id === undefined ? null : { id, addresses: [] })
     // Two peers may share a Kubo.
     if (peerId === self || node === null || node.id === own.id) continue
@@ -89,7 +89,7 @@ async function sendSiblings(
   }
 
   signal.throwIfAborted()
-  await ipfs.setSiblings(siblings, { signal })
+  await ipfs.setSiblings(siblings, { formerKubos: kubos.former, signal })
 }
 
 /** The part of a report that concerns the connections between IPFS nodes. */
@@ -97,10 +97,11 @@ function summarize({ response, failures }: Report): string {
   return failures > 0 ? '' : JSON.stringify([response?.ipfs, response?.ipfsDisconnected])
 }
 
-/** By member. */
-type KuboIds = Readonly<Record<string, string>>
+const KUBO_IDS = z.object({ members: z.record(z.string(), z.string()), former: z.array(z.string()) })
+type KuboIds = z.output<typeof KUBO_IDS>
+const MAX_FORMER_KUBOS = 1024
 
-/** A Kubo may run while its peer is off. After a restart here, it must not pass for an outsider that sends uploads. */
+/** A Kubo may run while its peer is off or removed. It must not pass for an outsider, because it has uploads. */
 class KnownKubos {
   readonly #components: IpfsSiblingsComponents
   readonly #file: StateFile | undefined
@@ -115,15 +116,19 @@ class KnownKubos {
   /** Writes the file only after a change. */
   async update(): Promise<KuboIds> {
     const { consensus, reports } = this.#components
-    const before = this.#ids ?? (await this.#file?.read((json) => z.record(z.string(), z.string()).parse(json))) ?? {}
+    const before = this.#ids ?? (await this.#file?.read((json) => KUBO_IDS.parse(json))) ?? { members: {}, former: [] }
 
-    const ids: Record<string, string> = {}
+    const members: Record<string, string> = {}
     for (const { peerId } of consensus.peers().membership.members) {
       const { node } = reports.get(peerId)
-      const id = node === null ? before[peerId] : node.servesEverybody && node.id
-      if (id) ids[peerId] = id
+      const id = node === null ? before.members[peerId] : node.servesEverybody && node.id
+      if (id) members[peerId] = id
     }
 
+    const known = new Set([...before.former, ...Object.values(before.members)])
+    const former = [...known.difference(new Set(Object.values(members)))].slice(-MAX_FORMER_KUBOS)
+
+    const ids = { members, former }
     this.#ids = ids
     if (JSON.stringify(ids) !== JSON.stringify(before)) await this.#file?.write(ids)
     return ids

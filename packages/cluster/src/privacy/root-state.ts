@@ -7,6 +7,10 @@ import type { IpfsRoot, Pin } from '@pinset/interface'
  * @param before - its removed pin, if that is known.
  */
 export function rootStateOf(pin: Pin | undefined, before?: Pin): IpfsRoot['state'] {
-  if (pin === undefined) return before?.visibility === 'private' ? 'unpinned' : 'not-public'
+  if (pin === undefined) {
+    // A pin without a size has never been complete. Its CID may be that of a stranger, which others want to pin.
+    const hadPrivateContent = before?.visibility === 'private' && before.bytes !== undefined
+    return hadPrivateContent ? 'unpinned' : 'not-public'
+  }
   return pin.visibility ?? (pin.isForeign === true ? 'foreign' : 'not-public')
 }

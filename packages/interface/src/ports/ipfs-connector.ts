@@ -609,6 +609,12 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /**
    * Names the IPFS nodes of all other members. The node stays connected to them, until it restarts.
    * The built-in node gives private content only to them, and closes its connections to former members.
+   *
+   * @param options.formerKubos - the ids of Kubos that have left. They may have uploads, so no block from them is
+   *   foreign.
    */
-  setSiblings(siblings: readonly IpfsSibling[], options?: AbortOptions): Promise<void>
+  setSiblings(
+    siblings: readonly IpfsSibling[],
+    options?: AbortOptions & { readonly formerKubos?: readonly string[] },
+  ): Promise<void>
 }

@@ -95,7 +95,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     const siblings = nodes.map(
       ({ id, tunnel, directAddresses = [] }) => [id, [`${tunnel}/p2p/${id}`, ...directAddresses]] as const,
     )
-    await this.#call('setSiblings', { siblings }, options)
+    await this.#call('setSiblings', { siblings, formerKubos: options?.formerKubos ?? [] }, options)
   }
 
   readonly collectGarbage: IpfsConnector['collectGarbage'] = (options) =>

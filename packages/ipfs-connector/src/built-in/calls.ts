@@ -68,7 +68,10 @@ export interface NodeCalls {
   /** Sends a record, given in base64, to the DHT. */
   putRecord(request: { readonly name: string; readonly record: string }): void
   /** The addresses of each node, by its id. */
-  setSiblings(request: { readonly siblings: readonly (readonly [string, readonly MultiaddrText[]])[] }): void
+  setSiblings(request: {
+    readonly siblings: readonly (readonly [string, readonly MultiaddrText[]])[]
+    readonly formerKubos: readonly string[]
+  }): void
 
   findPins(request: Owned<Cids>): readonly (IpfsPin | undefined)[]
   copies(request: Owned<Pins>): readonly IpfsCopy[]

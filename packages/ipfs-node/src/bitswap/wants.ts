@@ -90,7 +90,7 @@ type Listener = (peer: string, key: string, has: boolean) => void
  */
 export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 
-export type WantsAccess = Pick<Access, 'isMember' | 'mayAskOutsiders' | 'requestSearch'>
+export type WantsAccess = Pick<Access, 'isMember' | 'mayAskOutsiders' | 'mayHaveUploads' | 'requestSearch'>
 
 /** This says nothing about the pin: after a start, the node does not know yet which pins are public. */
 const ONLY_MEMBERS = 'only members were asked'
@@ -224,7 +224,7 @@ export class Wants {
     if (want === undefined || !this.#mayAsk(peer, want)) return
 
     // This node may not have heard of a new or returning member yet.
-    if (!isForMember && !this.#access.isMember(peer)) this.#onForeign(want.cid)
+    if (!isForMember && !this.#access.mayHaveUploads(peer)) this.#onForeign(want.cid)
 
     want.session.havers.add(peer)
     const sender = this.#peers.get(peer)
@@ -312,7 +312,8 @@ export class Wants {
   }
 
   #mayAsk(peer: string, want: Want): boolean {
-    return this.#access.isMember(peer) ? !want.session.skipsMembers : this.#mayAskOutsiders(want)
+    if (want.session.skipsMembers && this.#access.mayHaveUploads(peer)) return false
+    return this.#access.isMember(peer) || this.#mayAskOutsiders(want)
   }
 
   /** Requests a permit if there is none. `askAgain` follows when it has come. */
@@ -353,11 +354,10 @@ export class Wants {
     for (const [name, peer] of this.#peers) {
       if (name === want.asked?.peer) continue
       if (nowMs - (want.queried.get(name) ?? Number.NEGATIVE_INFINITY) < QUERY_AGAIN_MS) continue
+      if (want.session.skipsMembers && this.#access.mayHaveUploads(name)) continue
       if (!this.#access.isMember(name)) {
         isPublic ??= this.#mayAskOutsiders(want)
         if (!isPublic) continue
-      } else if (want.session.skipsMembers) {
-        continue
       }
       want.queried.set(name, nowMs)
       peer.want(want.cid, WANT_HAVE)

@@ -103,11 +103,11 @@ export function createSwarmHandlers(
       call.report()
       await routing.putRecord(name, Buffer.from(record, 'base64'), call.signal)
     },
-    setSiblings({ siblings }) {
+    setSiblings({ siblings, formerKubos }) {
       const before = known
       const connected = neighbours()
       known = new Map(siblings.map(([id, addresses]) => [id, addresses.join()]))
-      access.setMembers([...known.keys()])
+      access.setMembers([...known.keys()], formerKubos)
 
       for (const id of before.keys()) {
         if (!known.has(id)) peering.remove(id)
