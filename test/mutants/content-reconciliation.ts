@@ -195,4 +195,20 @@ export const reconciliationMutants: readonly Mutant[] = [
     harm: 'A pin that a snapshot has removed or moved still counts as a copy.',
     test: tracker,
   },
+  {
+    id: 'content-removal-skips-a-missed-change',
+    file: `${cluster}/tracker/pin-tracker.ts`,
+    find: ' || mayHideCopy(row, attempt)',
+    replace: '',
+    harm: 'A peer that has restarted without its node is removed with the only copy of a pin.',
+    test: { file: 'packages/cluster/test/sources.test.ts', name: 'counts as kept after a restart' },
+  },
+  {
+    id: 'content-unpin-overtakes-a-guess',
+    file: `${cluster}/tracker/node-writer.ts`,
+    find: ' || hasUnpins',
+    replace: '',
+    harm: 'A Kubo loses an old pin before a new pin protects the shared blocks.',
+    test: { file: 'packages/cluster/test/sources.test.ts', name: 'is pinned before an unpin' },
+  },
 ]

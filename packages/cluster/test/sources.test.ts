@@ -1,7 +1,8 @@
-import { OVER_QUOTA, type Pin } from '@pinset/interface'
+import { IpfsError, OVER_QUOTA, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
+import { hang, override } from '../../../test/peers/overrides.ts'
 import { STAT } from '../src/rpc/methods.ts'
 import { stepOf } from '../src/tracker/copy-row.ts'
 import { CopyStore } from '../src/tracker/copy-store.ts'
@@ -472,5 +473,104 @@ describe('PinTracker: what somebody has comes first', () => {
     for (const { cid } of others) ipfs.available.add(cid.toString())
     for (const pin of others) await becomes(pin, 'pinned')
     await eventually(async () => expect(await responseFor(lost)).toMatchObject({ errorCode: 'ERR_NOT_ARRIVED' }))
+  })
+})
+
+describe('PinTracker: content that its node may store', () => {
+  const pin = pinOf('stored')
+  beforeEach(() => {
+    ipfs.immediate = false
+    consensus.members.push(BOB)
+  })
+
+  /** Afterwards, the tracker guesses that Bob has the next pins. */
+  async function fetchFromBob(): Promise<Pin> {
+    const fetched = pinOf('of bob')
+    respond('small')
+    ipfs.available.add(fetched.cid.toString())
+    await startTracker(STUCK)
+    await consensus.put(fetched)
+    await becomes(fetched, 'pinned')
+    return fetched
+  }
+
+  it.each(['is down', 'fails at its first call'])('counts as kept after a restart, if the node %s', async (fault) => {
+    ipfs.local.add(pin.cid.toString())
+    await startTracker()
+    await consensus.put({ ...pin, bytes: 1 })
+    await becomes(pin, 'pinned')
+    await stopTracker()
+    await consensus.put({ ...pin, name: 'another request' })
+
+    if (fault === 'is down') ipfs.broken = new IpfsError('off')
+    override(ipfs, 'pinStored', (real) => (pins) => {
+      ipfs.broken = new IpfsError('off')
+      return real(pins)
+    })
+    await startTracker()
+
+    await eventually(() => expect([tracker.isBehind, ipfs.broken?.message]).toEqual([false, 'off']))
+    await becomes(pin, 'pin_error')
+    expect(await responseFor(pin)).toMatchObject({ keepsCopy: true })
+  })
+
+  it('counts as kept while a guess runs', async () => {
+    await fetchFromBob()
+    const calls = hang(ipfs, 'apply')
+
+    await consensus.silently(() => consensus.put(pin))
+    await tracker.retry([pin.cid], false, AbortSignal.timeout(10_000))
+
+    await eventually(() => expect(calls).toHaveLength(1))
+    expect(await responseFor(pin)).toMatchObject({ status: 'pinning', keepsCopy: true })
+  })
+
+  it('counts as kept until its download shows progress', async () => {
+    rpc.respondStat(BOB.peerId, () => ({ has: 'root', estimatedBytes: BYTES.large }))
+    await startTracker(STUCK)
+    await consensus.put(pin)
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+    expect(await responseFor(pin)).toMatchObject({ keepsCopy: true })
+
+    ipfs.fetching.get(pin.cid.toString())?.options.onProgress?.({ blocks: 2, bytes: 100 })
+
+    expect(await responseFor(pin)).not.toHaveProperty('keepsCopy')
+  })
+
+  it('is pinned before an unpin of its batch, and the other pins still need no question', async () => {
+    const old = await fetchFromBob()
+    const other = pinOf('also of bob')
+    ipfs.local.add(pin.cid.toString())
+    ipfs.available.add(other.cid.toString())
+    const unpinned = Promise.withResolvers<readonly string[]>()
+    override(ipfs, 'apply', (real) => async (batch, options) => {
+      if (batch.unpins?.length) unpinned.resolve([...ipfs.pinned.keys()])
+      const fetched = unpinned.promise.then(async () => (await real({ fetches: batch.fetches }, options)).fetched)
+      return { ...(await real({ ...batch, fetches: [] }, options)), fetched }
+    })
+
+    const resume = override(tracker.pace, 'gatherMs', () => () => 3_600_000)
+    await consensus.putAll([pin, other])
+    await consensus.logUnpin(old.cid)
+    resume()
+
+    expect(await unpinned.promise).toContain(pin.cid.toString())
+    await becomes(other, 'pinned')
+    expect(rpc.requests.flatMap(askedCids).map(String)).not.toContain(other.cid.toString())
+  })
+})
+
+describe('PinTracker: a running search', () => {
+  it.each(['report', 'snapshot'])('begins again when a %s makes its pin private', async (way) => {
+    const pin = pinOf('a', { visibility: undefined })
+    ipfs.immediate = false
+    await startTracker(STUCK)
+    await consensus.put(pin)
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+
+    const report = () => consensus.logUpdates([{ cid: pin.cid, provenance: 'uploaded', ifMode: pin.mode }])
+    await (way === 'report' ? report() : consensus.asSnapshot(report))
+
+    await eventually(() => expect(ipfs.fetching.get(pin.cid.toString())?.options.visibility).toBe('private'))
   })
 })

@@ -166,7 +166,7 @@ export type PinInfoResponse = ValueOf<typeof pinInfo>
 const copyStatus = pinInfo.extend({
   /** The member has verified the whole DAG. Unlike the status `pinned`, this stays while a pin gets new requests. */
   isComplete: optional(z.literal(true)),
-  /** The work for the pin is unfinished, but the member has a complete or damaged copy. Its node need not work. */
+  /** The work for the pin is unfinished, but the member may have a complete or damaged copy. Its node may be off. */
   keepsCopy: optional(z.literal(true)),
   /** Nobody ever had the content, as far as the member can tell. */
   isNeverFound: optional(z.literal(true)),

@@ -43,6 +43,8 @@ interface Running extends Attempt {
   lastDataMs: number
   progress: PinProgress | undefined
   searched: string
+  /** Its pin was private at its start. */
+  readonly isPrivate: boolean
   done?: Promise<void>
 }
 
@@ -125,6 +127,12 @@ export class Attempts {
     this.#insisted.add(rowKey(cid))
   }
 
+  /** Only a new attempt tells the node that its pin has become private, and so ends the search outside. */
+  restartAsPrivate(cid: CID): void {
+    const attempt = this.find(cid)
+    if (attempt?.isPrivate === false) attempt.abort.abort(CHANGED)
+  }
+
   /** Ends all attempts. Their rows stay due. */
   async abort(reason: Error): Promise<void> {
     const attempts = [...this.#running.values()]
@@ -201,7 +209,8 @@ export class Attempts {
     const { row, task } = job
     const abort = new AbortController()
     const lastDataMs = performance.now()
-    const attempt: Running = { row, abort, step, untilMs: 0, lastDataMs, progress: undefined, searched: '' }
+    const isPrivate = job.pin.visibility === 'private'
+    const attempt: Running = { row, abort, step, untilMs: 0, lastDataMs, progress: undefined, searched: '', isPrivate }
     // Any of these may have happened while the row was read.
     if (stopping.aborted) abort.abort(stopping.reason)
     if (this.#pauses > 0) abort.abort(PAUSED)
@@ -273,7 +282,8 @@ export class Attempts {
     const isTight = (size?.knownBytes ?? size?.estimatedBytes ?? 0) > (watch.roomBytes ?? Infinity)
     if (isTight) await waitForUnpins(this.#context, signal)
 
-    const { origins, visibility, pinUpdate: oldVersion } = pin
+    const { origins, pinUpdate: oldVersion } = pin
+    const visibility = pin.visibility ?? (await this.#readVisibility(pin.cid, signal))
     const node = memberNodeOf(row)
     const shardOf = await this.#findShardOf(job, signal)
     const [result] = await fetchPins(ipfs, [{ ...jobs.toMake(job), origins, visibility, oldVersion, size, shardOf }], {
@@ -289,6 +299,12 @@ export class Attempts {
 
     this.#noteDelivery(row)
     return result
+  }
+
+  /** A report may have come after the job was read, but too early for `restartAsPrivate`. */
+  async #readVisibility(cid: CID, signal: AbortSignal): Promise<FetchedPin['visibility']> {
+    const [record] = (await this.#context.consensus.find([cid], { signal })).records
+    return record?.pin.visibility
   }
 
   #noteDelivery(row: Row): void {

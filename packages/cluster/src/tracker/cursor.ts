@@ -24,6 +24,8 @@ interface CursorContext extends JobContext {
   readonly isUploaded: (cid: CID) => boolean
   /** Called with the number of changes that the store has received. */
   readonly onChanges: (count: number) => void
+  /** Called for each change of a private pin, also if its row stays as it is. */
+  readonly onPrivate: (cid: CID) => void
   /** Called at a reset of the feed. Then only the IPFS node knows which of its pins were removed. */
   readonly onReset: () => void
 }
@@ -166,11 +168,12 @@ export class Cursor {
   #receive(item: FeedItem): void {
     if (item.kind === 'reset') return this.#reset(item)
 
-    const { consensus, onChanges, pace, store } = this.#context
+    const { consensus, onChanges, onPrivate, pace, store } = this.#context
     const { changes, source } = item
     if (store.pending + changes.length > MAX_PENDING) return this.#seek(store.cursor.history)
 
     for (const change of changes) {
+      if (change.record?.pin.visibility === 'private') onPrivate(change.cid)
       store.receive(change, source === 'live' ? this.#liveToEvent(change) : this.#missedToEvent(change, source))
     }
     if (source === 'live') {

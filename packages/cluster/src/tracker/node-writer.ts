@@ -15,6 +15,9 @@ import type { CopyEvent } from './transitions.ts'
 
 type WriterContext = JobContext & { readonly sources: Sources }
 
+/** The pins whose content the node may store, each with its result if the node lacks it. */
+type Candidates = ReadonlyMap<Job, CopyEvent>
+
 const WEAKEN_AGAIN_MS = 1_000
 
 export class NodeWriter {
@@ -59,7 +62,7 @@ export class NodeWriter {
     if (watch.store === null) return Infinity
 
     if (this.#untilChangesMs() === 0) await this.#writeChanges(signal)
-    else if (this.#batches.waitMs() === 0) await this.#apply([], signal)
+    else if (this.#batches.waitMs() === 0) await this.#apply(new Map(), signal)
     return Math.min(this.#untilChangesMs(), this.#batches.waitMs())
   }
 
@@ -85,31 +88,38 @@ export class NodeWriter {
       const pins = await jobs.take('pin', signal)
       if (Math.max(pins.length, unpins.length) === BATCH_ROWS) this.#lastBatchMs = -Infinity
 
-      await this.#apply(await this.#selectStored(pins, signal), signal)
+      await this.#apply(await this.#selectStored(pins, { hasUnpins: unpins.length > 0 }, signal), signal)
       return await this.#unpinRemoved(unpins, signal)
     })
     await store.finish(unpins, results)
   }
 
-  /** Returns the pins whose content the node may store, and passes the others on. */
-  async #selectStored(batch: readonly Job[], signal: AbortSignal): Promise<readonly Job[]> {
+  /** Passes the other pins on. Unpins wait for no download, so with them a hint counts only after a miss. */
+  async #selectStored(
+    batch: readonly Job[],
+    { hasUnpins }: { readonly hasUnpins: boolean },
+    signal: AbortSignal,
+  ): Promise<Candidates> {
     const { jobs, quotas, sources } = this.#context
     const tasks = batch.map(({ task }) => task)
     const areLimited = await jobs.guard(tasks, signal, () => quotas.areLimited(batch.map(({ record }) => record)))
     const hints = sources.suggest(batch, this.#batches)
 
+    const candidates = new Map<Job, CopyEvent>()
     const passed = new Map<Job, CopyEvent>()
     for (const [at, job] of batch.entries()) {
       // A complete copy stays pinned, also if its owner has a quota.
-      const event = areLimited[at] === true && job.row.mode !== 'recursive' ? MISS : hints[at]
-      if (event !== undefined) passed.set(job, event)
+      if (areLimited[at] === true && job.row.mode !== 'recursive') passed.set(job, MISS)
+      else if (hints[at] === undefined || hasUnpins) candidates.set(job, hints[at] ?? MISS)
+      else passed.set(job, hints[at])
     }
     await jobs.finish(passed)
-    return batch.filter((job) => !passed.has(job))
+    return candidates
   }
 
-  async #apply(stored: readonly Job[], signal: AbortSignal): Promise<void> {
+  async #apply(candidates: Candidates, signal: AbortSignal): Promise<void> {
     const { ipfs, jobs, logger } = this.#context
+    const stored = [...candidates.keys()]
     const download = await jobs.guard(
       stored.map(({ task }) => task),
       signal,
@@ -129,11 +139,12 @@ export class NodeWriter {
 
     await jobs.run(stored, signal, async () => {
       if (applied === undefined) signal.throwIfAborted()
-      return stored.map((job, at) => this.#storedToEvent(job, applied?.pinned[at]))
+      return stored.map((job, at) => this.#storedToEvent(job, applied?.pinned[at]) ?? candidates.get(job))
     })
   }
 
-  #storedToEvent(job: Job, copy: PinnedCopy | undefined): CopyEvent {
+  /** Undefined: the node lacks the content. */
+  #storedToEvent(job: Job, copy: PinnedCopy | undefined): CopyEvent | undefined {
     const { jobs } = this.#context
     const { pin, row } = job
 
@@ -141,7 +152,7 @@ export class NodeWriter {
     const mayBeRecursive = row.mode === undefined ? copy !== undefined : row.mode === 'recursive'
     if (pin.mode === 'direct' && !jobs.hasCaughtUp && mayBeRecursive) return postponed(WEAKEN_AGAIN_MS)
 
-    return copy === undefined ? MISS : completed(job, copy)
+    return copy && completed(job, copy)
   }
 
   /** Reads the pinset again, so an unpin never rests on a pinset from before the pins. */

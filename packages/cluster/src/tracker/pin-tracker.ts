@@ -27,7 +27,7 @@ import { countQueuedBytes, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
 import { askForCopies, Jobs } from './jobs.ts'
 import { NodeWriter } from './node-writer.ts'
-import { describePin, withDetails, withoutCopy } from './pin-info.ts'
+import { type Attempt, describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
 import { Reports } from './reports.ts'
@@ -97,6 +97,7 @@ export class PinTracker implements Startable {
       ...base,
       isUploaded: (cid) => this.uploads.has(cid),
       onChanges: (count) => writer.expect(count),
+      onPrivate: (cid) => attempts.restartAsPrivate(cid),
       onReset: () => reconciler.expectSurplus(),
     })
     const verifier = new Verifier({ ...base, cursor })
@@ -478,7 +479,7 @@ export class PinTracker implements Startable {
         ...describePin({ row, attempt, pin: record?.pin, isWanted, isNew }, context),
         // Nobody can read the copies of a node that does not work.
         ...(watch.error === null && row?.mode === 'recursive' && { isComplete: true }),
-        ...(record && keepsCopy(row, record.pin) && { keepsCopy: true }),
+        ...(record && (keepsCopy(row, record.pin) || mayHideCopy(row, attempt)) && { keepsCopy: true }),
         // A change that the tracker has missed may be an upload.
         ...(watch.error === null && !isNew && row?.absence === 'not-found' && { isNeverFound: true }),
         ...(row && { isAdvancing: attempts.isAdvancing(cid, row) }),
@@ -502,6 +503,18 @@ export class PinTracker implements Startable {
 function keepsCopy(row: KnownCopy | undefined, { mode }: Pin): boolean {
   if (row?.stage === undefined) return false
   return row.mode === 'recursive' || row.mode === mode || row.damage === 'damaged'
+}
+
+/**
+ * The row of a missed change knows no earlier copy, and a guess or an error skips the look at the node. So only an
+ * attempt shows that blocks are missing.
+ */
+function mayHideCopy(row: KnownCopy | undefined, attempt: Attempt | undefined): boolean {
+  if (row?.stage?.state !== 'fetching' || row.absence !== 'unknown') return false
+  if (row.stage.source.kind !== 'single') return true
+
+  // A failed batch counts as one turn.
+  return row.attempts === 0 && row.turns <= 1 && attempt?.progress === undefined
 }
 
 /** A moved pin has an earlier record, and a missed change has no field for it. */
