@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it, vi } from 'vitest'
 
+import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
 import { type TestPeer, until } from '../peers/index.ts'
 import { filesOnDisk, findShards, randomFiles, startPool } from '../peers/pool.ts'
 
@@ -18,6 +19,16 @@ const LAYOUTS = {
 
 async function writeBackup(peer: TestPeer): Promise<string> {
   return join(await peer.writeFiles({ 'pins.backup': await buffer(peer.cluster.backup()) }), 'pins.backup')
+}
+
+/** The leader allocates by the last reports that it has got, and any peer may lead. */
+async function untilReportedEmpty(peers: readonly TestPeer[]): Promise<void> {
+  for (const { cluster } of peers) {
+    await until(async () => {
+      const infos = await Array.fromAsync(cluster.peers())
+      return infos.every(({ ipfs, storage }) => ipfs && storage && spaceOf(storage).pinnedBytes < FILE_BYTES)
+    })
+  }
 }
 
 /** Fills a cluster with pins, and writes a backup. */
@@ -43,10 +54,7 @@ async function fillPool({ limits, copies, counts }: (typeof LAYOUTS)[keyof typeo
   const removeAll = async (): Promise<void> => {
     for (const { root } of pins) await peer.cluster.unpin(CID.parse(root))
     await until(() => pool.peers.every(({ node }) => [...node.pins.table.list()].length === 0))
-    await until(async () => {
-      const infos = await Array.fromAsync(peer.cluster.peers())
-      return infos.every(({ storage }) => storage && spaceOf(storage).pinnedBytes < FILE_BYTES)
-    })
+    await untilReportedEmpty(pool.peers)
   }
 
   await peer.cluster.collectGarbage()
@@ -82,6 +90,23 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
 
       await peer.cluster.collectGarbage()
       expect(pool.readDisks(), way).toEqual(before)
+    }
+  })
+
+  it('stay on a holder whose heartbeats are late', async () => {
+    await using pool = await fillPool(LAYOUTS['whole pins'])
+    const before = pool.readDisks()
+    await pool.removeAll()
+    const status = Reflect.get(PinsetConsensus.prototype, 'status')
+    using _ = vi.spyOn(PinsetConsensus.prototype, 'status').mockImplementation(function (this: PinsetConsensus) {
+      const real = status.call(this)
+      return { ...real, members: real.members.map((each) => ({ ...each, reachable: each.peerId === real.peerId })) }
+    })
+
+    for (const { name, root } of pool.pins) {
+      await pool.peer.must(['undelete', name])
+      await pool.peer.untilPinned(root)
+      expect(pool.readDisks(), name).toEqual(before)
     }
   })
 
@@ -148,6 +173,7 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
       return pins.every(({ files }) => filesOnDisk(other, files).length === 0)
     })
     await until(() => peer.cluster.clusterStatus().members.every(({ reachable }) => reachable))
+    await untilReportedEmpty(pool.peers)
     const rest = pool.readDisks()
     await importPins()
 

@@ -137,8 +137,14 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     return cids.map((cid) => !lacking.has(cid))
   }
 
-  /** The other members that can respond now. */
+  /** Ask all of these for blocks. A busy member may not count as reachable, and one that is gone fails at once. */
   listOthers(): readonly PeerId[] {
+    const { members, peerId: self } = this.#components.consensus.status()
+    return members.flatMap(({ peerId }) => (peerId === self ? [] : peerId))
+  }
+
+  /** The other members that can take a part of an upload now. */
+  listReachable(): readonly PeerId[] {
     const { members, peerId: self } = this.#components.consensus.status()
     return members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? peerId : []))
   }

@@ -106,7 +106,7 @@ export class PoolMembers implements Startable {
     for (let attempt = 1; ; attempt += 1) {
       try {
         const { holders, rooms } = await rpc.call(consensus.leader() ?? this.self, PLAN, request, { signal })
-        const reachable = new Set([this.self, ...content.listOthers()])
+        const reachable = new Set([this.self, ...content.listReachable()])
         return { holders, rooms: rooms.filter(({ peerId }) => reachable.has(peerId)) }
       } catch (cause) {
         if (attempt === PLAN_ATTEMPTS) {
@@ -167,7 +167,7 @@ export class PoolMembers implements Startable {
   async endUpload(uploadId: string): Promise<void> {
     const { consensus, content, rpc } = this.#components
     const end = { uploadId, minRevision: consensus.position().revision }
-    await Promise.allSettled([this.self, ...content.listOthers()].map((peerId) => rpc.call(peerId, END_UPLOAD, end)))
+    await Promise.allSettled([this.self, ...content.listReachable()].map((peerId) => rpc.call(peerId, END_UPLOAD, end)))
   }
 
   #planAsLeader({ copies, ...request }: PlanRequest): Plan {

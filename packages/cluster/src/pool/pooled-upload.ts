@@ -275,7 +275,7 @@ export class PooledUpload implements UploadRoute {
     const { expectedBytes: bytes = 0, signal } = this.#options
     if (shardBytes !== undefined) throw shardsOnNamedPeers()
 
-    const working = [members.self, ...content.listOthers()].filter(
+    const working = [members.self, ...content.listReachable()].filter(
       (peerId) => userAllocations.includes(peerId) && reports.get(peerId).response?.ipfs !== null,
     )
     if (working.length === 0 && (await this.#avoidsOwnNode())) {

@@ -48,8 +48,8 @@ export class Survey {
     this.#isAsking = true
     while (this.#queue.length > 0) {
       const questions = this.#queue.splice(0, MAX_CIDS_PER_REQUEST)
-      const { members, peerId: self } = this.#components.consensus.status()
-      const asked = members.filter(({ peerId, reachable, mayBeAway }) => (reachable || peerId === self) && !mayBeAway)
+      // A busy holder may not count as reachable, and a call to a member that is gone fails at once.
+      const asked = this.#components.consensus.status().members.filter(({ mayBeAway }) => !mayBeAway)
       const peerIds = asked.map(({ peerId }) => peerId)
       const responses = await this.#poll.ask(peerIds, (peerId) => this.#ask(peerId, questions))
 
