@@ -387,4 +387,28 @@ export const privacyMutants: readonly Mutant[] = [
     harm: 'An error tells the visitor of a link a CID above the shared folder.',
     test: { file: 'packages/peer/test/signed-urls.test.ts', name: 'hides the errors' },
   },
+  {
+    id: 'content-search-outlives-a-report',
+    file: `${cluster}/tracker/attempts.ts`,
+    find: 'attempt?.isPrivate === false',
+    replace: 'false',
+    harm: 'A search outside goes on for a pin that has become private.',
+    test: { file: 'packages/cluster/test/sources.test.ts', name: 'makes its pin private' },
+  },
+  {
+    id: 'content-cut-measures-uploads-outside',
+    file: `${cluster}/pool/oversized-pins.ts`,
+    find: 'onlyOrigins: true, ',
+    replace: '',
+    harm: 'An origin learns the links of an upload.',
+    test: { file: rules, name: 'while it measures for a quota' },
+  },
+  {
+    id: 'content-diverged-peer-reports',
+    file: `${cluster}/provenance/copy-reporter.ts`,
+    find: ' || consensus.isDiverged()',
+    replace: '',
+    harm: 'A peer with a wrong state publishes a pin.',
+    test: { file: rules, name: 'publishes nothing while the state' },
+  },
 ]

@@ -1,18 +1,21 @@
 /** A pin without a visibility publishes only what outsiders have sent, and asks nobody before the log. */
-import type { Pin } from '@pinset/interface'
+import { type Pin, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { CopyReporter } from '../../packages/cluster/src/provenance/copy-reporter.ts'
 import { PrivateContent } from '../../packages/cluster/src/provenance/private-content.ts'
 import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
 import type { Block } from '../../packages/dag/src/index.ts'
+import { DagTransfer } from '../../packages/ipfs-node/src/dag-transfer/dag-transfer.ts'
 import { serve } from '../../packages/sources/test/web-server.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { blocksToCar, cidText, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
 import { recordCalls } from '../peers/overrides.ts'
+import { randomFiles } from '../peers/pool.ts'
 
 /** A gateway with these blocks. It notes each CID that it hears of. */
 async function startOutsider(given: readonly Block[]) {
@@ -335,6 +338,35 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
     }
   })
 
+  it('finishes from outside when the member that has sent its first half is off', async () => {
+    const { cid, blocks } = await folderToCar(randomFiles(25, 200_000))
+    const root = CID.parse(cid)
+    using outsider = await startOutsider(blocks.slice(12))
+    await holder.admin.pin(cid, { ...onlyOn(holder), origins: outsider.origins })
+    await until(() => holder.node.access.provenance(root) === 'foreign')
+    await holder.admin.unpin(cid)
+    // The member stops before the end of the transfer.
+    const stopped = Promise.withResolvers<void>()
+    const pull = Reflect.get(DagTransfer.prototype, 'pull')
+    using _ = vi.spyOn(DagTransfer.prototype, 'pull').mockImplementation(function (this: DagTransfer, ...given) {
+      return pull.apply(this, given).finally(() => stopped.promise)
+    })
+    onTestFinished(() => stopped.resolve())
+
+    await first.admin.pin(cid, onlyOn(first))
+    await until(() => first.node.store.size(root) !== undefined)
+    await expect.poll(() => first.node.access.provenance(root), { timeout: 10_000 }).toBe('exposed')
+
+    await holder.restart({
+      async whileStopped() {
+        stopped.resolve()
+        outsider.blocks.push(...blocks)
+        await first.admin.pin(cid, { ...onlyOn(first), origins: outsider.origins })
+        await until(() => isServed(first, cid))
+      },
+    })
+  })
+
   it('publishes no block of a removed member, whose node is its origin', async () => {
     const { blocks } = await folderToCar({ a: 'left with its holder' })
     const cid = String(blocks[0]?.cid)
@@ -404,6 +436,67 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
   })
 })
 
+describe('the cut of a pin without a visibility @long', { timeout: 120_000 }, () => {
+  const ONE_COPY = { replicationFactorMin: 1, replicationFactorMax: 1 }
+  const SMALL_DISKS = { settings: { 'ipfs.storageMax': '6MB' } }
+  const untilSharded = (peer: TestPeer, cid: string): Promise<void> =>
+    until(async () => (await findPin(peer, cid))?.shards !== undefined)
+
+  it('waits for a silent member that may know its top as foreign', async () => {
+    await using cluster = await startCluster(3, SMALL_DISKS)
+    const [peer] = cluster.peers
+    const files = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`${at % 4}/${at}`, randomBytes(200_000)]))
+    const { cid, blocks } = await folderToCar(files)
+    using outsider = await startOutsider(blocks)
+    let wasSilent = false
+    const ask = Reflect.get(PrivateContent.prototype, 'ask')
+    using spy = vi.spyOn(PrivateContent.prototype, 'ask')
+    spy.mockImplementation(async function (this: PrivateContent, cids, options) {
+      const findings = await ask.call(this, cids, options)
+      const isTop = cids.length === 5 && cids.map(String).includes(cid)
+      if (wasSilent || !isTop) return findings
+
+      wasSilent = true
+      return findings.map((finding) => ({ ...finding, provenance: 'untraced', isCertain: false }))
+    })
+
+    await peer.admin.pin(cid, { ...ONE_COPY, origins: outsider.origins })
+
+    await expect.poll(() => findPin(peer, cid), { timeout: 30_000 }).toMatchObject({ isForeign: true })
+    expect(wasSilent).toBe(true)
+  })
+
+  it('lets no token that only adds stop the download of the shards', async () => {
+    await using cluster = await startCluster(3, SMALL_DISKS)
+    const [peer] = cluster.peers
+    const { cid, blocks } = await folderToCar(randomFiles(40, 200_000))
+    using outsider = await startOutsider(blocks.toSpliced(17, 1))
+
+    await peer.admin.pin(cid, { ...ONE_COPY, origins: outsider.origins })
+    await untilSharded(peer, cid)
+
+    await expect(peer.client('ci').pin(cid, { ...ONE_COPY, visibility: 'private' })).rejects.toThrow('can only add')
+  })
+
+  it('tells its origin no link of an upload while it measures for a quota', async () => {
+    await using cluster = await startCluster(3, SMALL_DISKS)
+    const [peer] = cluster.peers
+    const { '': upload, file = '' } = await peer.add('root', 'replication=-1', { file: 'measured' })
+    await peer.untilPinned(upload)
+    // The first attempt reads some blocks to check the size, and must not complete this folder.
+    const small = { 'small/a': randomBytes(100_000), 'small/upload/file': 'measured', 'small/z': randomBytes(100_000) }
+    const { cid, blocks } = await folderToCar({ ...randomFiles(40, 200_000), ...small })
+    using outsider = await startOutsider(blocks.filter((block) => ![upload, file].includes(String(block.cid))))
+    await peer.cluster.users.setQuota('bob', { maxBytes: 1e9 })
+
+    await peer.admin.pin(cid, { ...ONE_COPY, owner: 'bob', origins: outsider.origins })
+    await untilSharded(peer, cid)
+
+    expect(outsider.heard).toContain(upload)
+    expect(outsider.heard).not.toContain(file)
+  })
+})
+
 describe('a read of a private pin with shards @long', { timeout: 120_000 }, () => {
   it('starts no search outside while the holder of a piece is off', async () => {
     await using cluster = await startCluster(3, { settings: { 'ipfs.storageMax': '6MB' } })
@@ -426,6 +519,26 @@ describe('a read of a private pin with shards @long', { timeout: 120_000 }, () =
   })
 })
 
+describe('a follow', () => {
+  it('names the command for a private copy whose source has become public @long', async () => {
+    const warnings: string[] = []
+    const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
+    await using source = await startPeer()
+    await using box = await startPeer({ logger })
+    const { '': cid } = await source.add('root', 'name=late', { file: 'public later' })
+    await box.admin.addFollow({ name: 'home', source: source.urls.api, token: source.tokens.reader, everyMs: 1000 })
+    await untilPrivate(box, cid)
+    await box.untilPinned(cid)
+
+    await source.must(['pin', 'set', 'late', '--public'])
+
+    const command = `pin set ${cid} --public --owner follow:home`
+    await expect.poll(() => warnings.join(), { timeout: 10_000 }).toContain(command)
+    await box.must(command.split(' '))
+    await until(() => isServed(box, cid))
+  })
+})
+
 describe('a search', () => {
   it('gets no permit while the state of its peer differs', async () => {
     await using other = await startPeer()
@@ -435,5 +548,26 @@ describe('a search', () => {
     await other.node.access.requestSearch(cid, undefined)
 
     expect(other.node.access.provenance(cid)).toBe('unknown')
+  })
+})
+
+describe('a report', () => {
+  it('publishes nothing while the state of its peer differs', async () => {
+    await using peer = await startPeer()
+    const { cid, blocks } = await folderToCar({ a: 'judged by a wrong state' })
+    using outsider = await startOutsider(blocks)
+    using diverged = vi.spyOn(PinsetConsensus.prototype, 'isDiverged')
+    using report = vi.spyOn(CopyReporter.prototype, 'report')
+    report.mockImplementationOnce(function (this: CopyReporter, ...given) {
+      diverged.mockReturnValue(true)
+      return this.report(...given)
+    })
+
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await until(async () => (await findPin(peer, cid))?.bytes !== undefined)
+    expect((await findPin(peer, cid))?.isForeign).not.toBe(true)
+
+    diverged.mockRestore()
+    await until(() => isServed(peer, cid))
   })
 })

@@ -99,7 +99,7 @@ export class OversizedPins implements Startable {
     if (cut === undefined) return
 
     checkTotalRoom(rooms, { bytes: sumNewBytes(cut, earlier), copies })
-    await this.#record(cid, cut, packing, signal)
+    await this.#record(current.pin, cut, packing, signal)
   }
 
   /** Only the node itself can note that a block came from outside, and knows which links may leave the cluster. */
@@ -195,13 +195,15 @@ export class OversizedPins implements Startable {
   }
 
   /** Writes one request again, unchanged. So this needs no `VisibilityGate`. */
-  async #record(cid: CID, cut: Cut, packing: Packing, signal: AbortSignal): Promise<void> {
+  async #record(pin: Pin, cut: Cut, packing: Packing, signal: AbortSignal): Promise<void> {
     const { consensus, logger, members } = this.#context
+    const { cid } = pin
     const uploadId = randomUUID()
 
     try {
       const { bytes, shards = [] } = await keepShards(this.#context, cut, packing, {
         uploadId,
+        needsProvenance: this.#needsNode(pin),
         signal,
       })
 

@@ -5,6 +5,7 @@ import {
   IncompleteDagError,
   NotStoredError,
   type PeerId,
+  PeerUnreachableError,
   type Pin,
   type PinRecord,
   type PinRequest,
@@ -36,6 +37,11 @@ export interface Wish {
   readonly previous?: Pin | undefined
   /** See `ImportOptions.shardBytes`. */
   readonly shardBytes?: number | undefined
+}
+
+interface TopOptions extends AbortOptions {
+  /** The pieces may have to come from outside. The lists of the shards allow this only if the top is foreign. */
+  readonly needsProvenance?: boolean
 }
 
 /** An average machine holds about this many shards, so that unequal disks can fill evenly. */
@@ -229,7 +235,7 @@ export async function keepShards(
     earlier,
     rooms,
   }: Pick<CutOptions, 'maxPieceBytes'> & Pick<Plan, 'rooms'> & { readonly earlier: EarlierShards },
-  options: UploadOptions,
+  options: UploadOptions & TopOptions,
 ): Promise<Placement> {
   const below = packShards(cut.pieces, maxPieceBytes, earlier)
   const [roomiest] = rooms.toSorted((a, b) => b.roomBytes - a.roomBytes)
@@ -251,15 +257,27 @@ export async function keepShards(
   return { bytes: sizeOf(cut), holders: [], shards: shards.map(({ cid, bytes, holders }) => ({ cid, bytes, holders })) }
 }
 
-/** Then the lists of the shards count as foreign too, because they have only links that outsiders know. */
+/**
+ * Then the lists of the shards count as foreign too, because they have only links that outsiders know.
+ *
+ * @throws {PeerUnreachableError} with `needsProvenance`, when only a silent member could tell.
+ */
 async function hasForeignTop(
   privateContent: PoolContext['privateContent'],
   { top, pieces }: Cut,
-  { signal }: AbortOptions,
+  { needsProvenance = false, signal }: TopOptions,
 ): Promise<boolean> {
   const stored = top.filter(({ cid }) => cid.multihash.code !== IDENTITY)
   const cids = (stored.length > 0 ? stored : pieces).map(({ cid }) => cid)
-  return (await privateContent.ask(cids, { signal })).every(({ provenance }) => provenance === 'foreign')
+  const unproven = (await privateContent.ask(cids, { signal })).filter(({ provenance }) => provenance !== 'foreign')
+  if (unproven.length === 0) return true
+
+  if (needsProvenance && unproven.every(({ provenance, isCertain }) => !isCertain && provenance !== 'uploaded')) {
+    throw new PeerUnreachableError(
+      'a peer that does not respond may know where this content came from; start the peers that `pinset cluster status` names, or pin it with --private or --public',
+    )
+  }
+  return false
 }
 
 /** A block counts once for each piece that has it. */

@@ -275,7 +275,7 @@ export class VisibilityGate {
     if (isUpload) return
 
     const records = await this.#findPins(request, { consistency: 'linearizable', signal })
-    if (!records.some(({ pin }) => awaitsProvenance(pin) && pin.bytes === undefined)) return
+    if (!records.some(({ pin }) => awaitsProvenance(pin) && mayBeDownloading(pin))) return
     throw new RefusedError(
       `this token can only add, and a private pin would stop the download of ${request.cid.toString()}; try again when it is pinned`,
     )
@@ -352,6 +352,11 @@ function cannotPublishPrivate(): RefusedError {
   return new RefusedError(
     'this token can only add, so it cannot publish a private pin or its files; use a token with the scope "pin"',
   )
+}
+
+/** A whole pin gets its size from a complete copy, but a sharded pin gets it at the cut. */
+function mayBeDownloading({ bytes, shards }: Pin): boolean {
+  return bytes === undefined || shards !== undefined
 }
 
 function needsDecision({ visibility, inheritedVisibility }: PinRequest): boolean {

@@ -41,10 +41,7 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'apply'> {
     async apply(request, call) {
       const { access, pins, unpins, fetches } = request
       if (access !== undefined) changeAccess(node, access, request.revision)
-      // Neither a listing nor a report tells the node that a pin is private.
-      for (const { cid, visibility } of fetches) {
-        if (visibility === 'private') node.access.revokePermit(cid)
-      }
+      updatePermits(node, request)
 
       const progress: PinProgress = { blocks: 0, bytes: 0 }
       if (fetches.length > 0) call.report(describeProgress(node, fetches, progress))
@@ -60,6 +57,17 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'apply'> {
         { signal: call.signal, sources, guessedBytes, progress, stallMs },
       )
     },
+  }
+}
+
+function updatePermits({ access }: IpfsNode, { fetches, sources }: CallRequest<'apply'>): void {
+  for (const { cid, visibility, size } of fetches) {
+    // Neither a listing nor a report tells the node that a pin is private.
+    if (visibility === 'private') access.revokePermit(cid)
+
+    // A member may send a part and stop. Then nobody could tell that this part is no upload. A batch has no sizes.
+    const mayNeedPermit = visibility === undefined && size !== undefined && sources.length > 0
+    if (mayNeedPermit && !access.mayAskOutsiders(cid, cid)) void access.requestSearch(cid, cid)
   }
 }
 

@@ -64,6 +64,8 @@ interface Job {
   readonly name: string
   readonly meter: QuotaMeter
   readonly volunteer: Volunteer
+  /** The count of `Poll.hidden` at the last complete poll. */
+  hiddenPins: number
 }
 
 export class Follows implements Startable {
@@ -77,7 +79,7 @@ export class Follows implements Startable {
       table: FOLLOWS,
       results: RESULTS,
       createRound: (name) => {
-        const job = { name, meter: new QuotaMeter(), volunteer: new Volunteer(peer, name) }
+        const job = { name, meter: new QuotaMeter(), volunteer: new Volunteer(peer, name), hiddenPins: 0 }
         return (signal) => this.#poll(job, signal)
       },
       takeOverMs: this.#takeOverMs.bind(this),
@@ -241,7 +243,8 @@ export class Follows implements Startable {
   }
 
   /** Polls the source once, and reports the result. Returns the pause before the next poll. */
-  async #poll({ name, meter, volunteer }: Job, signal: AbortSignal): Promise<number> {
+  async #poll(job: Job, signal: AbortSignal): Promise<number> {
+    const { name, meter, volunteer } = job
     const { consensus, logger } = this.#peer
     // A new leader may not have applied the newest records yet.
     await consensus.find([], { consistency: 'linearizable', signal })
@@ -263,6 +266,7 @@ export class Follows implements Startable {
     try {
       pauseMs = await pollSource(poll, volunteer)
       lastSuccessMs = Date.now()
+      logHidden(job, poll)
     } catch (error) {
       signal.throwIfAborted()
       failures.push(messageOf(error))
@@ -282,6 +286,17 @@ export class Follows implements Startable {
     this.#jobs.report({ ...before, lastSuccessMs, problem, nextMs: Math.ceil(Date.now() + pauseMs) })
     return pauseMs
   }
+}
+
+/** This is no problem of the follow, because a private copy is safe and may be wanted. */
+function logHidden(job: Job, { hidden, owner, peer }: Poll): void {
+  if (hidden !== undefined && hidden.count !== job.hiddenPins) {
+    peer.logger.warn(
+      `Pins that a followed source calls public are private here; check the first one, and publish it with \`pinset pin set ${hidden.first.toString()} --public --owner ${owner}\``,
+      { follow: job.name, pins: hidden.count },
+    )
+  }
+  job.hiddenPins = hidden?.count ?? 0
 }
 
 /** Returns the pause before the next poll. */

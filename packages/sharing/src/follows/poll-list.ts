@@ -112,6 +112,8 @@ class ListPoll {
           continue
         }
 
+        if (isPublic && !isNew && record?.pin.visibility === 'private') this.#noteHidden(cid)
+
         const isLacking = lacking.has(cidKey(cid))
         if (isLacking) {
           const known = record?.pin.mode === mode ? record.pin.bytes : undefined
@@ -159,6 +161,12 @@ class ListPoll {
 
     free.pins -= 1
     return true
+  }
+
+  /** No poll publishes a private pin, because a source could name an upload of this cluster. */
+  #noteHidden(cid: CID): void {
+    this.#poll.hidden ??= { first: cid, count: 0 }
+    this.#poll.hidden.count += 1
   }
 
   /** Only pins with a name have versions. */

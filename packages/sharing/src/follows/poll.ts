@@ -53,6 +53,8 @@ export class Poll {
   overdue = 0
   /** The number of pins in a public list, if none of them fits into the quota. */
   unfitting: number | undefined
+  /** The first pin that is public at the source but private here, and the number of such pins. */
+  hidden: { readonly first: CID; count: number } | undefined
   #seen: Seen
   #skipped = 0
   #firstSkipped: string | undefined
