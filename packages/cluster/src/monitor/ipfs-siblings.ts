@@ -126,7 +126,7 @@ class KnownKubos {
     }
 
     const known = new Set([...before.former, ...Object.values(before.members)])
-    const former = [...known.difference(new Set(Object.values(members)))].slice(-MAX_FORMER_KUBOS)
+    const former = [...known].filter((id) => !Object.values(members).includes(id)).slice(-MAX_FORMER_KUBOS)
 
     const ids = { members, former }
     this.#ids = ids

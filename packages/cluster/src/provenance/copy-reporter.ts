@@ -19,6 +19,7 @@ import { awaitsProvenance, cidKey, isShard } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import { measurePins } from './measure-pins.ts'
@@ -46,6 +47,8 @@ type Verdict = PinUpdate['provenance'] | 'unproven'
 
 /** Bytes of a report in the log, besides those of the CID. */
 const UPDATE_BYTES = 20
+/** A batch of the tracker needs two entries, which should share their commit. */
+const PARALLEL_ENTRIES = 2
 /** The most pins whose blocks are fetched again at the same time. */
 const MAX_PROOFS = 64
 /** `report` waits this long for new proofs. Afterwards they go on, and delay no other report. */
@@ -212,10 +215,10 @@ export class CopyReporter implements Startable {
     const news = reports.filter(({ bytes, provenance }) => bytes !== undefined || provenance !== undefined)
     const refused = new Set<string>()
 
-    for (const updates of splitIntoEntries(news)) {
+    await pLimit(PARALLEL_ENTRIES).map(splitIntoEntries(news), async (updates) => {
       const { outcome } = await this.#components.consensus.logUpdates(updates, { signal })
       for (const { cid } of outcome.kind === 'refused' ? updates : outcome.refused) refused.add(cidKey(cid))
-    }
+    })
     return refused
   }
 }

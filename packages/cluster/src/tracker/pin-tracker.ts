@@ -5,7 +5,6 @@ import {
   isErrno,
   OnHoldError,
   type Pin,
-  type PinChange,
   type PinCounts,
   type PinRecord,
   type PinStatus,
@@ -285,10 +284,13 @@ export class PinTracker implements Startable {
     return countQueuedBytes(store.lastCounts, attempts.running)
   }
 
-  /** The number of new pins that wait to be fetched from a member. An absent pin counts until its guess has failed. */
+  /**
+   * The number of new pins that wait to be fetched from a member, or for their report. An absent pin counts until its
+   * guess has failed.
+   */
   get backlog(): number {
     const { store, watch } = this.#parts
-    return watch.error === null ? store.listFresh('batch').filter(isNewPin).length : 0
+    return watch.error === null ? store.countNewPins('batch') + store.countNewPins('report') : 0
   }
 
   /**
@@ -515,9 +517,4 @@ function mayHideCopy(row: KnownCopy | undefined, attempt: Attempt | undefined): 
 
   // A failed batch counts as one turn.
   return row.attempts === 0 && row.turns <= 1 && attempt?.progress === undefined
-}
-
-/** A moved pin has an earlier record, and a missed change has no field for it. */
-function isNewPin(change: PinChange): boolean {
-  return 'before' in change && change.before === undefined
 }

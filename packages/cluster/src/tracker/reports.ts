@@ -13,11 +13,15 @@ import { BATCH_ROWS, type Job, type JobContext, postponed, type Results } from '
 const LARGE_BYTES = 100e6
 /** Each write waits for its commit, and the reports have to keep up with a list. */
 const PARALLEL_WRITES = 8
+/** A busy holder reports in rounds, with this many turns between them at most. */
+const BUSY_TURNS = 3
 /** The late reports may be those of a third holder, so the wait has a limit. */
 const MAX_WAITED_TURNS = 15
 const CHANGED = new Error('the pin has changed')
 
 export class Reports {
+  /** The last round has filled a write, so the next round need not wait for more reports. */
+  wasFull = false
   readonly #context: JobContext
   readonly #inTurn = pLimit(1)
   /** When a late report of another holder last came, in Unix milliseconds. */
@@ -38,6 +42,8 @@ export class Reports {
   async runDue(signal: AbortSignal): Promise<void> {
     const { jobs, settings } = this.#context
     const taken = await jobs.take('report', signal, PARALLEL_WRITES * BATCH_ROWS)
+    this.wasFull = taken.length >= BATCH_ROWS / 2
+
     const {
       left = [],
       large = [],
@@ -57,7 +63,7 @@ export class Reports {
   /** While late reports arrive, the first holder is only busy. Repeating its reports would add to the load. */
   #leavesToOthers(row: Row): boolean {
     const { reportTurnMs } = this.#context.settings
-    const isOtherBusy = Math.abs(Date.now() - this.#lateReportMs) < reportTurnMs
+    const isOtherBusy = Math.abs(Date.now() - this.#lateReportMs) < BUSY_TURNS * reportTurnMs
     return isOtherBusy && (waitedMsOf(row) ?? Infinity) < MAX_WAITED_TURNS * reportTurnMs
   }
 
