@@ -104,7 +104,7 @@ export function count(flag: string, text: string, most: number): number {
   process.exit(1)
 }
 
-/** Reads an option that lists keys of `table`, and returns their values in the order of the table. The default is all. */
+/** Reads an option that lists keys of `table`, and returns their values in the order of the table. Default: all. */
 export function select<Value>(flag: string, text: string | undefined, table: Readonly<Record<string, Value>>): Value[] {
   const keys = text?.split(',') ?? Object.keys(table)
   if (keys.some((key) => !(key in table))) throw new Error(`${flag} takes some of these: ${Object.keys(table).join()}`)

@@ -48,8 +48,9 @@ describe('pinset publish --pinset', () => {
       const cids = await Promise.all(Array.from({ length: 60 }, (_, n) => addText(member, `map ${n}`, 'replication=2')))
       const secret = await addText(member, 'secret diary', 'visibility=private')
       cids.push(await addText(member, 'named', 'name=secret-name&meta-key=secret-value'), inlineCidOf('small'))
-      for (const cid of [inlineCidOf('small'), cidOf('never verified')])
+      for (const cid of [inlineCidOf('small'), cidOf('never verified')]) {
         await member.must('pin', 'add', cid, '--public')
+      }
       await member.must('pin', 'add', '--mode', 'direct', inlineCidOf('direct'), '--public')
       const key = await publishList(member)
       const first = await startVolunteer(volunteers, member, key)

@@ -157,8 +157,9 @@ describe('a pin without a visibility', () => {
 
     await peer.client('bob').pin(cid)
     await peer.admin.pin(cid, { origins: outsider.origins })
+    await peer.untilPinned(cid)
 
-    await until(() => isServed(peer, cid))
+    expect(await isServed(peer, cid)).toBe(true)
   })
 
   it('takes no provenance from a list', async () => {

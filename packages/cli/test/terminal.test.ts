@@ -235,7 +235,9 @@ describe('a terminal window', () => {
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('still on its way'), name: 'song' })
     const uploaded = await shared.offer('a page of a diary')
 
-    expect(await terminal.run('pinset pin ls song')).toContain('private, until all its content has come from outside')
+    expect(await terminal.run('pinset pin ls song')).toContain(
+      'private, until all its content is known to come from outside',
+    )
     expect(await terminal.run(`pinset pin add --wait ${uploaded.toString()}`)).toContain('the pin is not public')
   })
 

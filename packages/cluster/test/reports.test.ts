@@ -77,19 +77,6 @@ describe('the sizes of copies', () => {
     await expectSizes([undefined, 2])
   })
 
-  it('count as a backlog until they are written, so that a list cannot outrun them', async () => {
-    const allocations = [memberOf('first').peerId, memberOf('self').peerId]
-    const pin = folder('a', 1, { replicationFactorMin: 1, replicationFactorMax: 2, allocations })
-    await startTracker({ reportTurnMs: 3_600_000 })
-    await consensus.put(pin)
-    await becomes(pin, 'pinned')
-    expect(tracker.backlog).toBe(1)
-
-    await consensus.logUpdates([{ cid: pin.cid, bytes: 1 }])
-
-    await eventually(() => expect(tracker.backlog).toBe(0))
-  })
-
   it('do not wait for a large pin, or for one that the node cannot measure', async () => {
     const [large, odd, small] = [folder('large', 1e12), folder('odd', 2), folder('small', 3)]
     const measure = ipfs.sizes.bind(ipfs)

@@ -407,7 +407,7 @@ describe('a damaged pin in a rebuilt index', () => {
           sources: [],
           stallMs: 0,
         },
-        { signal, send(_) {} } as Call,
+        { signal, send: (_progress) => {} } as Call,
       )
     await restore(root)
     node.garbage.allow()

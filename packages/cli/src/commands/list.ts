@@ -177,7 +177,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = pin
   const bytes = requests[0]?.bytes ?? null
   const condition =
-    visibility === 'private' && awaitsProvenance(pin) ? ', until all its content has come from outside' : ''
+    visibility === 'private' && awaitsProvenance(pin) ? ', until all its content is known to come from outside' : ''
 
   const fields: readonly (readonly [string, string])[] = [
     ['NAME', pin.name],

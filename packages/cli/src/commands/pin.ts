@@ -55,7 +55,7 @@ export const PIN_GROUP: Command = {
     add: {
       summary: 'Pin a CID on the peers of the cluster',
       description:
-        'Pin a CID on the peers of the cluster. Content from outside becomes public. Uploaded content stays private.',
+        'Pin a CID on the peers of the cluster. Content from outside becomes public; with Kubo, use --public. Uploaded content stays private.',
       arguments: {
         '<cid[/path]>': { about: 'CID or gateway URL of the content, or path below a CID or pin', parse: content },
       },

@@ -31,7 +31,7 @@ export function notePrivate(context: Context, flags: PinFlags, pin: Pin): void {
 
   if (pin.origins.length > 0 && pin.bytes === undefined) {
     context.note(
-      'the built-in IPFS node asks no origin for a private pin; to fetch and publish the content, pin it with --public --allow-secrets',
+      'the built-in IPFS node asks no origin for a private pin; if the content is public elsewhere, --public --allow-secrets fetches and publishes it',
     )
   } else if (flags.private !== true && context.isTerminal) {
     context.note('this content may be private, so the pin is private')

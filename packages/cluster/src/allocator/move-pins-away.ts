@@ -94,8 +94,8 @@ export async function* movePinsAway(
     }
 
     const nodeProblem =
-      response.revision === 0 && response.ipfs === null
-        ? `${name} cannot list its copies; start its IPFS node, or remove it with \`--force\``
+      response.ipfs === null && (response.revision === 0 || copies > 0)
+        ? `${name} cannot list its copies; start its IPFS node, or remove it with \`--force\`, which may lose content`
         : undefined
     if (copies > 0 && performance.now() >= nextSearchMs) {
       problem = await findFailedCopy(components, peerId)

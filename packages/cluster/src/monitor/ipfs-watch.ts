@@ -129,8 +129,9 @@ export class IpfsWatch implements Startable {
    * for a failed node, or for a Kubo, which can be slow to measure its repository.
    */
   async refreshStorage(): Promise<void> {
-    if (this.#components.ipfs.policy.isStorageCheap && this.error === null)
+    if (this.#components.ipfs.policy.isStorageCheap && this.error === null) {
       await waitBriefly(this.check(), REFRESH_WAIT_MS)
+    }
   }
 
   /** Checks the node within a second. Call this when its pins have changed. */

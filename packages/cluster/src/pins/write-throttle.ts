@@ -21,7 +21,7 @@ export const THROTTLE_DEFAULTS = {
   pinsPerCheck: 1024,
   /** Each pause that reaches its limit halves that number, down to this one. */
   minPinsPerCheck: 64,
-  /** A voter is behind if it has more pins to fetch or report than this. */
+  /** A voter is behind if it has more pins to fetch than this. */
   maxBacklog: 2048,
   maxPauseMs: 2_000,
   pollMs: 200,

@@ -277,7 +277,7 @@ export class VisibilityGate {
     const records = await this.#findPins(request, { consistency: 'linearizable', signal })
     if (!records.some(({ pin }) => awaitsProvenance(pin) && mayBeDownloading(pin))) return
     throw new RefusedError(
-      `this token can only add, and a private pin would stop the download of ${request.cid.toString()}; try again when it is pinned`,
+      `this token can only add, and a private pin could stop the download of ${request.cid.toString()}; try again later, or use a token with the scope "pin"`,
     )
   }
 

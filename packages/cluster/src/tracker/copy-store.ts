@@ -218,7 +218,7 @@ export class CopyStore {
     return Math.max(0, dueMs - this.#table.nowMs)
   }
 
-  /** The number of new pins that wait for this step, and have not failed. It ends at about 16,000. */
+  /** The number of new pins that wait for this step, and have not failed. At most `MAX_MEMORY_ROWS`. */
   countNewPins(step: Step): number {
     return [...(this.#waiting.get(step)?.rows ?? [])].filter(isNewPin).length
   }

@@ -284,13 +284,10 @@ export class PinTracker implements Startable {
     return countQueuedBytes(store.lastCounts, attempts.running)
   }
 
-  /**
-   * The number of new pins that wait to be fetched from a member, or for their report. An absent pin counts until its
-   * guess has failed.
-   */
+  /** The number of new pins that wait to be fetched from a member. An absent pin counts until its guess has failed. */
   get backlog(): number {
     const { store, watch } = this.#parts
-    return watch.error === null ? store.countNewPins('batch') + store.countNewPins('report') : 0
+    return watch.error === null ? store.countNewPins('batch') : 0
   }
 
   /**

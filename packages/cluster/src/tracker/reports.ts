@@ -20,8 +20,8 @@ const MAX_WAITED_TURNS = 15
 const CHANGED = new Error('the pin has changed')
 
 export class Reports {
-  /** The last round has filled a write, so the next round need not wait for more reports. */
-  wasFull = false
+  /** The last round had many reports, so the next round need not wait for more. */
+  wasBusy = false
   readonly #context: JobContext
   readonly #inTurn = pLimit(1)
   /** When a late report of another holder last came, in Unix milliseconds. */
@@ -42,7 +42,7 @@ export class Reports {
   async runDue(signal: AbortSignal): Promise<void> {
     const { jobs, settings } = this.#context
     const taken = await jobs.take('report', signal, PARALLEL_WRITES * BATCH_ROWS)
-    this.wasFull = taken.length >= BATCH_ROWS / 2
+    this.wasBusy = taken.length >= BATCH_ROWS / 2
 
     const {
       left = [],

@@ -61,7 +61,7 @@ export function createSteps(parts: TrackerParts): Steps {
     whenDue('report', (signal) => parts.ownReports.runDue(signal), {
       task: 'report copies',
       mayRun: () => jobs.hasCaughtUp,
-      share: () => (parts.ownReports.wasFull ? 1 : REPORT_SHARE),
+      share: () => (parts.ownReports.wasBusy ? 1 : REPORT_SHARE),
     }),
     new Worker({ task: 'fetch pins', logger }, async (signal) =>
       watch.store === null ? Infinity : Math.min(await quotas.resumeFitting(), await attempts.fillSlots(signal)),

@@ -53,7 +53,7 @@ function visibilityText({ visibility, reason }: ContentVisibility, shown: Versio
   }
 
   const text = awaitsProvenance(shown)
-    ? 'Not public yet: it becomes public if all its content comes from outside.'
+    ? 'Not public yet: it becomes public once all its content is known to come from outside.'
     : 'Private: it needs a token or a link.'
   if (!cluster.hasKubo.value) return text
   return `${text} But a machine with a Kubo gives it to every IPFS node that can reach it.`
