@@ -63,13 +63,15 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
   })
 
   it.each([
-    ['recursive=true', 200],
-    ['recursive=true&name=album', 200],
-    ['recursive=false', 404],
-  ])('is public only if a pin has all of it: %s', async (query, status) => {
+    ['recursive=true', ['--public'], 200],
+    ['recursive=true&name=album', ['--public'], 200],
+    ['recursive=true', [], 404],
+    ['recursive=false', [], 404],
+  ])('is public only if a public pin has all of it: %s %j', async (query, flags, status) => {
     const { text, root } = await putPhoto()
     await kubo.call(`pin/add?arg=${root}&${query}`)
-    expect(await importAll('--wait')).toMatchObject({ code: 0 })
+    const { code, stderr } = await importAll('--wait', ...flags)
+    expect([code, stderr.includes('add --public')]).toEqual([0, flags.length === 0])
 
     expect(await peer.must(['cat', 'mfs/photo'])).toBe(text)
     expect(await visit(`${root}/photo`)).toBe(status)
@@ -80,6 +82,7 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
     await kubo.call(`pin/add?arg=${root}&recursive=false`)
     await kubo.call('files/rm?arg=/photo')
     expect(await importAll('--wait')).toMatchObject({ code: 0 })
+    await peer.must(['pin', 'set', root, '--public', '--allow-secrets'])
 
     await putPhoto(text)
     expect(await importAll('--wait')).toMatchObject({ code: 2, stderr: expect.stringContaining('direct pin private') })

@@ -162,6 +162,20 @@ describe('a pin without a visibility', () => {
     expect(await isServed(peer, cid)).toBe(true)
   })
 
+  it('is named as public if it was private on an old disk @long', async () => {
+    const { cid, blocks } = await folderToCar({ a: 'hidden after the backup' })
+    using outsider = await startOutsider(blocks)
+    await peer.admin.pin(cid, { origins: outsider.origins })
+    await peer.untilPinned(cid)
+    await using old = await startPeer()
+    await old.add('root', 'name=hidden', { a: 'hidden after the backup' })
+    await old.shutDown()
+
+    const { stderr } = await peer.run(['state', 'import-blocks', old.directory])
+
+    expect(stderr).toMatch(new RegExp(`but private.*${cid} hidden`, 'su'))
+  })
+
   it('takes no provenance from a list', async () => {
     const { file: cid = '' } = await peer.add('root', 'name=listed', { file: 'claimed' })
     await peer.ask('root', 'POST /pins', { body: `${JSON.stringify({ cid, foreign: true })}\n` })

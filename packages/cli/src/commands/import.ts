@@ -95,6 +95,10 @@ async function importPins(context: Context, given: string | undefined, flags: Im
     ...(source?.origins?.length && { origins: source.origins }),
     ...(await pinOptionsOf(context.client, flags)),
   }
+  if (source?.getBlock !== undefined && options.visibility === undefined) {
+    context.note('copied content is private, unless the list calls it public; to publish all of it, add --public')
+  }
+
   const needsCids = wait || (source?.getBlock !== undefined && !dryRun)
   const { send, accepted } = createSender(context, { list, options, needsCids }, flags)
 

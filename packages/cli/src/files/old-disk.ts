@@ -29,7 +29,11 @@ interface OldDisk extends Required<Pick<Source, 'title' | 'getBlock'>>, Disposab
  */
 export async function importBlocks(context: Context, from: string): Promise<void> {
   using disk = /^https?:\/\//u.test(from) ? await openServer(context, from) : await openDirectory(context, from)
-  const pins = await Array.fromAsync(context.client.pins(), ({ cid, mode, visibility }) => ({ cid, mode, visibility }))
+  const pins = await Array.fromAsync(context.client.pins(), (pin) => ({
+    cid: pin.cid,
+    mode: pin.mode,
+    visibility: visibilityOf(pin),
+  }))
   if (pins.length === 0) throw refusal('the cluster has no pins; first restore a backup with `pinset cluster restore`')
 
   const source = { ...disk, hasShardLists: true }
@@ -103,7 +107,10 @@ async function noteDifferences(context: Context, disk: OldDisk, pins: readonly O
   notePins(context, leftBehind, `only in ${title}, and not copied; to bring them back, ${advice}`)
 
   const wasPublic = new Set(oldPins.filter((pin) => visibilityOf(pin) === 'public').map(({ cid }) => cidKey(cid)))
-  const exposed = oldPins.filter(({ cid }) => present.get(cidKey(cid)) === 'public' && !wasPublic.has(cidKey(cid)))
+  const exposed = oldPins.filter(
+    ({ cid, visibility }) =>
+      visibility === 'private' && present.get(cidKey(cid)) === 'public' && !wasPublic.has(cidKey(cid)),
+  )
   notePins(context, exposed, `public here, but private in ${title}; to hide them, run \`pinset pin set CID --private\``)
 
   noteRemovals(context, title, oldPins, ofPeople)

@@ -16,8 +16,7 @@ export async function* listKubo(server: Server, onMfs?: (name: string) => void):
   const listPins = (type: string): AsyncIterable<Uint8Array> =>
     server.stream(`POST /api/v0/pin/ls?type=${type}&names=true&stream=true`)
 
-  // A later line gets the visibility of an earlier line with its CID. So a recursive pin of the root stays public,
-  // and a direct pin publishes no file below the root.
+  // A later line gets the visibility of an earlier line with its CID. So a direct pin publishes no file below the root.
   yield* listPins('recursive')
   const root = await findMfsRoot(server)
   if (typeof root === 'string') {
