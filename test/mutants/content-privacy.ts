@@ -149,7 +149,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-removed-member-stays',
     file: `${node}/calls/node-calls.ts`,
-    find: 'access.setMembers([...known.keys()])',
+    find: 'access.setMembers([...known.keys()], formerKubos)',
     replace:
       "access.setMembers(Object.assign(access, { ever: [...(Reflect.get(access, 'ever') ?? []), ...known.keys()] }).ever)",
     harm: 'The node of a removed member still gets private content.',
@@ -214,7 +214,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-provenance-member-is-an-outsider',
     file: `${node}/bitswap/wants.ts`,
-    find: '!isForMember && !this.#access.isMember(peer)',
+    find: '!isForMember && !this.#access.mayHaveUploads(peer)',
     replace: '!isForMember',
     harm: 'An upload counts as foreign when the Kubo of a member sends it.',
     test: { ...access, name: 'knows a block from' },

@@ -174,7 +174,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-removal-overtakes-a-snapshot',
     file: `${cluster}/tracker/pin-tracker.ts`,
-    find: ' && this.#parts.store.notes.hasSurplus !== true',
+    find: ' && !mayHaveSurplus',
     replace: '',
     harm: 'A peer is removed with the only copy of a pin that a snapshot has moved.',
     test: { ...tracker, name: 'is not current until' },
@@ -198,7 +198,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-removal-skips-a-missed-change',
     file: `${cluster}/tracker/pin-tracker.ts`,
-    find: ' || mayHideCopy(row, attempt)',
+    find: ' || mayHaveCopy',
     replace: '',
     harm: 'A peer that has restarted without its node is removed with the only copy of a pin.',
     test: { file: 'packages/cluster/test/sources.test.ts', name: 'counts as kept after a restart' },

@@ -25,6 +25,7 @@ import { CopyStore } from './copy-store.ts'
 import { countQueuedBytes, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
 import { askForCopies, Jobs } from './jobs.ts'
+import { NodeMarker } from './node-marker.ts'
 import { NodeWriter } from './node-writer.ts'
 import { type Attempt, describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { QuotaGuard } from './quota-guard.ts'
@@ -52,6 +53,7 @@ export class PinTracker implements Startable {
   readonly pace = new WritePace()
   readonly #parts: TrackerParts
   readonly #steps: Steps
+  readonly #marker: NodeMarker
   readonly #collectionGuard: Worker
   readonly #stopped = new AbortController()
   readonly #unsubscribe: (() => void)[] = []
@@ -103,6 +105,7 @@ export class PinTracker implements Startable {
     const reconciler: Reconciler = new Reconciler({ ...base, cursor, verifier })
     this.#parts = { ...base, attempts, sources, writer, cursor, verifier, reconciler, ownReports: new Reports(base) }
     this.#steps = createSteps(this.#parts)
+    this.#marker = new NodeMarker(settings.directory)
     this.uploads = new Uploads(this.#parts)
 
     const { ipfs, logger } = components
@@ -125,7 +128,14 @@ export class PinTracker implements Startable {
 
     const { watch, attempts, cursor, reconciler, store } = this.#parts
     await store.open()
+    await this.#marker.open()
+    const noteResponse = (): void => {
+      if (watch.store !== null) this.#marker.noteResponse()
+    }
+    noteResponse()
+
     this.#unsubscribe.push(
+      watch.onCheck(noteResponse),
       watch.onCheck(() => this.#steps.wake()),
       watch.onChange(() => {
         this.#parts.changed.addAll()
@@ -145,7 +155,7 @@ export class PinTracker implements Startable {
     this.#stopped.abort(reason)
 
     await Promise.all([reconciler, cursor, this.#steps, this.uploads, this.#collectionGuard].map((part) => part.stop()))
-    await Promise.all([attempts.abort(reason), verifier.ended(), this.#catchingUp])
+    await Promise.all([attempts.abort(reason), verifier.ended(), this.#marker.close(), this.#catchingUp])
     await store.close()
   }
 
@@ -322,7 +332,8 @@ export class PinTracker implements Startable {
 
   /** Whether the counts include each copy that has to be handed over. After a reset, only the node knows these. */
   get isCurrent(): boolean {
-    return !this.isBehind && this.#parts.store.notes.hasSurplus !== true
+    const mayHaveSurplus = this.#marker.mayHaveCopies && this.#parts.store.notes.hasSurplus === true
+    return !this.isBehind && !mayHaveSurplus
   }
 
   /**
@@ -474,11 +485,12 @@ export class PinTracker implements Startable {
       const attempt = row && desiredOf(row) === 'pin' ? attempts.find(cid) : undefined
       const isWanted = jobs.desire(record) === 'pin'
       const isNew = areNew[at] === true
+      const mayHaveCopy = this.#marker.mayHaveCopies && mayHideCopy(row, attempt)
       return {
         ...describePin({ row, attempt, pin: record?.pin, isWanted, isNew }, context),
         // Nobody can read the copies of a node that does not work.
         ...(watch.error === null && row?.mode === 'recursive' && { isComplete: true }),
-        ...(record && (keepsCopy(row, record.pin) || mayHideCopy(row, attempt)) && { keepsCopy: true }),
+        ...(record && (keepsCopy(row, record.pin) || mayHaveCopy) && { keepsCopy: true }),
         // A change that the tracker has missed may be an upload.
         ...(watch.error === null && !isNew && row?.absence === 'not-found' && { isNeverFound: true }),
         ...(row && { isAdvancing: attempts.isAdvancing(cid, row) }),
