@@ -380,7 +380,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const { onProgress, signal } = options
     const latest = new Map<number, PinProgress>()
     const sum = { blocks: 0, bytes: 0 }
-    let single = pins.length === 1 ? pins[0] : undefined
+    let single = pins.length === 1 && onProgress !== undefined ? pins[0] : undefined
     let totalBytes: number | undefined
 
     return (at, progress) => {
