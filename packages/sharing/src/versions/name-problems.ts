@@ -5,7 +5,7 @@ import { Worker } from '@pinset/resources'
 import { raceSignal } from 'race-signal'
 
 import { untilUsed } from '../until-used.ts'
-import type { Choice, ServedVersions } from './served-versions.ts'
+import { type Choice, isUnproven, type ServedVersions } from './served-versions.ts'
 
 export const DENIED = 'a deny rule blocks it; see `pinset deny ls`'
 
@@ -30,6 +30,8 @@ interface Check extends Choice {
   readonly repeatAtMs: number
   /** Since when the newest complete version lacks copies. */
   readonly waitingSinceMs: number | undefined
+  /** Waiting will probably not help, because somebody has to publish that version. */
+  readonly needsPerson: boolean
 }
 
 export class NameProblems {
@@ -79,7 +81,7 @@ export class NameProblems {
   async #check(name: OwnedName, before: Check | undefined): Promise<Check> {
     const { served } = this.#components
     const changes = served.countChanges(name)
-    const [choice, [newest]] = await Promise.all([served.choose(name), served.candidates(name)])
+    const [choice, newest] = await Promise.all([served.choose(name), served.findWanted(name)])
 
     const nowMs = performance.now()
     const isWaiting = newest !== undefined && !newest.cid.equals(choice.served?.cid)
@@ -89,15 +91,16 @@ export class NameProblems {
       changes,
       repeatAtMs: nowMs + Math.min(isWaiting ? RECHECK_MS.waiting : RECHECK_MS.served, expiresInMs),
       waitingSinceMs: isWaiting ? (before?.waitingSinceMs ?? nowMs) : undefined,
+      needsPerson: isWaiting && isUnproven(newest),
     }
   }
 }
 
-function describe({ served, problem, waitingSinceMs }: Check): string | undefined {
+function describe({ served, problem, waitingSinceMs, needsPerson }: Check): string | undefined {
   if (waitingSinceMs === undefined) return served === null ? `serves nothing, because ${problem}` : undefined
 
   const patienceMs = served === null ? PATIENCE_MS.servesNothing : PATIENCE_MS.servesOlder
-  if (performance.now() - waitingSinceMs < patienceMs) return undefined
+  if (!needsPerson && performance.now() - waitingSinceMs < patienceMs) return undefined
 
   const content = served === null ? 'nothing' : `version ${served.version}`
   return `serves ${content}, because ${problem}; see \`pinset status\``

@@ -116,13 +116,23 @@ export class ServedVersions implements Startable {
 
   /** The versions among which `choose` chooses, the newest first. Asks no other member. */
   async candidates(name: OwnedName): Promise<readonly ListedRequest[]> {
+    return untilPrivate(await this.#listUsable(name))
+  }
+
+  /** The version that visitors should get. It may still lack its copies, or the report that makes it public. */
+  async findWanted(name: OwnedName): Promise<ListedRequest | undefined> {
+    const [newest] = await this.#listUsable(name)
+    return newest?.visibility === 'private' ? undefined : newest
+  }
+
+  async #listUsable(name: OwnedName): Promise<readonly ListedRequest[]> {
     const cached = this.#names.memo(nameKey(name))
     cached.versions ??= this.#readVersions(name)
     const all = await cached.versions.catch((error: unknown) => {
       forget(cached)
       throw error
     })
-    return untilPrivate(all.filter(isUsable))
+    return all.filter(isUsable)
   }
 
   /** This number grows whenever the versions of the name may have changed. Reads only memory. */
@@ -259,6 +269,11 @@ function untilPrivate(usable: readonly ListedRequest[]): readonly ListedRequest[
   return (hidden === -1 ? usable : usable.slice(0, hidden)).filter((version) => visibilityOf(version) === 'public')
 }
 
+/** The content of this version has come, but it is not known to come from outside. */
+export function isUnproven(version: ListedRequest): boolean {
+  return version.bytes !== null && awaitsProvenance(version)
+}
+
 function forget(cached: CachedName | undefined): void {
   if (cached === undefined) return
 
@@ -289,7 +304,7 @@ function problemOf(
     return `version ${usable.version} is private; to serve another version, first run ${nameCommand('rollback', name, 'VERSION')}, then ${nameCommand('pin set --public', name)}. The second command alone publishes the private version. ${nameCommand('unpublish', name)} ends the site`
   }
 
-  if (usable !== undefined && usable.bytes !== null && awaitsProvenance(usable)) {
+  if (usable !== undefined && isUnproven(usable)) {
     return `version ${usable.version} may contain private files; look with ${nameCommand('ls', name)} before you run ${nameCommand('pin set --public', name)}`
   }
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
