@@ -606,6 +606,15 @@ describe('a published name', () => {
     expect((await peer.visit('/', { headers: { host: domain } })).status).toBe(410)
   })
 
+  it('has a problem while its newest version is an upload that nobody has published', async () => {
+    await publishSite('stale')
+    const { '': cid } = await peer.add('root', 'no-pin=true', { 'index.html': 'a listed draft' })
+
+    await peer.ask('root', 'POST /pins?merge=true', { body: `${JSON.stringify({ cid, name: 'stale' })}\n` })
+
+    await expect.poll(() => listProblems('stale'), { timeout: 20_000 }).toEqual(['domain'])
+  })
+
   it('has a problem if its only version does not arrive @long', { timeout: 60_000 }, async () => {
     await peer.admin.pin((await folderToCar({ a: 'never' })).cid, { name: 'late' })
     await peer.admin.publish('late', { domain: 'late.test' })

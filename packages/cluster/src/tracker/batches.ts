@@ -40,7 +40,7 @@ const MIN_PROGRESS_SHARE = 1 / 4
 /** A batch may bring this multiple of its estimated bytes. */
 const MAX_OVERRUN_FACTOR = 2
 const CUT = new Error('the batch is too slow or too large')
-const REMOVED = new Error('a pin of the batch is not wanted any more')
+const OUTDATED = new Error('a pin of the batch is not wanted any more, or its repair begins anew')
 
 export class Batches {
   readonly #context: BatchContext
@@ -162,18 +162,19 @@ export class Batches {
     signal.throwIfAborted()
 
     const checks = (performance.now() - startMs) / this.#checkMs
-    const mayContinue = cut.signal.reason === REMOVED || this.#learn(running, copies, { checks, wasCut: !results })
+    const mayContinue = cut.signal.reason === OUTDATED || this.#learn(running, copies, { checks, wasCut: !results })
     return batch.map((job, at) => {
       if (copies[at] !== undefined) return completed(job, copies[at])
       return mayContinue ? undefined : giveUp(job)
     })
   }
 
-  /** Cuts the batch if one of its pins is removed, or if too little or too much arrives. */
+  /** Cuts the batch if one of its pins is removed or repaired anew, or if too little or too much arrives. */
   #watch(running: Running): NodeJS.Timeout {
     const { batch, cut } = running
     const onStale = (row: Row | undefined): void => {
-      if (row === undefined || desiredOf(row) !== 'pin') cut.abort(REMOVED)
+      // An upload may have brought the block that a repair has asked for in vain.
+      if (row === undefined || desiredOf(row) !== 'pin' || row.damage !== 'none') cut.abort(OUTDATED)
     }
     for (const { task } of batch) task.onStale = onStale
 
