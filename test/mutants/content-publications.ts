@@ -23,8 +23,8 @@ export const publicationMutants: readonly Mutant[] = [
   {
     id: 'content-ipns-renews-a-private-version',
     file: 'packages/sharing/src/versions/served-versions.ts',
-    find: 'untilPrivate(all.filter(isUsable))',
-    replace: 'all.filter(isUsable)',
+    find: 'untilPrivate(await this.#listUsable(name))',
+    replace: 'await this.#listUsable(name)',
     harm: 'The cluster keeps telling the CID of a version that has become private.',
     test,
   },
