@@ -547,9 +547,9 @@ describe('a follow', () => {
 
     await source.must(['pin', 'set', 'late', '--public'])
 
-    const command = `pin set ${cid} --public --owner follow:home`
-    await expect.poll(() => warnings.join(), { timeout: 10_000 }).toContain(command)
-    await box.must(command.split(' '))
+    await expect.poll(() => warnings.join(), { timeout: 10_000 }).toContain(`pinset ls ${cid}`)
+    await box.must(['ls', cid])
+    await box.must(['pin', 'set', cid, '--public', '--owner', 'follow:home'])
     await until(() => isServed(box, cid))
   })
 })

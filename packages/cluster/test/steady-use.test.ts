@@ -168,7 +168,7 @@ describe('the second holder of a pin', () => {
     store.skip(2 * reportTurnMs)
     await eventually(() => expect(store.waitMs('report') / reportTurnMs).toBeCloseTo(1, 0))
 
-    clock.mockReturnValue(Date.now() + reportTurnMs)
+    clock.mockReturnValue(Date.now() + 3 * reportTurnMs)
     store.skip(reportTurnMs)
     await eventually(async () => expect(await consensus.allPins()).toMatchObject([{ bytes: 1 }, { bytes: 1 }]))
   })

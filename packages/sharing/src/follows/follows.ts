@@ -292,8 +292,8 @@ export class Follows implements Startable {
 function logHidden(job: Job, { hidden, owner, peer }: Poll): void {
   if (hidden !== undefined && hidden.count !== job.hiddenPins) {
     peer.logger.warn(
-      `Pins that a followed source calls public are private here; check the first one, and publish it with \`pinset pin set ${hidden.first.toString()} --public --owner ${owner}\``,
-      { follow: job.name, pins: hidden.count },
+      `Pins that a followed source calls public are private here; before you publish one, look at its files: \`pinset ls ${hidden.first.toString()}\``,
+      { follow: job.name, owner, pins: hidden.count },
     )
   }
   job.hiddenPins = hidden?.count ?? 0
