@@ -535,7 +535,7 @@ describe('a read of a private pin with shards @long', { timeout: 120_000 }, () =
 })
 
 describe('a follow', () => {
-  it('names the command for a private copy whose source has become public @long', async () => {
+  it('warns of a private copy whose source has become public @long', async () => {
     const warnings: string[] = []
     const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
     await using source = await startPeer()
