@@ -50,7 +50,7 @@ export interface Succeeded {
 
 export type Failed = { readonly kind: 'failed' } & (
   | { readonly reason: 'postponed'; readonly delayMs: number }
-  /** The own node or a member has not had the content, or may be dead. */
+  /** The local node or a member lacks the content, or may be dead. */
   | { readonly reason: 'miss' }
   /** The pin needs an attempt of its own. */
   | { readonly reason: 'batch' }
