@@ -39,6 +39,14 @@ export const shardMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: 'content-silent-holder-is-replaced',
+    file: `${pool}/stored-pins.ts`,
+    find: 'await this.#checkSilentMembers(presences, options)',
+    replace: '',
+    harm: 'A pin that comes back while its holder is off deletes the files of another removed pin.',
+    test: { file: 'test/rules/bring-back.test.ts', name: 'silent holder' },
+  },
+  {
     id: 'content-removed-shards-are-gathered',
     file: `${pool}/stored-pins.ts`,
     find: 'if (spread === undefined) return',

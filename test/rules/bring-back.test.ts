@@ -110,6 +110,28 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     }
   })
 
+  it('wait for a silent holder, if a new copy would replace other removed content', async () => {
+    await using pool = await fillPool(LAYOUTS['whole pins'])
+    const { peer, pins, flags, backup } = pool
+    const [, holder = peer] = pool.peers
+    const { root = '' } = pins.find(({ files }) => filesOnDisk(holder, files).length > 0) ?? {}
+    const importPins = (): Promise<string> => peer.must(['state', 'import', '--pins-only', backup])
+    const before = pool.readDisks()
+    await pool.removeAll()
+
+    await holder.restart({
+      async whileStopped() {
+        await expect(peer.must(['pin', 'add', root, ...flags])).rejects.toThrow('start p1')
+        await expect(importPins()).rejects.toThrow('start p1')
+      },
+    })
+    await until(async () => (await Array.fromAsync(peer.cluster.peers())).every(({ ipfs }) => ipfs))
+    await importPins()
+
+    for (const each of pins) await peer.untilPinned(each.root)
+    expect(pool.readDisks()).toEqual(before)
+  })
+
   it('stay on their holder if it gets their files again', async () => {
     await using pool = await fillPool(LAYOUTS['whole pins'])
     const before = pool.readDisks()

@@ -40,7 +40,7 @@ export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus & ExtensionHost
   readonly privateContent: Pick<PrivateContent, 'ask' | 'isKeptHere'>
   readonly allocator: Pick<Allocator, 'plan'>
-  readonly reports: Pick<MemberReports, 'get'>
+  readonly reports: Pick<MemberReports, 'ask' | 'get'>
   readonly watch: Pick<IpfsWatch, 'refreshStorage' | 'roomBytes' | 'storage'>
   readonly content: PoolContent
   readonly rpc: Rpc

@@ -6,6 +6,7 @@
  */
 import { IDENTITY } from '@pinset/dag'
 import { type AbortOptions, type PinRequest, RefusedError } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 import { randomUUID } from 'node:crypto'
 
 import { catchUp } from '../catch-up.ts'
@@ -14,6 +15,7 @@ import { RemovedCids } from '../removed/removed-cids.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import { findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
+import { sum } from './plan-runs.ts'
 import { mayBeSpread, type Presence } from './survey.ts'
 
 /** A small upload up to this share of the free space skips the slow search of the removed pins. */
@@ -41,6 +43,7 @@ export class StoredPins implements PinPlacer {
 
     const found = await this.#context.survey.find(open, options)
     const presences = new Map(open.map((request, at) => [request, found[at]]))
+    await this.#checkSilentMembers(presences, options)
     const requests = given.map((request) => withHolders(request, presences.get(request)))
 
     const spread = requests[given.findIndex((request) => this.#mayNeedShards(request, presences.get(request)))]
@@ -61,6 +64,34 @@ export class StoredPins implements PinPlacer {
 
     const [presence] = await survey.find([request], { signal })
     return withHolders(request, presence)
+  }
+
+  /** @throws {RefusedError} when a silent member may have copies, and new copies may replace other removed content. */
+  async #checkSilentMembers(
+    presences: ReadonlyMap<PinRequest, Presence | undefined>,
+    { signal }: AbortOptions,
+  ): Promise<void> {
+    const { consensus, reports } = this.#context
+    const lacking = [...presences].filter(
+      ([request, found]) => (found?.holders.length ?? 0) < this.#countCopies(request),
+    )
+    const members = consensus.status().members.filter(({ mayBeAway }) => !mayBeAway)
+    const silent = members.filter(({ peerId }) => lacking.some(([, found]) => !found?.responders.includes(peerId)))
+    if (silent.length === 0) return
+
+    const responders = members.filter((member) => !silent.includes(member))
+    const responses = await Promise.all(responders.map((member) => reports.ask(member, { signal })))
+    const atRisk = responses.flatMap(({ response }) => (response?.storage?.reclaimableBytes ? response : []))
+    if (atRisk.length === 0) return
+
+    const cids = lacking.map(([{ cid }]) => cid)
+    const sizes = await findRemovedSizes(consensus, cids, { signal })
+    const neededBytes = sum(sizes, (bytes) => bytes ?? 0)
+    if (atRisk.every(({ storage, queuedBytes }) => queuedBytes + neededBytes <= (storage?.freeBytes ?? 0))) return
+
+    throw new RefusedError(
+      `a peer that does not respond may have this removed content, and new copies could replace other removed content; start ${silent.map(nameOf).join(' and ')}, or remove a lost peer with \`pinset peers rm\`, and try again`,
+    )
   }
 
   async #writeSpread<Result>(
