@@ -204,11 +204,11 @@ export const reconciliationMutants: readonly Mutant[] = [
     test: { file: 'packages/cluster/test/sources.test.ts', name: 'counts as kept after a restart' },
   },
   {
-    id: 'content-unpin-overtakes-a-guess',
+    id: 'content-unpin-overtakes-a-pin',
     file: `${cluster}/tracker/node-writer.ts`,
-    find: ' || hasUnpins',
-    replace: '',
+    find: 'row.changedMs >= waitFromMs',
+    replace: 'false',
     harm: 'A Kubo loses an old pin before a new pin protects the shared blocks.',
-    test: { file: 'packages/cluster/test/sources.test.ts', name: 'is pinned before an unpin' },
+    test: { file: 'packages/cluster/test/sources.test.ts', name: 'is pinned before a later unpin' },
   },
 ]

@@ -537,26 +537,39 @@ describe('PinTracker: content that its node may store', () => {
     expect(await responseFor(pin)).not.toHaveProperty('keepsCopy')
   })
 
-  it('is pinned before an unpin of its batch, and the other pins still need no question', async () => {
+  it.each(['small', 'large'] as const)('is pinned before a later unpin on a Kubo: %s', async (size) => {
+    ipfs.policy = { ...ipfs.policy, collectsByItself: true }
     const old = await fetchFromBob()
-    const other = pinOf('also of bob')
+    respond(size)
     ipfs.local.add(pin.cid.toString())
-    ipfs.available.add(other.cid.toString())
+    const download = Promise.withResolvers<void>()
     const unpinned = Promise.withResolvers<readonly string[]>()
     override(ipfs, 'apply', (real) => async (batch, options) => {
       if (batch.unpins?.length) unpinned.resolve([...ipfs.pinned.keys()])
-      const fetched = unpinned.promise.then(async () => (await real({ fetches: batch.fetches }, options)).fetched)
-      return { ...(await real({ ...batch, fetches: [] }, options)), fetched }
+      const fetched = download.promise.then(async () => (await real({ fetches: batch.fetches }, options)).fetched)
+      return { ...(await real({ unpins: batch.unpins }, options)), fetched }
     })
+    await consensus.put({ ...pin, bytes: BYTES[size] })
+    await becomes(pin, 'pinning')
 
-    const resume = override(tracker.pace, 'gatherMs', () => () => 3_600_000)
-    await consensus.putAll([pin, other])
+    using writes = watchWrites()
     await consensus.logUnpin(old.cid)
-    resume()
+    const hasWaited = (): boolean => writes.rows().some((row) => row?.stage.state === 'unpinning')
+    await eventually(() => expect(hasWaited() || !ipfs.pinned.has(old.cid.toString())).toBe(true))
+    download.resolve()
 
     expect(await unpinned.promise).toContain(pin.cid.toString())
-    await becomes(other, 'pinned')
-    expect(rpc.requests.flatMap(askedCids).map(String)).not.toContain(other.cid.toString())
+  })
+
+  it('holds up no unpin on a Kubo once the members have said that they lack it', async () => {
+    ipfs.policy = { ...ipfs.policy, collectsByItself: true }
+    const old = await fetchFromBob()
+    rpc.respondStat(BOB.peerId, () => ({ has: 'nothing' }))
+    await consensus.put({ ...pin, bytes: BYTES.large })
+
+    await consensus.logUnpin(old.cid)
+
+    await eventually(() => expect(ipfs.pinned.has(old.cid.toString())).toBe(false))
   })
 })
 

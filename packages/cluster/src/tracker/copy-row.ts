@@ -182,6 +182,11 @@ export function sourceOf({ stage }: KnownCopy): Source | undefined {
   return stage !== undefined && 'source' in stage ? stage.source : undefined
 }
 
+/** Whether a pin is on its way to the node, and has not failed. */
+export function isArriving(row: Row): boolean {
+  return row.stage.state === 'fetching' && statusOf(row) !== 'pin_error'
+}
+
 /** Whether the node has the copy that the pinset wants on this peer. */
 export function isComplete(copy: KnownCopy | undefined): boolean {
   return copy !== undefined && (copy.stage === undefined || copy.stage.state === 'reporting')

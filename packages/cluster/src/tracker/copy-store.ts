@@ -11,7 +11,7 @@ import type { PinChange, PinStatus } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import { BATCH_STEPS, type Row, sourceOf, statusOf, type Step, stepOf, URGENT_MS } from './copy-row.ts'
+import { BATCH_STEPS, isArriving, type Row, sourceOf, statusOf, type Step, stepOf, URGENT_MS } from './copy-row.ts'
 import {
   type AbsentQuery,
   CopyTable,
@@ -288,6 +288,17 @@ export class CopyStore {
   /** The number of due rows for a step, up to `limit`. */
   async countDue(step: Step, limit: number): Promise<number> {
     return await this.#read(async () => Math.min(limit, (await this.#sortDue(step, limit)).length))
+  }
+
+  /** The lowest `changedMs` of the pins that are arriving. Infinity: there is none. */
+  async oldestArrivingMs(): Promise<number> {
+    return await this.#read(async () => {
+      let oldestMs = (await this.#table.findOldestArriving())?.changedMs ?? Infinity
+      for (const { row } of this.#memory.values()) {
+        if (isArriving(row)) oldestMs = Math.min(oldestMs, row.changedMs)
+      }
+      return oldestMs
+    })
   }
 
   /** Whether a removal is due or running. */

@@ -83,6 +83,9 @@ type DueTimes = { readonly [Name in Step | 'ask-again']?: number | null }
 type Selected = readonly [id: number, key: string, json: string, checksum: number]
 
 const AWAITS_ORIGINS = `askMs NOT NULL AND askMs = ${NO_TIMER_MS} AND originsId <> 0`
+/** As `isArriving`. The steps let the index skip the absent pins. */
+const IS_ARRIVING = `(step IS NULL OR step IN ('pin', 'locate', 'batch', 'first-download', 'download'))
+  AND fields ->> '$.stage.state' = 'fetching' AND status <> 'pin_error'`
 /**
  * Rows are stored in the order of their creation, so a batch changes few pages. A taken row has no `step`, and only a
  * row that waits for a source has an `askMs`.
@@ -174,6 +177,11 @@ export class CopyTable {
   async findDue(step: Step, limit: number): Promise<readonly StoredRow[]> {
     if ((this.dueMs[step] ?? Infinity) > this.nowMs) return []
     return await this.#select('WHERE step = ? AND dueMs <= ? ORDER BY dueMs LIMIT ?', step, this.nowMs, limit)
+  }
+
+  async findOldestArriving(): Promise<Row | undefined> {
+    const [oldest] = await this.#select(`WHERE ${IS_ARRIVING} ORDER BY fields ->> 'changedMs' LIMIT 1`)
+    return oldest?.row
   }
 
   /** In the order of their keys. */

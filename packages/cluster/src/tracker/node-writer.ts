@@ -15,10 +15,9 @@ import type { CopyEvent } from './transitions.ts'
 
 type WriterContext = JobContext & { readonly sources: Sources }
 
-/** The pins whose content the node may store, each with its result if the node lacks it. */
-type Candidates = ReadonlyMap<Job, CopyEvent>
-
 const WEAKEN_AGAIN_MS = 1_000
+/** An unpin that waits for pins pauses for this share of its age, within these limits. */
+const UNPIN_PAUSE = { share: 0.2, minMs: 100, maxMs: 30_000 }
 
 export class NodeWriter {
   readonly #context: WriterContext
@@ -62,7 +61,7 @@ export class NodeWriter {
     if (watch.store === null) return Infinity
 
     if (this.#untilChangesMs() === 0) await this.#writeChanges(signal)
-    else if (this.#batches.waitMs() === 0) await this.#apply(new Map(), signal)
+    else if (this.#batches.waitMs() === 0) await this.#apply([], signal)
     return Math.min(this.#untilChangesMs(), this.#batches.waitMs())
   }
 
@@ -88,38 +87,33 @@ export class NodeWriter {
       const pins = await jobs.take('pin', signal)
       if (Math.max(pins.length, unpins.length) === BATCH_ROWS) this.#lastBatchMs = -Infinity
 
-      await this.#apply(await this.#selectStored(pins, { hasUnpins: unpins.length > 0 }, signal), signal)
+      await this.#apply(await this.#selectStored(pins, signal), signal)
       return await this.#unpinRemoved(unpins, signal)
     })
     await store.finish(unpins, results)
   }
 
-  /** Passes the other pins on. Unpins wait for no download, so with them a hint counts only after a miss. */
-  async #selectStored(
-    batch: readonly Job[],
-    { hasUnpins }: { readonly hasUnpins: boolean },
-    signal: AbortSignal,
-  ): Promise<Candidates> {
+  /** Returns the pins whose content the node may store, and passes the others on to their next step. */
+  async #selectStored(batch: readonly Job[], signal: AbortSignal): Promise<readonly Job[]> {
     const { jobs, quotas, sources } = this.#context
     const tasks = batch.map(({ task }) => task)
     const areLimited = await jobs.guard(tasks, signal, () => quotas.areLimited(batch.map(({ record }) => record)))
     const hints = sources.suggest(batch, this.#batches)
 
-    const candidates = new Map<Job, CopyEvent>()
+    const stored: Job[] = []
     const passed = new Map<Job, CopyEvent>()
     for (const [at, job] of batch.entries()) {
       // A complete copy stays pinned, also if its owner has a quota.
       if (areLimited[at] === true && job.row.mode !== 'recursive') passed.set(job, MISS)
-      else if (hints[at] === undefined || hasUnpins) candidates.set(job, hints[at] ?? MISS)
+      else if (hints[at] === undefined) stored.push(job)
       else passed.set(job, hints[at])
     }
     await jobs.finish(passed)
-    return candidates
+    return stored
   }
 
-  async #apply(candidates: Candidates, signal: AbortSignal): Promise<void> {
+  async #apply(stored: readonly Job[], signal: AbortSignal): Promise<void> {
     const { ipfs, jobs, logger } = this.#context
-    const stored = [...candidates.keys()]
     const download = await jobs.guard(
       stored.map(({ task }) => task),
       signal,
@@ -139,7 +133,7 @@ export class NodeWriter {
 
     await jobs.run(stored, signal, async () => {
       if (applied === undefined) signal.throwIfAborted()
-      return stored.map((job, at) => this.#storedToEvent(job, applied?.pinned[at]) ?? candidates.get(job))
+      return stored.map((job, at) => this.#storedToEvent(job, applied?.pinned[at]) ?? MISS)
     })
   }
 
@@ -159,14 +153,25 @@ export class NodeWriter {
   async #unpinRemoved(tasks: readonly Task[], signal: AbortSignal): Promise<Results> {
     if (tasks.length === 0) return []
 
-    const { consensus, jobs } = this.#context
+    const { consensus, ipfs, jobs, store } = this.#context
+    // Such a node would delete the blocks that a removed pin shares with an unfinished pin.
+    const waitFromMs = ipfs.policy.collectsByItself ? await store.oldestArrivingMs() : Infinity
     const cids = tasks.map(({ cid }) => cid)
     const { records } = await consensus.find(cids, { signal })
 
-    const removed = cids.filter((_, at) => records[at] === undefined)
+    const kept = tasks.map(({ row }, at) => {
+      if (records[at] !== undefined) return jobs.begin(records[at])
+      return row.changedMs >= waitFromMs ? pauseUnpin(Date.now() - row.changedMs) : undefined
+    })
+    const removed = cids.filter((_, at) => kept[at] === undefined)
     const results = (await unpin(this.#context, removed, signal)).values()
-    return records.map((record) => (record === undefined ? results.next().value : jobs.begin(record)))
+    return kept.map((event) => event ?? results.next().value)
   }
+}
+
+function pauseUnpin(ageMs: number): CopyEvent {
+  const { share, minMs, maxMs } = UNPIN_PAUSE
+  return postponed(Math.min(Math.max(share * ageMs, minMs), maxMs))
 }
 
 /** Removes these pins from the node. */

@@ -137,6 +137,8 @@ export interface NodePolicy {
   readonly hidesPrivatePins: boolean
   /** The node knows all pins that contain a damaged block. */
   readonly tracesDamage: boolean
+  /** The node may collect garbage without asking the peer, which has the unfinished pins. */
+  readonly collectsByItself: boolean
   /** A garbage collection does not wait for the running downloads. */
   readonly collectsDuringFetches: boolean
   /** A garbage collection names the downloads that have filled the node. See `WantedRoots.find`. */

@@ -39,6 +39,7 @@ export const BUILT_IN_POLICY: NodePolicy = {
   isStorageCheap: true,
   hidesPrivatePins: true,
   tracesDamage: true,
+  collectsByItself: false,
   collectsDuringFetches: true,
   namesTooLarge: true,
 }

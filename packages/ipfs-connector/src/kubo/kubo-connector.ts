@@ -92,6 +92,7 @@ export const KUBO_POLICY: NodePolicy = {
   isStorageCheap: false,
   hidesPrivatePins: false,
   tracesDamage: false,
+  collectsByItself: true,
   collectsDuringFetches: false,
   namesTooLarge: false,
 }
