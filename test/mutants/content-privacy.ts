@@ -93,8 +93,8 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-former-kubo-is-outsider',
     file: `${cluster}/monitor/ipfs-siblings.ts`,
-    find: 'formerKubos: kubos.former',
-    replace: 'formerKubos: []',
+    find: '{ kubos, signal }',
+    replace: '{ signal }',
     harm: 'The removal of a member with a Kubo publishes the uploads that it has.',
     test: { file: 'test/rules/provenance.test.ts', name: 'through the Kubo of a member' },
   },
@@ -149,7 +149,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-removed-member-stays',
     file: `${node}/calls/node-calls.ts`,
-    find: 'access.setMembers([...known.keys()], formerKubos)',
+    find: 'access.setMembers([...known.keys()], kubos)',
     replace:
       "access.setMembers(Object.assign(access, { ever: [...(Reflect.get(access, 'ever') ?? []), ...known.keys()] }).ever)",
     harm: 'The node of a removed member still gets private content.',

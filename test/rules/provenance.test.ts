@@ -406,6 +406,7 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       const [withKubo, builtIn = withKubo] = cluster.peers
       const { '': upload } = await withKubo.add('root', 'no-pin=true', { a: 'uploaded to a Kubo' })
       const { a: left = '' } = await withKubo.add('root', 'no-pin=true', { a: 'left on a Kubo' })
+      const { a: forLatecomer = '' } = await withKubo.add('root', 'no-pin=true', { a: 'also left on a Kubo' })
       const { cid, blocks } = await folderToCar({ a: 'through a Kubo' })
       using outsider = await startOutsider(blocks)
       await withKubo.admin.pin(cid, { ...onlyOn(withKubo), origins: outsider.origins })
@@ -425,7 +426,7 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       await until(() => builtIn.cluster.clusterStatus().members.every(({ suffrage }) => suffrage === 'voter'))
       await withKubo.shutDown()
       await builtIn.restart()
-      await expect.poll(() => builtIn.node.access.isMember(id), { timeout: 10_000 }).toBe(true)
+      await expect.poll(() => builtIn.node.access.mayHaveUploads(id), { timeout: 10_000 }).toBe(true)
 
       // After its removal, it still has the uploads of the cluster.
       await builtIn.must(['peers', 'rm', 'p0', '--force'])
@@ -433,6 +434,11 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
       await builtIn.admin.pin(left, { origins: [await kubo.address()] })
       await builtIn.untilPinned(left)
       expect(builtIn.node.access.isForeign(CID.parse(left))).toBe(false)
+
+      await using latecomer = await startPeer({ joins: builtIn })
+      await latecomer.admin.pin(forLatecomer, { ...onlyOn(latecomer), origins: [await kubo.address()] })
+      await latecomer.untilPinned(forLatecomer)
+      expect(latecomer.node.access.isForeign(CID.parse(forLatecomer))).toBe(false)
     },
   )
 

@@ -39,10 +39,11 @@ import { expect, onTestFinished } from 'vitest'
 import { encodeMembershipEntry } from '../../replica/src/codec/membership-codec.ts'
 import { clusterIdOf } from '../../replica/src/state/digests.ts'
 import { DENY_EXTENSION } from '../src/deny/deny-table.ts'
+import { KUBO_EXTENSION } from '../src/monitor/kubo-table.ts'
 import { memberOf } from './fakes/samples.ts'
 
 const SELF: Member = { ...memberOf('self'), supportedVersion: OPERATION_VERSION }
-const CORE_EXTENSIONS: readonly Extension[] = [DENY_EXTENSION]
+const CORE_EXTENSIONS: readonly Extension[] = [DENY_EXTENSION, KUBO_EXTENSION]
 
 interface SoloOptions extends Pick<PinsetConsensusComponents, 'allocate' | 'extensions'> {
   readonly replaced?: Membership['replaced']

@@ -74,7 +74,7 @@ export class Access {
   readonly #store: Pick<BlockStore, 'db'>
   readonly #init: AccessInit
   #members: ReadonlySet<string> = new Set()
-  #formerKubos: ReadonlySet<string> = new Set()
+  #kubos: ReadonlySet<string> = new Set()
   #isOnHold = false
   /** A pin may have become private since the last process. */
   #state: RootsState = 'outdated'
@@ -93,11 +93,11 @@ export class Access {
 
   /** Whether this node has got the uploads of the cluster. Then a block from it may be an upload. */
   mayHaveUploads(node: string): boolean {
-    return this.isMember(node) || this.#formerKubos.has(node)
+    return this.isMember(node) || this.#kubos.has(node)
   }
 
-  setMembers(nodes: readonly string[], formerKubos: readonly string[] = []): void {
-    this.#formerKubos = new Set(formerKubos)
+  setMembers(nodes: readonly string[], kubos: readonly string[] = []): void {
+    this.#kubos = new Set(kubos)
 
     const before = this.#members
     this.#members = new Set(nodes)

@@ -75,9 +75,8 @@ export async function createContent(
   // The IPFS nodes of the members reach each other through tunnels of the transport.
   tunnels.setExit({ host: hostOf(ipfsNode.api), addresses: async (abort) => (await ipfs.id(abort)).addresses })
   const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })
-  const environment = ipfs instanceof BuiltInConnector ? components.environment : undefined
   const siblings = watchSiblings(
-    { consensus, reports, connections: transport, tunnels, ipfs, watch, ipfsConnections, environment, logger },
+    { consensus, reports, connections: transport, tunnels, ipfs, watch, ipfsConnections, logger },
     peerId,
   )
 

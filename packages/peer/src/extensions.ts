@@ -1,4 +1,4 @@
-import { DENY_EXTENSION, REMOVED_EXTENSION } from '@pinset/cluster'
+import { DENY_EXTENSION, KUBO_EXTENSION, REMOVED_EXTENSION } from '@pinset/cluster'
 import type { Extension } from '@pinset/consensus/internal'
 import { FEATURE_EXTENSIONS } from '@pinset/sharing'
 
@@ -9,5 +9,6 @@ export const EXTENSIONS: readonly Extension[] = [
   USER_EXTENSION,
   DENY_EXTENSION,
   REMOVED_EXTENSION,
+  KUBO_EXTENSION,
   ...FEATURE_EXTENSIONS,
 ]

@@ -2,15 +2,15 @@
  * Tells the IPFS node of this peer which nodes belong to members, and where it reaches them. So it can fetch content
  * from them, and send private content to them. Each member has one node, which counts only as long as the member does.
  */
+import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { Consensus, IpfsConnector, IpfsSibling, Logger, PeerId, Startable } from '@pinset/interface'
 import { Worker } from '@pinset/resources'
-import { StateFile, type StateFileComponents } from '@pinset/storage'
 import type { Transport, Tunnels } from '@pinset/transport'
-import * as z from 'zod'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
 import type { IpfsConnections } from './ipfs-connections.ts'
 import type { IpfsWatch } from './ipfs-watch.ts'
+import { KUBO_EXTENSION, listKubos } from './kubo-table.ts'
 
 /** Pause between two rounds while nothing changes. */
 const SETTLED_INTERVAL_MS = 10_000
@@ -18,15 +18,13 @@ const SETTLED_INTERVAL_MS = 10_000
 const SEARCHING_INTERVAL_MS = 1_000
 
 export interface IpfsSiblingsComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'peers'>
+  readonly consensus: Pick<Consensus, 'events' | 'peers'> & Pick<ExtensionHost, 'all' | 'logChange'>
   readonly reports: Pick<MemberReports, 'current' | 'get' | 'onReport'>
   readonly connections: Pick<Transport, 'onRouteChange'>
   readonly tunnels: Pick<Tunnels, 'entrance' | 'onClose'>
   readonly ipfs: Pick<IpfsConnector, 'id' | 'setSiblings'>
   readonly watch: Pick<IpfsWatch, 'onCheck' | 'store'>
   readonly ipfsConnections: Pick<IpfsConnections, 'check'>
-  /** For `kubos.json`. Only a peer with the built-in node needs it. */
-  readonly environment?: StateFileComponents['environment'] | undefined
   readonly logger: Logger
 }
 
@@ -34,11 +32,15 @@ export interface IpfsSiblingsComponents {
 export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId): Startable {
   const { consensus, reports, connections, tunnels, watch, ipfsConnections, logger } = components
   let instance = watch.store?.instance
-  const kubos = new KnownKubos(components)
+  let kubos: readonly string[] | undefined
   let hasChanged = false
   const onChange = (): void => {
     hasChanged = true
     worker.wake()
+  }
+
+  const checkKubos = (): void => {
+    if (listKubos(consensus) !== kubos) worker.wake()
   }
 
   const subscribe = (): (() => void)[] => {
@@ -46,6 +48,8 @@ export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId):
     tunnels.onClose(onChange)
     return [
       consensus.events.on('membership:change', onChange),
+      consensus.events.on('entries:apply', checkKubos),
+      consensus.events.on('snapshot:install', checkKubos),
       reports.onReport((_, report, before) => summarize(report) !== summarize(before) && onChange()),
       // A node that has restarted has forgotten everything.
       watch.onCheck(() => {
@@ -60,9 +64,10 @@ export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId):
     // After a change, the node may not have noticed yet that an old connection has ended.
     const pauseMs = hasChanged ? SEARCHING_INTERVAL_MS : SETTLED_INTERVAL_MS
     hasChanged = false
+    kubos = listKubos(consensus)
 
     try {
-      await sendSiblings(components, self, await kubos.update(), signal)
+      await sendSiblings(components, self, kubos, signal)
     } finally {
       const others = reports.current.filter(({ peerId }) => peerId !== self)
       await ipfsConnections.check(others, signal)
@@ -72,65 +77,31 @@ export function watchSiblings(components: IpfsSiblingsComponents, self: PeerId):
   return worker
 }
 
+/** Also records the Kubo of this peer in the log. */
 async function sendSiblings(
   { consensus, reports, ipfs, tunnels }: IpfsSiblingsComponents,
   self: PeerId,
-  kubos: KuboIds,
+  kubos: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
   const own = await ipfs.id({ signal })
   const siblings: IpfsSibling[] = []
   for (const { peerId } of consensus.peers().membership.members) {
-    const id = kubos.members[peerId]
-    const node = reports.get(peerId).node ?? (id === undefined ? null : { id, addresses: [] })
+    const { node } = reports.get(peerId)
     // Two peers may share a Kubo.
     if (peerId === self || node === null || node.id === own.id) continue
     siblings.push({ ...node, tunnel: await tunnels.entrance(peerId) })
   }
 
   signal.throwIfAborted()
-  await ipfs.setSiblings(siblings, { formerKubos: kubos.former, signal })
+  await ipfs.setSiblings(siblings, { kubos, signal })
+
+  if (own.servesEverybody === true && !kubos.includes(own.id)) {
+    await consensus.logChange(KUBO_EXTENSION, [own.id], { signal })
+  }
 }
 
 /** The part of a report that concerns the connections between IPFS nodes. */
 function summarize({ response, failures }: Report): string {
   return failures > 0 ? '' : JSON.stringify([response?.ipfs, response?.ipfsDisconnected])
-}
-
-const KUBO_IDS = z.object({ members: z.record(z.string(), z.string()), former: z.array(z.string()) })
-type KuboIds = z.output<typeof KUBO_IDS>
-const MAX_FORMER_KUBOS = 1024
-
-/** A Kubo may run while its peer is off or removed. It must not pass for an outsider, because it has uploads. */
-class KnownKubos {
-  readonly #components: IpfsSiblingsComponents
-  readonly #file: StateFile | undefined
-  #ids: KuboIds | undefined
-
-  constructor(components: IpfsSiblingsComponents) {
-    const { environment, logger } = components
-    this.#components = components
-    this.#file = environment && new StateFile({ environment, logger }, 'kubos.json')
-  }
-
-  /** Writes the file only after a change. */
-  async update(): Promise<KuboIds> {
-    const { consensus, reports } = this.#components
-    const before = this.#ids ?? (await this.#file?.read((json) => KUBO_IDS.parse(json))) ?? { members: {}, former: [] }
-
-    const members: Record<string, string> = {}
-    for (const { peerId } of consensus.peers().membership.members) {
-      const { node } = reports.get(peerId)
-      const id = node === null ? before.members[peerId] : node.servesEverybody && node.id
-      if (id) members[peerId] = id
-    }
-
-    const known = new Set([...before.former, ...Object.values(before.members)])
-    const former = [...known].filter((id) => !Object.values(members).includes(id)).slice(-MAX_FORMER_KUBOS)
-
-    const ids = { members, former }
-    this.#ids = ids
-    if (JSON.stringify(ids) !== JSON.stringify(before)) await this.#file?.write(ids)
-    return ids
-  }
 }

@@ -610,11 +610,11 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
    * Names the IPFS nodes of all other members. The node stays connected to them, until it restarts.
    * The built-in node gives private content only to them, and closes its connections to former members.
    *
-   * @param options.formerKubos - the ids of Kubos that have left. They may have uploads, so no block from them is
-   *   foreign.
+   * @param options.kubos - the ids of the Kubos of present and former members. They may have uploads, so no block from
+   *   them is foreign.
    */
   setSiblings(
     siblings: readonly IpfsSibling[],
-    options?: AbortOptions & { readonly formerKubos?: readonly string[] },
+    options?: AbortOptions & { readonly kubos?: readonly string[] },
   ): Promise<void>
 }

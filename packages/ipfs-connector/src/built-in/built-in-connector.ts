@@ -96,7 +96,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     const siblings = nodes.map(
       ({ id, tunnel, directAddresses = [] }) => [id, [`${tunnel}/p2p/${id}`, ...directAddresses]] as const,
     )
-    await this.#call('setSiblings', { siblings, formerKubos: options?.formerKubos ?? [] }, options)
+    await this.#call('setSiblings', { siblings, kubos: options?.kubos ?? [] }, options)
   }
 
   readonly collectGarbage: IpfsConnector['collectGarbage'] = (options) =>

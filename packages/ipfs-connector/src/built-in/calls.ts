@@ -70,7 +70,7 @@ export interface NodeCalls {
   /** The addresses of each node, by its id. */
   setSiblings(request: {
     readonly siblings: readonly (readonly [string, readonly MultiaddrText[]])[]
-    readonly formerKubos: readonly string[]
+    readonly kubos: readonly string[]
   }): void
 
   findPins(request: Owned<Cids>): readonly (IpfsPin | undefined)[]

@@ -103,11 +103,11 @@ export function createSwarmHandlers(
       call.report()
       await routing.putRecord(name, Buffer.from(record, 'base64'), call.signal)
     },
-    setSiblings({ siblings, formerKubos }) {
+    setSiblings({ siblings, kubos }) {
       const before = known
       const connected = neighbours()
       known = new Map(siblings.map(([id, addresses]) => [id, addresses.join()]))
-      access.setMembers([...known.keys()], formerKubos)
+      access.setMembers([...known.keys()], kubos)
 
       for (const id of before.keys()) {
         if (!known.has(id)) peering.remove(id)
