@@ -38,6 +38,8 @@ const LIBRARY_TABLES = [
   'replica-expiry',
   'replica-expiry-queue',
 ]
+/** Only a peer with a Kubo writes it. */
+const KUBO_TABLE = 'kubos'
 
 describe('the fixtures', () => {
   it('include this release', () => {
@@ -71,7 +73,9 @@ describe.each(RELEASES)('release %s', { timeout: 180_000 }, (release) => {
     const counts = countByTable(await readRows(createReadStream(paths.backup)))
 
     expect(counts).toEqual(expected.rowsByTable)
-    expect([...Object.keys(counts), ...LIBRARY_TABLES].sort(), 'add a step to fill-peer.ts').toEqual(tables.sort())
+    expect([...Object.keys(counts), ...LIBRARY_TABLES, KUBO_TABLE].sort(), 'add a step to fill-peer.ts').toEqual(
+      tables.sort(),
+    )
   })
 
   it('has rows that this build decodes, and encodes to the same bytes', async () => {

@@ -20,7 +20,9 @@ import {
   type TestPeer,
   until,
 } from '../../../test/peers/index.ts'
+import { KUBO_EXTENSION } from '../../cluster/src/index.ts'
 import { createPinsetMachine, readStoredPinset } from '../../consensus/src/internal.ts'
+import { PinsetConsensus } from '../../consensus/src/pinset-consensus.ts'
 import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { writeBackupFile } from '../../replica/src/internal.ts'
@@ -71,7 +73,9 @@ describe('a backup @long', { timeout: 60_000 }, () => {
     await must('publish', 'site', '--domain', 'site.test')
     await must('publish', 'site', '--ipns')
     await must('users', 'set', 'alice', '--max-pins', '7')
+    using changes = vi.spyOn(PinsetConsensus.prototype, 'logChange')
     await must('deny', 'add', await cidText('denied'))
+    await (changes.mock.contexts[0] as PinsetConsensus).logChange(KUBO_EXTENSION, ['a former Kubo'])
     await followSources(old)
     await must('pin', 'add', '--no-status', await cidText('removed'))
     await must('pin', 'rm', '--no-status', await cidText('removed'))

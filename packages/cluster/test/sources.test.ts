@@ -554,11 +554,27 @@ describe('PinTracker: content that its node may store', () => {
 
     using writes = watchWrites()
     await consensus.logUnpin(old.cid)
-    const hasWaited = (): boolean => writes.rows().some((row) => row?.stage.state === 'unpinning')
-    await eventually(() => expect(hasWaited() || !ipfs.pinned.has(old.cid.toString())).toBe(true))
+    const countPauses = (): number => writes.rows().filter((row) => row?.stage.state === 'unpinning').length
+    await eventually(() => expect(countPauses()).toBeGreaterThan(0))
+    await consensus.put({ ...pin, bytes: BYTES[size], name: 'another request' })
+    const written = countPauses()
+    await eventually(() => expect(countPauses()).toBeGreaterThan(written + 1))
     download.resolve()
 
     expect(await unpinned.promise).toContain(pin.cid.toString())
+  })
+
+  it('holds up no unpin on a Kubo when the peer collects garbage', async () => {
+    ipfs.policy = { ...ipfs.policy, collectsByItself: true }
+    const old = await fetchFromBob()
+    respond('large')
+    await consensus.put({ ...pin, bytes: BYTES.large })
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+    await consensus.logUnpin(old.cid)
+
+    const pinned = await tracker.guardCollection(async () => [...ipfs.pinned.keys()], AbortSignal.timeout(10_000))
+
+    expect(pinned).toEqual([])
   })
 
   it('holds up no unpin on a Kubo once the members have said that they lack it', async () => {

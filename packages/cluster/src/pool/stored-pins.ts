@@ -5,7 +5,7 @@
  * Only removed CIDs and the lines of an export wait for the members. Other content may move after its pin.
  */
 import { IDENTITY } from '@pinset/dag'
-import { type AbortOptions, type PinRequest, RefusedError } from '@pinset/interface'
+import { type AbortOptions, PeerUnreachableError, type PinRequest, RefusedError } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import { randomUUID } from 'node:crypto'
 
@@ -66,10 +66,13 @@ export class StoredPins implements PinPlacer {
     return withHolders(request, presence)
   }
 
-  /** @throws {RefusedError} when a silent member may have copies, and new copies may replace other removed content. */
+  /**
+   * @throws {PeerUnreachableError} when a silent member may have copies, and new copies could delete other removed
+   *   content. This ends a list, because each of its lines alone might fit.
+   */
   async #checkSilentMembers(
     presences: ReadonlyMap<PinRequest, Presence | undefined>,
-    { signal }: AbortOptions,
+    { isList, signal }: PlaceOptions,
   ): Promise<void> {
     const { consensus, reports } = this.#context
     const lacking = [...presences].filter(
@@ -81,16 +84,21 @@ export class StoredPins implements PinPlacer {
 
     const responders = members.filter((member) => !silent.includes(member))
     const responses = await Promise.all(responders.map((member) => reports.ask(member, { signal })))
-    const atRisk = responses.flatMap(({ response }) => (response?.storage?.reclaimableBytes ? response : []))
+    const spaces = responses.map(({ response }) => ({
+      unusedBytes: (response?.storage?.freeBytes ?? 0) - (response?.queuedBytes ?? 0),
+      removedBytes: response === null ? Infinity : (response.storage?.reclaimableBytes ?? 0),
+    }))
+    const atRisk = spaces.filter(({ removedBytes }) => removedBytes > 0)
     if (atRisk.length === 0) return
 
     const cids = lacking.map(([{ cid }]) => cid)
-    const sizes = await findRemovedSizes(consensus, cids, { signal })
-    const neededBytes = sum(sizes, (bytes) => bytes ?? 0)
-    if (atRisk.every(({ storage, queuedBytes }) => queuedBytes + neededBytes <= (storage?.freeBytes ?? 0))) return
+    const knownBytes = sum(await findRemovedSizes(consensus, cids, { signal }), (bytes) => bytes ?? 0)
+    // The later lines of a list may bring back all removed content.
+    const listBytes = isList === true ? sum(atRisk, ({ removedBytes }) => removedBytes) : 0
+    if (atRisk.every(({ unusedBytes }) => Math.max(knownBytes, listBytes) <= unusedBytes)) return
 
-    throw new RefusedError(
-      `a peer that does not respond may have this removed content, and new copies could replace other removed content; start ${silent.map(nameOf).join(' and ')}, or remove a lost peer with \`pinset peers rm\`, and try again`,
+    throw new PeerUnreachableError(
+      `a peer that does not respond may have this removed content, and new copies could delete other removed content; start ${silent.map(nameOf).join(' and ')}, or remove a lost peer with \`pinset peers rm\`, and try again`,
     )
   }
 

@@ -94,8 +94,9 @@ export interface Row extends PinFacts {
   readonly dueMs: number
   /** While it waits for a source: when to ask the members and origins again, on the same clock, or `NO_TIMER_MS`. */
   readonly askMs: number
-  /** When the work began, and when it last failed, in Unix milliseconds. */
+  /** When the work last began anew, in Unix milliseconds. */
   readonly changedMs: number
+  /** When the work began or last failed. A change of an arriving pin keeps this time. */
   readonly sinceMs: number
   /** The number of failed attempts. */
   readonly attempts: number

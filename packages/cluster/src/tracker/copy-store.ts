@@ -290,12 +290,12 @@ export class CopyStore {
     return await this.#read(async () => Math.min(limit, (await this.#sortDue(step, limit)).length))
   }
 
-  /** The lowest `changedMs` of the pins that are arriving. Infinity: there is none. */
+  /** The lowest `sinceMs` of the pins that are arriving. Infinity: there is none. */
   async oldestArrivingMs(): Promise<number> {
     return await this.#read(async () => {
-      let oldestMs = (await this.#table.findOldestArriving())?.changedMs ?? Infinity
+      let oldestMs = (await this.#table.findOldestArriving())?.sinceMs ?? Infinity
       for (const { row } of this.#memory.values()) {
-        if (isArriving(row)) oldestMs = Math.min(oldestMs, row.changedMs)
+        if (isArriving(row)) oldestMs = Math.min(oldestMs, row.sinceMs)
       }
       return oldestMs
     })

@@ -180,7 +180,7 @@ export class CopyTable {
   }
 
   async findOldestArriving(): Promise<Row | undefined> {
-    const [oldest] = await this.#select(`WHERE ${IS_ARRIVING} ORDER BY fields ->> 'changedMs' LIMIT 1`)
+    const [oldest] = await this.#select(`WHERE ${IS_ARRIVING} ORDER BY fields ->> 'sinceMs' LIMIT 1`)
     return oldest?.row
   }
 

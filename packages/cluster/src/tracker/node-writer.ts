@@ -12,6 +12,7 @@ import type { Task } from './copy-store.ts'
 import { BATCH_ROWS, completed, type Job, type JobContext, MISS, postponed, type Results, toFailure } from './jobs.ts'
 import type { Sources } from './sources.ts'
 import type { CopyEvent } from './transitions.ts'
+import { waitForUnpins } from './wanted-roots.ts'
 
 type WriterContext = JobContext & { readonly sources: Sources }
 
@@ -27,6 +28,8 @@ export class NodeWriter {
   #lastBatchMs = -Infinity
   /** The number of changes since then. */
   #pending = 0
+  /** The running calls of `flushUnpins`. */
+  #flushes = 0
 
   constructor(context: WriterContext) {
     const { logger } = context
@@ -54,6 +57,23 @@ export class NodeWriter {
     // Otherwise the worker already waits for the next batch.
     if (this.#pending === 0 || this.#pending + changes >= BATCH_ROWS) this.wake()
     this.#pending += changes
+  }
+
+  /** Runs the unpins that wait for pins. Call this before a collection that keeps the blocks of unfinished pins. */
+  async flushUnpins(signal: AbortSignal): Promise<void> {
+    const { ipfs, jobs, store } = this.#context
+    if (!ipfs.policy.collectsByItself) return
+
+    this.#flushes += 1
+    try {
+      for await (const page of store.pages(new Set(['unpin_queued']), BATCH_ROWS)) {
+        const unpins = page.filter(({ row }) => row.stage.state === 'unpinning')
+        await store.send(unpins.map(({ cid, row }) => ({ cid, event: jobs.begin(undefined), readRow: row })))
+      }
+      await waitForUnpins(this.#context, signal)
+    } finally {
+      this.#flushes -= 1
+    }
   }
 
   async #round(signal: AbortSignal): Promise<number> {
@@ -155,7 +175,8 @@ export class NodeWriter {
 
     const { consensus, ipfs, jobs, store } = this.#context
     // Such a node would delete the blocks that a removed pin shares with an unfinished pin.
-    const waitFromMs = ipfs.policy.collectsByItself ? await store.oldestArrivingMs() : Infinity
+    const mustWait = ipfs.policy.collectsByItself && this.#flushes === 0
+    const waitFromMs = mustWait ? await store.oldestArrivingMs() : Infinity
     const cids = tasks.map(({ cid }) => cid)
     const { records } = await consensus.find(cids, { signal })
 

@@ -416,7 +416,8 @@ export class PinTracker implements Startable {
     await this.uploads.flush(signal)
     const wanted = await this.reconciled(signal)
 
-    const { attempts, ipfs } = this.#parts
+    const { attempts, ipfs, writer } = this.#parts
+    await writer.flushUnpins(signal)
     if (ipfs.policy.collectsDuringFetches) return await collect({ wanted, signal })
 
     // A Kubo collects only after all running pins have ended, and blocks uploads while it waits for them.
