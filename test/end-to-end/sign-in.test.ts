@@ -55,7 +55,8 @@ describe.skipIf(!hasBrowser)('signing in on the machine of a peer', () => {
     await button('Sign out local').waitFor()
     expect(page.url()).not.toContain('pinset_')
 
-    await link('Machines').click()
+    // The tab also counts the problems, and this peer has no IPFS node.
+    await page.getByRole('link', { name: /^Machines/u }).click()
     await button('Invite a machine').click()
     await page.getByLabel('Name of the new machine').fill('laptop')
     await button('Create the invitation').click()
