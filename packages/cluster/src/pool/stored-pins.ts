@@ -6,7 +6,7 @@
  */
 import { IDENTITY } from '@pinset/dag'
 import { type AbortOptions, PeerUnreachableError, type PinRequest, RefusedError } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import { isReservedOwner, nameOf } from '@pinset/model'
 import { randomUUID } from 'node:crypto'
 
 import { catchUp } from '../catch-up.ts'
@@ -67,8 +67,8 @@ export class StoredPins implements PinPlacer {
   }
 
   /**
-   * @throws {PeerUnreachableError} when a silent member may have copies, and new copies could delete other removed
-   *   content. This ends a list, because each of its lines alone might fit.
+   * @throws {RefusedError} when a silent member may have copies, and new copies could delete other removed content.
+   * @throws {PeerUnreachableError} instead for a user's list. This ends the list, because each line alone might fit.
    */
   async #checkSilentMembers(
     presences: ReadonlyMap<PinRequest, Presence | undefined>,
@@ -93,13 +93,13 @@ export class StoredPins implements PinPlacer {
 
     const cids = lacking.map(([{ cid }]) => cid)
     const knownBytes = sum(await findRemovedSizes(consensus, cids, { signal }), (bytes) => bytes ?? 0)
-    // The later lines of a list may bring back all removed content.
-    const listBytes = isList === true ? sum(atRisk, ({ removedBytes }) => removedBytes) : 0
+    // The later lines of a user may bring back all removed content. A follow has to go on with its other pins.
+    const isUserList = isList === true && lacking.some(([{ owner }]) => !isReservedOwner(owner))
+    const listBytes = isUserList ? sum(atRisk, ({ removedBytes }) => removedBytes) : 0
     if (atRisk.every(({ unusedBytes }) => Math.max(knownBytes, listBytes) <= unusedBytes)) return
 
-    throw new PeerUnreachableError(
-      `a peer that does not respond may have this removed content, and new copies could delete other removed content; start ${silent.map(nameOf).join(' and ')}, or remove a lost peer with \`pinset peers rm\`, and try again`,
-    )
+    const reason = `a peer that does not respond may have this removed content, and new copies could delete other removed content; start ${silent.map(nameOf).join(' and ')}, or remove a lost peer with \`pinset peers rm\`, and try again`
+    throw isUserList ? new PeerUnreachableError(reason) : new RefusedError(reason)
   }
 
   async #writeSpread<Result>(
