@@ -93,7 +93,7 @@ export class StoredPins implements PinPlacer {
 
     const cids = lacking.map(([{ cid }]) => cid)
     const knownBytes = sum(await findRemovedSizes(consensus, cids, { signal }), (bytes) => bytes ?? 0)
-    // The later lines of a user may bring back all removed content. A follow has to go on with its other pins.
+    // The later lines of a user may bring back all removed content. A feature has to go on with its other pins.
     const isUserList = isList === true && lacking.some(([{ owner }]) => !isReservedOwner(owner))
     const listBytes = isUserList ? sum(atRisk, ({ removedBytes }) => removedBytes) : 0
     if (atRisk.every(({ unusedBytes }) => Math.max(knownBytes, listBytes) <= unusedBytes)) return
