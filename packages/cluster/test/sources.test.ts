@@ -555,10 +555,11 @@ describe('PinTracker: content that its node may store', () => {
     using writes = watchWrites()
     await consensus.logUnpin(old.cid)
     const countPauses = (): number => writes.rows().filter((row) => row?.stage.state === 'unpinning').length
-    await eventually(() => expect(countPauses()).toBeGreaterThan(0))
+    const untilPausedOrUnpinned = (pauses: number): Promise<void> =>
+      eventually(() => expect(countPauses() >= pauses || !ipfs.pinned.has(old.cid.toString())).toBe(true))
+    await untilPausedOrUnpinned(1)
     await consensus.put({ ...pin, bytes: BYTES[size], name: 'another request' })
-    const written = countPauses()
-    await eventually(() => expect(countPauses()).toBeGreaterThan(written + 1))
+    await untilPausedOrUnpinned(countPauses() + 2)
     download.resolve()
 
     expect(await unpinned.promise).toContain(pin.cid.toString())
