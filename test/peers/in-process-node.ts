@@ -9,10 +9,12 @@ export class InProcessNode implements BuiltInNode {
   readonly startError = undefined
   readonly #components: NodeComponents
   readonly #settings: NodeSettings
+  readonly #isReadOnly: () => boolean
   #starting: Promise<IpfsNode> | undefined
   #running: IpfsNode | undefined
 
-  constructor(components: NodeComponents, settings: NodeSettings) {
+  constructor(components: NodeComponents, settings: NodeSettings, isReadOnly = (): boolean => false) {
+    this.#isReadOnly = isReadOnly
     this.#components = components
     this.#settings = settings
   }
@@ -28,11 +30,22 @@ export class InProcessNode implements BuiltInNode {
   async start(): Promise<void> {
     this.#starting = serve(this.#components, this.#settings)
     this.#running = await this.#starting
+
+    const { disk, diskCheck } = this.#running.store
+    disk.write = this.#failIfReadOnly(disk.write.bind(disk))
+    diskCheck.testWrite = this.#failIfReadOnly(diskCheck.testWrite.bind(diskCheck))
   }
 
   async stop(): Promise<void> {
     const node = await this.#starting
     this.#running = undefined
     await node?.close()
+  }
+
+  #failIfReadOnly<Args extends unknown[]>(write: (...args: Args) => Promise<void>): typeof write {
+    return async (...args) => {
+      if (this.#isReadOnly()) throw Object.assign(new Error('EROFS: read-only file system, write'), { code: 'EROFS' })
+      await write(...args)
+    }
   }
 }

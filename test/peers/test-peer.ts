@@ -40,6 +40,7 @@ export class TestPeer implements AsyncDisposable {
   readonly #logger: Logger
   #peer: RunningPeer | undefined
   #node: InProcessNode | undefined
+  #isReadOnly = false
 
   /** @param home - a temporary directory, which `stop` deletes. */
   constructor(home: string, logger: Logger) {
@@ -154,6 +155,15 @@ export class TestPeer implements AsyncDisposable {
       return peers.every(({ status }) => status === 'pinned' || status === 'remote')
     })
 
+  /** The built-in node cannot store blocks until `healWrites`, also after a restart. It can still change its pins. */
+  readonly breakWrites = (): void => {
+    this.#isReadOnly = true
+  }
+
+  readonly healWrites = (): void => {
+    this.#isReadOnly = false
+  }
+
   /** Changes `config.json`. The settings count from the next start. */
   readonly configure = async (settings: Settings): Promise<void> => {
     const path = join(this.directory, 'config.json')
@@ -173,7 +183,7 @@ export class TestPeer implements AsyncDisposable {
     this.#peer = await startPeerWith(
       {
         createIpfsNode: (components, settings) => {
-          this.#node = new InProcessNode(components, settings)
+          this.#node = new InProcessNode(components, settings, () => this.#isReadOnly)
           return this.#node
         },
       },

@@ -17,6 +17,7 @@ import {
   LOG_POSITION,
   MAX_CIDS_PER_REQUEST,
   MAX_UNFINISHED,
+  OVERLAP,
   type PeerResponse,
   PUBLIC_PARENT,
   PUBLIC_PINS,
@@ -64,6 +65,10 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
 
       const dags = cids.length === 0 ? [] : await ipfs.stat(cids, { needs, signal })
       return { node: { id: identity.id, usedBytes: watch.storage?.usedBytes ?? 0 }, dags }
+    }),
+    rpc.handle(OVERLAP, async (roots, { signal }) => {
+      if (watch.error !== null) throw new IpfsError(watch.error)
+      return await ipfs.overlap(roots, { signal })
     }),
     rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null),
     rpc.handle(PUBLIC_PINS, ({ cids, minRevision }, { signal }) => publicContent.search(cids, { minRevision, signal })),
@@ -135,6 +140,7 @@ export async function describePeer(
     version,
     ipfs,
     ipfsError,
+    ...(watch.writeError !== undefined && { writeError: watch.writeError }),
     ...(watch.routingError !== undefined && { routingError: watch.routingError }),
     ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId)),
     storage: watch.storage,

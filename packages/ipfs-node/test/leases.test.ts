@@ -109,6 +109,21 @@ describe('a write that does not fit', () => {
     expect(areComplete(thesis, ...previews)).toEqual([true, false, true, true, true, true])
   })
 
+  it('gives a tentative upload the space of garbage, but not of removed content', async () => {
+    await start({ maxBytes: 600 * KB })
+    const removed = remove(await pin(createDag(300 * KB)))
+    await upload(createDag(200 * KB).blocks)
+    const add = (bytes: number): Promise<void> => {
+      const transfer = node.store.begin()
+      transfer.makeTentative()
+      return upload(createDag(bytes).blocks, transfer)
+    }
+
+    await add(200 * KB)
+    await expect(add(400 * KB)).rejects.toThrow(/no space from removed content/u)
+    expect(areComplete(removed)).toEqual([true])
+  })
+
   it('uses the space of deleted blocks before it deletes more', async () => {
     await start({ maxBytes: 2000 * KB })
     const thesis = await pin(createDag(1800 * KB))

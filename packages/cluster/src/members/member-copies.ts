@@ -1,11 +1,12 @@
 /**
- * The client for the three questions about the content of a member. Each function asks one member, which may be this
- * peer, and takes any number of items. It throws only when its signal is aborted.
+ * The client for the questions about the content of a member. Each function asks one member, which may be this
+ * peer, and throws only when its signal is aborted.
  */
 import {
   type AbortOptions,
   type DagStat,
   MAX_CIDS_ASKED,
+  type OverlapGroup,
   type PeerId,
   type PinMode,
   type Rpc,
@@ -18,6 +19,7 @@ import {
   type CheckRequest,
   type CopyStatus,
   MAX_CIDS_PER_REQUEST,
+  OVERLAP,
   splitList,
   STAT,
   type StatResponse,
@@ -91,6 +93,22 @@ export async function askStat(
 
   const results = await askPages(peerId, cids.length === 0 ? [[]] : splitList(cids, MAX_CIDS_ASKED), ask, signal)
   return { ...results, ...(node && { node }) }
+}
+
+/** See `IpfsCopies.overlap`. Undefined if the member fails, or there are more than `MAX_OVERLAP_ROOTS` roots. */
+export async function askOverlap(
+  rpc: Caller,
+  peerId: PeerId,
+  roots: readonly CID[],
+  { signal }: AbortOptions = {},
+): Promise<readonly OverlapGroup[] | undefined> {
+  try {
+    const groups = await rpc.call(peerId, OVERLAP, roots, { signal })
+    return groups.every((group) => group.roots.every((at) => at < roots.length)) ? groups : undefined
+  } catch {
+    signal?.throwIfAborted()
+    return undefined
+  }
 }
 
 /** Whether a member has said that it stores all blocks of a pin with this mode. */

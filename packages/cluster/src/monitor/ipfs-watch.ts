@@ -53,6 +53,8 @@ const REFRESH_WAIT_MS = 1_000
 
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
+  /** See `IpfsState.writeError`. */
+  writeError: string | undefined
   /** See `IpfsState.routingError`. */
   routingError: string | undefined
   /** See `IpfsState.isRoutingOff`. */
@@ -192,6 +194,14 @@ export class IpfsWatch implements Startable {
     this.#lastCheckMs = nowMs
   }
 
+  #setWriteError(error: string | undefined): void {
+    if (error === this.writeError) return
+    this.writeError = error
+
+    if (error === undefined) this.#components.logger.info('The IPFS node can store content again')
+    else this.#components.logger.error('The IPFS node cannot store content', { error })
+  }
+
   async #readState(): Promise<IpfsHealth> {
     const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
@@ -206,6 +216,7 @@ export class IpfsWatch implements Startable {
       }
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
+      this.#setWriteError(state.writeError)
       this.routingError = routingError
       this.isRoutingOff = isRoutingOff
       this.isAlone = isAlone

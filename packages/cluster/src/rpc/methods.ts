@@ -9,6 +9,7 @@ import {
   MAX_DAMAGED_LISTED,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
+  MAX_OVERLAP_ROOTS,
   MAX_SHARDS,
   PIN_STATUSES,
   PROVENANCES,
@@ -100,6 +101,8 @@ const peerResponse = z.object({
   /** Null when the IPFS node does not respond. */
   ipfs: ipfsIdentity.nullable(),
   ipfsError: note,
+  /** See `IpfsState.writeError`. */
+  writeError: optional(note),
   routingError: optional(note),
   /** Members to whose IPFS nodes the node of this peer cannot connect. */
   ipfsDisconnected: list(peerId, MAX_ADDRESSES),
@@ -224,6 +227,11 @@ export type StatResponse = ValueOf<typeof statResponse>
 
 /** See `askStat`. */
 export const STAT = declareCall('dag.stat', statRequest, statResponse)
+
+const overlapGroups = list(z.object({ roots: list(count, MAX_OVERLAP_ROOTS), bytes: count }), 32_768)
+
+/** See `askOverlap`. */
+export const OVERLAP = declareCall('dag.overlap', list(cid, MAX_OVERLAP_ROOTS), overlapGroups, UNTIL_DONE)
 
 const changesResponse = z.object({
   /** Ask for the changes after this number next time. */

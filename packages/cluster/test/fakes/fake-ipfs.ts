@@ -195,6 +195,10 @@ export class FakeIpfs implements IpfsConnector {
     return pins.map(() => 0)
   }
 
+  async overlap(): Promise<readonly never[]> {
+    return []
+  }
+
   async collectGarbage(): Promise<IpfsGarbage> {
     return { blocks: 0, cids: [], freedBytes: 0 }
   }

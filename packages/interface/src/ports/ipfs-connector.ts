@@ -27,6 +27,8 @@ export interface IpfsState {
   readonly store: IpfsStoreHealth
   /** Undefined if the node has not told it in time. */
   readonly storage: IpfsStorage | undefined
+  /** Why the node cannot store blocks although it is below its limit, and what to do. Its copies still count. */
+  readonly writeError?: string | undefined
   /** The reasons, if all routing servers and the DHT have failed lately. A Kubo does not tell. */
   readonly routingError?: string | undefined
   /** The node has neither a routing server nor the DHT. A Kubo does not tell. */
@@ -217,6 +219,13 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
    * the node may have some of them, so it refuses only when it would have to delete something in vain.
    */
   readonly expectedBytes?: number | undefined
+  /**
+   * False: the upload fails with a `NoSpaceError` before removed content is deleted for it. A Kubo never deletes
+   * anything for an upload.
+   *
+   * @default true
+   */
+  readonly mayReclaim?: boolean | undefined
   /** An outsider has sent these CAR files, so a pin without a visibility publishes them. No API passes this on. */
   readonly isForeign?: boolean | undefined
   /** Gets the stream of all blocks on its way to the IPFS node, and passes it on. It may throw to end the upload. */
@@ -264,7 +273,7 @@ export interface Lease {
 }
 
 /** The blocks of one upload. */
-export interface BlockImport extends Pick<AddOptions, 'expectedBytes' | 'isForeign'> {
+export interface BlockImport extends Pick<AddOptions, 'expectedBytes' | 'isForeign' | 'mayReclaim'> {
   /** CAR sections, without a header. A chunk is valid until the next one is asked for. */
   readonly sections: AsyncIterable<Uint8Array>
   /** Read after the last section. */

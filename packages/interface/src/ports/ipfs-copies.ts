@@ -176,6 +176,16 @@ export interface DagStat {
   readonly provenance?: Provenance | undefined
 }
 
+/** The distinct blocks that exactly these roots contain. */
+export interface OverlapGroup {
+  /** Indexes into the list of roots, in ascending order. */
+  readonly roots: readonly number[]
+  readonly bytes: number
+}
+
+/** The limit for the roots of `IpfsCopies.overlap`. */
+export const MAX_OVERLAP_ROOTS = 4096
+
 /** The options of `IpfsCopies.stat`. */
 export interface StatOptions extends AbortOptions {
   /**
@@ -276,6 +286,15 @@ export interface IpfsCopies {
   sizes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
   /** Like `sizes`, but also for incomplete content: the bytes of the blocks that the node has. */
   storedBytes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly number[]>
+  /**
+   * The stored bytes of these DAGs, grouped by the roots that contain them. A missing root is in no group. Fetches
+   * nothing. The built-in node reads only its index, and a Kubo needs one call for each distinct block.
+   *
+   * If there are too many groups for one message, the smallest ones count once for each of their roots.
+   *
+   * @throws {InvalidRequestError} when the comparison needs too much memory.
+   */
+  overlap(roots: readonly CID[], options?: AbortOptions): Promise<readonly OverlapGroup[]>
   /**
    * Reads and hashes the blocks of a pin, follows their links, and fetches damaged and missing blocks from other nodes.
    * May take hours.

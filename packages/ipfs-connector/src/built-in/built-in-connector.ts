@@ -173,6 +173,8 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
   readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
     this.#call('storedBytes', { pins: pins.map(toNodePin) }, options)
 
+  readonly overlap: IpfsConnector['overlap'] = (cids, options) => this.#call('overlap', { cids }, options)
+
   readonly verify: IpfsConnector['verify'] = ({ cid, mode }, { onProgress, signal, ...options }) =>
     this.#call('verify', { ...options, owner: this.#owner, cid, mode }, { signal }, ({ bytes = 0 }) =>
       onProgress?.({ bytes }),
@@ -239,9 +241,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
    * An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes
    * nothing until then.
    */
-  async #import({ sections, roots, expectedBytes, isForeign, signal }: BlockImport): Promise<ImportedBlocks> {
+  async #import(upload: BlockImport): Promise<ImportedBlocks> {
+    const { sections, roots, expectedBytes, isForeign, mayReclaim, signal } = upload
     const { stallMs, abandonedMs } = this.limits
-    const request = { lease: randomUUID(), expectedBytes, isForeign }
+    const request = { lease: randomUUID(), expectedBytes, isForeign, mayReclaim }
 
     async function* car(): AsyncGenerator<Uint8Array> {
       yield carHeader([])

@@ -16,6 +16,7 @@ import type {
   IpfsStorage,
   IpfsVerification,
   MultiaddrText,
+  OverlapGroup,
   Pin,
   PinMode,
   PinnedCopy,
@@ -93,6 +94,7 @@ export interface NodeCalls {
   askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
   sizes(request: Pins): readonly (number | undefined)[]
   storedBytes(request: Pins): readonly number[]
+  overlap(request: Cids): readonly OverlapGroup[]
   verify(
     request: Owned<NodePin & Omit<VerifyOptions, 'onProgress' | 'signal'>>,
   ): IpfsVerification & { readonly copy: IpfsCopy }
@@ -122,6 +124,7 @@ export interface NodeCalls {
     readonly lease: string
     readonly expectedBytes?: number | undefined
     readonly isForeign?: boolean | undefined
+    readonly mayReclaim?: boolean | undefined
   }): ImportStats
   release(request: { readonly leases: readonly string[] }): void
 

@@ -47,12 +47,13 @@ export async function* addContent(
   const keepLease = (lease: Lease): void => {
     own = lease
   }
-  const { onLease = keepLease, expectedBytes, route } = options
+  const { onLease = keepLease, expectedBytes, mayReclaim, route } = options
 
   const importAnywhere: ImportBlocks = route === undefined ? importBlocks : (upload) => route(upload, importBlocks)
   const store: Store = async (blocks) => {
     const sections = options.meter?.(blocks.sections) ?? blocks.sections
-    const imported = await importAndLease(importAnywhere, { ...blocks, sections, expectedBytes, signal }, onLease)
+    const upload = { ...blocks, sections, expectedBytes, mayReclaim, signal }
+    const imported = await importAndLease(importAnywhere, upload, onLease)
     options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
     return imported
   }

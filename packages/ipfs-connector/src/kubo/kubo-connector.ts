@@ -51,6 +51,7 @@ import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
 import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
+import { findOverlap } from './kubo-overlap.ts'
 import {
   covers,
   hidesPinNames,
@@ -242,6 +243,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   readonly stat: IpfsConnector['stat'] = (cids, options = {}) => this.#copies.stat(cids, options)
   readonly sizes: IpfsConnector['sizes'] = (pins, options = {}) => this.#copies.sizes(pins, options)
+  readonly overlap: IpfsConnector['overlap'] = (roots, options) => findOverlap(this.#parts.blocks, roots, options)
 
   readonly storedBytes: IpfsConnector['storedBytes'] = (pins, options) =>
     pLimit(PARALLEL_CALLS).map(pins, async (pin) => {

@@ -7,6 +7,7 @@ import { describeContent } from './content.ts'
 import { describeDamage } from './damage.ts'
 import { describeKeeping } from './keeping.ts'
 import type { NodeKind } from './node.ts'
+import { describeOverlap } from './overlap.ts'
 import { describePins } from './pins.ts'
 import { describeUnusable } from './unusable.ts'
 
@@ -28,6 +29,7 @@ export function describeConformance(kind: NodeKind): void {
     describeContent(kind)
     describeKeeping(kind)
     describeDamage(kind)
+    describeOverlap(kind)
     describeUnusable(kind)
   })
 }

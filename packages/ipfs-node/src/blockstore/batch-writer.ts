@@ -18,6 +18,7 @@ const WAITING_BYTES = 1 << 10
 const WATCH_PAUSED_MS = 50
 const OVERBOOKED = 'Other downloads need the room on the IPFS node. This pin is tried again later.'
 const ONLY_FREE_SPACE = 'A pin that looks too large gets no space from removed content; see `pinset ipfs gc --help`.'
+const NOT_RESERVED = 'An upload of unknown size gets no space from removed content; see `pinset ipfs gc --help`.'
 
 export interface BatchWriterInit {
   /** Called for every stored block. Its buffer may be reused after the call. */
@@ -140,9 +141,9 @@ export class BatchWriter {
         }
       })
     } catch (err) {
+      diskCheck.suspect()
       // A quota can refuse the write although the disk has free bytes.
       if (isErrno(err, 'ENOSPC', 'EDQUOT')) return bytes
-      diskCheck.suspect()
       throw err
     }
 
@@ -156,13 +157,13 @@ export class BatchWriter {
   }
 
   /**
-   * Takes one step to make space. Content goes in this order: garbage that never had a pin, tentative fetches, removed
-   * content, the largest growing transfer.
+   * Takes one step to make space. Content goes in this order: garbage that never had a pin, tentative transfers,
+   * removed content, the largest growing transfer.
    */
   async #makeSpace(batch: Batch, lackingBytes: number): Promise<void> {
     const { space, transfers } = this.#store
     const { freeUpSpace = async () => false } = this.#init
-    const tentative = await this.#findGrowingTentative(batch)
+    const tentative = this.#findTentativeUpload(batch) ?? (await this.#findGrowingTentative(batch))
     const uploadBytes = this.#countUploadBytes(batch, lackingBytes)
     if (await freeUpSpace(lackingBytes + space.extraBytes(), uploadBytes, tentative !== undefined)) return
 
@@ -171,6 +172,11 @@ export class BatchWriter {
     await transfers.giveUp(failing, cause, async () => {
       while (await freeUpSpace(Infinity, 0));
     })
+  }
+
+  #findTentativeUpload({ blocks }: Batch): TransferState | undefined {
+    const tentative = blocks.filter(({ transfer }) => transfer.kind !== 'fetch' && transfer.claim.kind === 'tentative')
+    return tentative.find(({ cid }) => this.#store.size(cid) === undefined)?.transfer
   }
 
   /**
@@ -191,11 +197,11 @@ export class BatchWriter {
     return undefined
   }
 
-  async #explainTentative({ claim }: TransferState): Promise<Error> {
+  async #explainTentative({ claim, kind }: TransferState): Promise<Error> {
     const cause = await this.#store.space.createError()
     // A `NoSpaceError` is final, but the other fetches may need less than they have reserved.
     if (claim.kind === 'competing') return new Error(OVERBOOKED, { cause })
-    return new NoSpaceError(`${ONLY_FREE_SPACE} ${cause.message}`)
+    return new NoSpaceError(`${kind === 'fetch' ? ONLY_FREE_SPACE : NOT_RESERVED} ${cause.message}`)
   }
 
   /**

@@ -52,7 +52,7 @@ export interface Transfer {
    * little room for its rest, it counts as tentative. So a false size keeps nobody from the free space.
    */
   reserve(bytes: number): void
-  /** For a fetch that is not expected to fit. It fails before removed content is deleted. */
+  /** For a transfer that is not known to fit. It fails before removed content is deleted. */
   makeTentative(): void
   /** Blocks that do not fit into the free space are dropped, without an error. Nothing is deleted for them. */
   makeOptional(): void

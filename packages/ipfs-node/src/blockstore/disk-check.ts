@@ -1,12 +1,16 @@
 /**
  * Finds out whether the disk of the blocks works. A full or read-only disk works, because its blocks can still be read.
+ * It has only a write error.
  *
  * Each check opens a file. This fails on a file system that has given up, and it does not wake a sleeping disk. After
  * an I/O error, and once a day, the check also writes and syncs the file, and reads it past the cache of the system.
  */
+import { isErrno } from '@pinset/interface'
+import { TEST_WRITE_BYTES, WriteCheck } from '@pinset/ipfs-connector'
 import { waitBriefly } from '@pinset/resources'
+import { randomBytes } from 'node:crypto'
 import { constants } from 'node:fs'
-import { open } from 'node:fs/promises'
+import { open, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 import { NodeError } from '../errors.ts'
@@ -23,6 +27,8 @@ const WAIT_MS = 1_000
 const HANG_MS = 60_000
 /** These errors say nothing against the disk. EINVAL: the file system cannot read past its cache. */
 const HARMLESS = new Set('ENOSPC EDQUOT EROFS EACCES EPERM ENOENT EINVAL EMFILE ENFILE ENOMEM'.split(' '))
+/** Blocks leave much more space free. So other files have filled a disk that has less. */
+const MIN_FREE_BYTES = 16 << 20
 
 export interface DiskCheckInit {
   readonly directory: string
@@ -40,6 +46,13 @@ export class DiskCheck {
   readonly #path: string
   /** One test runs at a time, so a disk that hangs blocks only one thread. */
   #running: { readonly sinceMs: number; readonly waiting: Promise<unknown> } | undefined
+  readonly #writes = new WriteCheck(() =>
+    this.testWrite().then(
+      () => undefined,
+      (err: NodeJS.ErrnoException) =>
+        isErrno(err, 'EMFILE', 'ENFILE', 'ENOMEM') ? Promise.reject(err) : this.#explainWrite(err.code),
+    ),
+  )
   #nextTestMs = 0
   #failure: NodeError | undefined
 
@@ -51,6 +64,7 @@ export class DiskCheck {
   /** Call this after an I/O error. The next check tests the disk. */
   suspect(): void {
     this.#nextTestMs = 0
+    this.#writes.suspect()
   }
 
   /**
@@ -72,12 +86,42 @@ export class DiskCheck {
     if (this.#failure !== undefined) throw this.#failure
   }
 
+  /** See `IpfsState.writeError`. */
+  async findWriteError(): Promise<string | undefined> {
+    // A test write must not take the last bytes of a disk, which the log may need.
+    const { bavail, bsize } = await statfs(this.#init.directory)
+    return bavail * bsize < MIN_FREE_BYTES ? this.#explainWrite('ENOSPC') : await this.#writes.check()
+  }
+
+  /**
+   * Creates and syncs a file, as for a new pack.
+   *
+   * @throws the error of the system.
+   */
+  async testWrite(): Promise<void> {
+    const path = join(this.#init.directory, 'write-check')
+    try {
+      await writeFile(path, randomBytes(TEST_WRITE_BYTES), { flush: true })
+    } finally {
+      await rm(path, { force: true })
+    }
+  }
+
+  #explainWrite(code = 'unknown error'): string {
+    const disk = `the disk of ${this.#init.directory}`
+    if (code === 'ENOSPC') return `${disk} is full; free some space there`
+    if (code === 'EDQUOT') return `the quota on ${disk} is used up; raise it, or free some space there`
+    if (code === 'EROFS') return `${disk} is read-only; stop the peer, check the file system, and mount it again`
+    return `${disk} refuses writes (${code}); check the disk and the permissions of this folder`
+  }
+
   async #test(): Promise<void> {
     const isDue = this.#failure !== undefined || performance.now() >= this.#nextTestMs
     if (isDue) this.#nextTestMs = performance.now() + TEST_EVERY_MS
 
     for (const step of isDue ? [write, read] : [look]) {
       const err = await step(this.#path).catch((err: unknown) => err as NodeJS.ErrnoException)
+      if (err !== undefined && step === write) this.#writes.suspect()
       if (err?.syscall !== undefined && !HARMLESS.has(err.code ?? '')) {
         this.#failure = this.#error(err.code)
         return

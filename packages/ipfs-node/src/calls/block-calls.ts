@@ -73,13 +73,14 @@ export function createBlockHandlers(
     release(request) {
       for (const lease of request.leases) leases.release(lease)
     },
-    async importBlocks({ lease, expectedBytes, isForeign = false }, call) {
+    async importBlocks({ lease, expectedBytes, isForeign = false, mayReclaim = true }, call) {
       // The upload may wait for space, and a collection takes longer in a larger store.
       call.report(() => (node.garbage.isCollecting ? {} : undefined))
       if (expectedBytes !== undefined) await store.space.admitUpload(expectedBytes)
 
       using transfer = store.begin()
       if (expectedBytes !== undefined) transfer.expect(expectedBytes)
+      if (!mayReclaim) transfer.makeTentative()
 
       try {
         let roots: readonly CID[] = []

@@ -14,6 +14,7 @@ import { isPublicRoot } from '../access.ts'
 import { noteRevision } from '../newest-revision.ts'
 import type { IpfsNode } from '../node.ts'
 import { dagSize, storedBytes } from '../pins/dag-size.ts'
+import { findOverlap } from '../pins/overlap.ts'
 import type { Pin } from '../pins/pin-table.ts'
 import type { PinProgress, PinToAdd } from '../pins/pins.ts'
 import { recheckDags, verifyPin } from '../pins/verify.ts'
@@ -27,6 +28,7 @@ type Questions =
   | 'askOrigins'
   | 'sizes'
   | 'storedBytes'
+  | 'overlap'
   | 'verify'
   | 'recheck'
 
@@ -166,6 +168,10 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
     async storedBytes({ pins: wanted }, call) {
       call.report()
       return await pLimit(1).map(wanted, (pin) => storedBytes(store, toPin(pin, ''), call.signal))
+    },
+    overlap({ cids }, call) {
+      call.report()
+      return findOverlap(store, cids, call.signal)
     },
     verify: (request, call) => verify(node, request, call),
     async recheck({ cids, sinceMs, maxBytesPerSecond }, call) {
