@@ -1,3 +1,4 @@
+import type { PeerId, Pin } from '@pinset/interface'
 /**
  * Simulates the placement of 100 TB, in two copies, on 64 machines of 1 to 16 TB. Then one machine joins, or dies.
  *
@@ -9,7 +10,7 @@
  * `allocate` and `Rebalancer` make all decisions. The disks are only numbers, and the leader knows them without delay.
  * The sizes of the pins differ by a factor of up to 10,000. Each run gives the same figures.
  */
-import type { PeerId, Pin } from '@pinset/interface'
+import { allocationsOf, toPlacement } from '@pinset/model'
 import { parseArgs } from 'node:util'
 
 import { allocate, type Candidate } from '../packages/cluster/src/allocator/allocate.ts'
@@ -66,7 +67,8 @@ async function step(title: string, leastBytes: number, work: () => void | Promis
 
 function placeMissingCopies(): void {
   pins = pins.map((pin) => {
-    const { cid, bytes, allocations: present } = pin
+    const { cid, bytes } = pin
+    const present = allocationsOf(pin)
     if (present.filter((peerId) => disks.has(peerId)).length === COPIES) return pin
     return move(pin, allocate({ cid, bytes, min: COPIES, max: COPIES, userAllocations: [], present }, listCandidates()))
   })
@@ -84,11 +86,11 @@ function move(pin: Pin, allocations: readonly PeerId[] | undefined): Pin {
 
   for (const [peerId, disk] of disks) {
     const addedBytes =
-      (Number(allocations.includes(peerId)) - Number(pin.allocations.includes(peerId))) * (pin.bytes ?? 0)
+      (Number(allocations.includes(peerId)) - Number(allocationsOf(pin).includes(peerId))) * (pin.bytes ?? 0)
     disk.loadBytes += addedBytes
     copiedBytes += Math.max(0, addedBytes)
   }
-  return { ...pin, allocations }
+  return { ...pin, placement: toPlacement({ allocations }) }
 }
 
 function listCandidates(): readonly Candidate[] {

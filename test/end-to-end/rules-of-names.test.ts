@@ -115,8 +115,8 @@ describe.each(Object.entries(BY_CID))('%s', (_api, pin) => {
     const before = (await client.get(cidText(name))).pin
     await pin(name, { 'the same name': name, 'another name': `${name}-2` }[kind] ?? '')
 
-    const { replicationFactorMax, allocations } = (await client.get(cidText(name))).pin
-    expect({ replicationFactorMax, allocations }).toEqual({ replicationFactorMax: 1, allocations: before.allocations })
+    const { replicationFactorMax, placement } = (await client.get(cidText(name))).pin
+    expect({ replicationFactorMax, placement }).toEqual({ replicationFactorMax: 1, placement: before.placement })
   })
 })
 

@@ -1,4 +1,5 @@
 /** A cluster of real peers, as its users and outsiders see it over HTTP. */
+import { shardsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import assert from 'node:assert/strict'
 import { Agent } from 'node:http'
@@ -177,7 +178,7 @@ export class RealCluster implements AsyncDisposable {
     const { cluster, urls, tokens } = this.peer
     const [record] = (await cluster.find([CID.parse(cidOf(content))])).records
     const headers = { authorization: `Bearer ${tokens.root}` }
-    const response = await fetch(`${urls.api}/ipfs/${String(record?.pin.shards?.[0])}?format=car`, { headers })
+    const response = await fetch(`${urls.api}/ipfs/${String(shardsOf(record?.pin)?.[0])}?format=car`, { headers })
     assert(response.ok, `the top of a pin cannot be read: ${content} gives ${response.status}`)
     return await response.bytes()
   }

@@ -182,7 +182,7 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-provenance-overrides-a-private-request',
     file: 'packages/consensus/src/machine/pin-row.ts',
-    find: "mergeRequests(row.requests, row).visibility === 'private'",
+    find: "mergeRequests(row.requests, { placement: toPlacement(row) }).visibility === 'private'",
     replace: 'false',
     harm: 'A report publishes a private pin.',
     test: machine,

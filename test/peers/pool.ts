@@ -1,5 +1,6 @@
-/** Clusters with small disks, and content that does not fit on one of them. */
 import type { Pin } from '@pinset/interface'
+/** Clusters with small disks, and content that does not fit on one of them. */
+import { shardsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { hash, randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -26,7 +27,7 @@ export function randomFiles(count: number, bytes: number): Record<string, Buffer
 /** Without the top. Empty if the pin has no shards. */
 export async function findShards({ cluster }: TestPeer, root: string): Promise<readonly Pin[]> {
   const [record] = (await cluster.find([CID.parse(root)], { consistency: 'linearizable' })).records
-  const { records } = await cluster.find(record?.pin.shards?.slice(1) ?? [])
+  const { records } = await cluster.find(shardsOf(record?.pin)?.slice(1) ?? [])
   return records.flatMap((shard) => shard?.pin ?? [])
 }
 

@@ -1,8 +1,9 @@
+import { CommitOutcomeUnknownError, type ListedRequest, type MemberStatus } from '@pinset/interface'
 /**
  * What a person changes on the web page, in Chromium, with three real peers. The page must be built. The tests share a
  * cluster, and run in order.
  */
-import { CommitOutcomeUnknownError, type ListedRequest, type MemberStatus } from '@pinset/interface'
+import { allocationsOf } from '@pinset/model'
 import type { Browser, Locator, Page, Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
@@ -293,7 +294,7 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
   it('names the missing files of a sharded pin, and removes a lost machine only after a warning', async () => {
     const folder = await peer.writeFiles(randomFiles(12, 1e6))
     const root = (await peer.must(['add', '-Q', '--name', 'data', '--replication', '1', '--wait', folder])).trim()
-    const holders = new Set((await findShards(peer, root)).flatMap(({ allocations }) => allocations))
+    const holders = new Set((await findShards(peer, root)).flatMap((shard) => allocationsOf(shard)))
     const at = pool.peers.findLastIndex(({ peerId }) => holders.has(peerId))
     await pool.peers[at]?.shutDown()
     await until(() => members().some(({ reachable }) => !reachable))

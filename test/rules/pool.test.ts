@@ -1,4 +1,5 @@
 /** The disks of a cluster are one pool. The packs and a Kubo are the oracles. */
+import { allocationsOf, shardsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { readFile, rm, truncate, writeFile } from 'node:fs/promises'
@@ -156,9 +157,9 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     await rm(join(folder, 'secret'))
     const second = await add(peer, folder, ...flags, '--public')
 
-    const places = new Set(before.map(({ cid, allocations }) => [cid, ...allocations].join()))
+    const places = new Set(before.map((shard) => [shard.cid, ...allocationsOf(shard)].join()))
     const changed = (await findShards(peer, second)).filter(
-      ({ cid, allocations }) => !places.has([cid, ...allocations].join()),
+      (shard) => !places.has([shard.cid, ...allocationsOf(shard)].join()),
     )
     expect(changed.length).toBeLessThanOrEqual(1)
     expect(bytesOnDisk(...pool.peers)).toBeLessThan(1.01 * 24 * MB)
@@ -208,7 +209,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     const files = randomFiles(3, 3 * MB)
     const { '': root } = await peer.add('root', 'replication=1&shard=true&shard-size=1200000', files)
     const listShards = async (): Promise<string[] | undefined> =>
-      (await peer.cluster.find([CID.parse(root)])).records[0]?.pin.shards?.map(String)
+      shardsOf((await peer.cluster.find([CID.parse(root)])).records[0]?.pin)?.map(String)
     const before = await listShards()
 
     await peer.add('alice', 'replication=1&shard=true&shard-size=4000000', files)
@@ -246,7 +247,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     for (const copies of [3, 1]) {
       await change('--replication', String(copies))
       const shards = await findShards(peer, root)
-      expect(new Set(shards.map(({ allocations }) => allocations.length))).toEqual(new Set([copies]))
+      expect(new Set(shards.map((each) => allocationsOf(each).length))).toEqual(new Set([copies]))
     }
     await expect(change('--replication', 'all')).rejects.toThrow('is sharded')
 

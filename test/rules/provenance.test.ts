@@ -1,5 +1,6 @@
-/** A pin without a visibility publishes only what outsiders have sent, and asks nobody before the log. */
 import { type Pin, silentLogger } from '@pinset/interface'
+/** A pin without a visibility publishes only what outsiders have sent, and asks nobody before the log. */
+import { shardsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
@@ -452,7 +453,7 @@ describe('a pin without a visibility in a cluster @long', { timeout: 120_000 }, 
     await peer.admin.pin(cid, { replicationFactorMin: 1, replicationFactorMax: 1, origins: outsider.origins })
 
     await until(async () => (await findPin(peer, cid))?.isForeign === true)
-    expect((await findPin(peer, cid))?.shards).toBeDefined()
+    expect(shardsOf(await findPin(peer, cid))).toBeDefined()
     expect((await peer.visit(`/ipfs/${cid}/3/39`)).status).toBe(200)
   })
 })
@@ -461,7 +462,7 @@ describe('the cut of a pin without a visibility @long', { timeout: 120_000 }, ()
   const ONE_COPY = { replicationFactorMin: 1, replicationFactorMax: 1 }
   const SMALL_DISKS = { settings: { 'ipfs.storageMax': '6MB' } }
   const untilSharded = (peer: TestPeer, cid: string): Promise<void> =>
-    until(async () => (await findPin(peer, cid))?.shards !== undefined)
+    until(async () => shardsOf(await findPin(peer, cid)) !== undefined)
 
   it('waits for a silent member that may know its top as foreign', async () => {
     await using cluster = await startCluster(3, SMALL_DISKS)

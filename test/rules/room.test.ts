@@ -1,6 +1,6 @@
 /** A pin is refused for lack of room only if it needs the room. */
 import { silentLogger } from '@pinset/interface'
-import { spaceOf } from '@pinset/model'
+import { allocationsOf, spaceOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
@@ -50,7 +50,7 @@ describe('the room for a pin @long', { timeout: 120_000 }, () => {
 
     await expect(setCopies('3')).rejects.toThrow(`3 copies of ${root} cannot fit: each has 6`)
     const shards = await findShards(peer, root)
-    expect(new Set(shards.map(({ allocations }) => allocations.length))).toEqual(new Set([2]))
+    expect(new Set(shards.map((each) => allocationsOf(each).length))).toEqual(new Set([2]))
   })
 })
 
@@ -66,7 +66,7 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     const expectEven = async (root: string, share: number): Promise<void> => {
       const shards = await findShards(peer, root)
       for (const [at, { peerId }] of pool.peers.entries()) {
-        const own = shards.filter(({ allocations }) => allocations.includes(peerId))
+        const own = shards.filter((each) => allocationsOf(each).includes(peerId))
         const megabytes = own.reduce((sum, { bytes = 0 }) => sum + bytes, 0) / MB
         expect(Math.abs(megabytes / (limits[at] ?? 0) - share)).toBeLessThan(0.1)
       }

@@ -1,4 +1,4 @@
-import { awaitsProvenance, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, shardsOf, visibilityOf } from '@pinset/model'
 /** Sharded pins and outsiders: deny rules, gateways, volunteers and sources. */
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
@@ -32,7 +32,7 @@ async function untilSharded(peer: TestPeer, root: string): Promise<void> {
 
 /** With the top. */
 async function listShards({ cluster }: TestPeer, root: string): Promise<readonly string[]> {
-  return (await cluster.find([CID.parse(root)])).records[0]?.pin.shards?.map(String) ?? []
+  return shardsOf((await cluster.find([CID.parse(root)])).records[0]?.pin)?.map(String) ?? []
 }
 
 async function addSharded(peer: TestPeer, query: string, files: Files): ReturnType<TestPeer['add']> {

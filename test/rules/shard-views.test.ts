@@ -1,5 +1,6 @@
-/** People see a sharded pin as one pin, and are told what is missing. The tests share a cluster, and run in order. */
 import { type ClusterEvent, SHARD_OWNER } from '@pinset/interface'
+/** People see a sharded pin as one pin, and are told what is missing. The tests share a cluster, and run in order. */
+import { allocationsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { readFile } from 'node:fs/promises'
@@ -34,7 +35,7 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
   }
 
   async function listHolders(cid: string): Promise<ReadonlySet<string>> {
-    return new Set((await findShards(peer, cid)).flatMap(({ allocations }) => allocations))
+    return new Set((await findShards(peer, cid)).flatMap((each) => allocationsOf(each)))
   }
 
   beforeAll(async () => {

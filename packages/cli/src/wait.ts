@@ -89,7 +89,7 @@ const MOST_MISSING = 5
  */
 export async function waitForStatus(
   context: Context,
-  { cid, name, shards = [] }: Pick<Pin, 'cid' | 'name' | 'shards'>,
+  { cid, name, placement }: Pick<Pin, 'cid' | 'name'> & Partial<Pick<Pin, 'placement'>>,
   options: WaitOptions,
 ): Promise<{ readonly info: GlobalPinInfo; readonly summary: string }> {
   const { client } = context
@@ -105,7 +105,7 @@ export async function waitForStatus(
   const startMs = performance.now()
   let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
   let { retries = false } = options
-  const leaving = options.target === 'unpinned' ? [...shards] : []
+  const leaving = options.target === 'unpinned' && placement?.kind === 'shards' ? [...placement.shards] : []
 
   try {
     for (let polls = 1; ; polls += 1) {
@@ -248,7 +248,8 @@ export async function waitForSecondCopy(
   root: AddedRoot & { readonly name: string },
   { timeoutMs, copyCheck }: Required<Pick<WaitOptions, 'copyCheck' | 'timeoutMs'>>,
 ): Promise<void> {
-  const { info } = await waitForStatus(context, root, {
+  const pin = { cid: root.cid, name: root.name }
+  const { info } = await waitForStatus(context, pin, {
     target: 'pinned',
     limit: SAFE_COPIES,
     timeoutMs,

@@ -40,7 +40,12 @@ describe('pinset watch', () => {
     const members = [PEERS[0], second, third].flatMap((peerId, at) =>
       cluster.clusterStatus().members.map((each) => ({ ...each, peerId, name: `p${at}`, reachable: at < 2 })),
     )
-    const pinned = { kind: 'pin', revision: 1, pin: { ...pin, allocations: [], timestampMs: 1 }, isNew: true } as const
+    const pinned = {
+      kind: 'pin',
+      revision: 1,
+      pin: { ...pin, placement: { kind: 'everywhere' }, timestampMs: 1 },
+      isNew: true,
+    } as const
     const events: readonly ClusterEvent[] = [
       { kind: 'begin', revision: 0 },
       { kind: 'members', members },

@@ -12,7 +12,7 @@ import {
   type Member,
   type PinRequest,
   type PinWriteOptions,
-  type Placement,
+  type StoredContent,
   QUOTA_REFUSALS,
   QuotaExceededError,
   RefusedError,
@@ -234,7 +234,7 @@ async function logWholeOrSharded(
     if (!(refusal instanceof RefusedError) || options.shards !== undefined) throw refusal
     if (!(await pool.needsShards(request, options).catch(() => false))) throw refusal
 
-    const write = ({ shards, ...placed }: Placement): ReturnType<Consensus['logPin']> =>
+    const write = ({ shards, ...placed }: StoredContent): ReturnType<Consensus['logPin']> =>
       gate.logPin({ ...request, ...placed }, { ...options, holder: undefined, shards })
 
     return await pool.withPlacement(request, write, options).catch((err: unknown) => {

@@ -1,4 +1,5 @@
 import { type PeerId, type RebalancePlan, silentLogger } from '@pinset/interface'
+import { allocationsOf } from '@pinset/model'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
@@ -77,7 +78,7 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
     /** The number of pins, by their peers. */
     async placements(name?: string): Promise<Record<string, number>> {
       const pins = (await consensus.allPins()).filter((pin) => name === undefined || pin.name === name)
-      return tally(pins.map(({ allocations }) => allocations.map(nameOf).join()))
+      return tally(pins.map((each) => allocationsOf(each).map(nameOf).join()))
     },
     async rebalance(): Promise<RebalancePlan> {
       const moving = allocator.rebalance(false, signal)
@@ -228,7 +229,7 @@ describe('Allocator: pins of known size', () => {
     const moving = leader.allocator.rebalance(false, signal)
     await leader.pass(3)
     expect(await moving).toEqual(plan)
-    const holders = (await leader.consensus.allPins()).flatMap(({ allocations }) => allocations.map(nameOf))
+    const holders = (await leader.consensus.allPins()).flatMap((each) => allocationsOf(each).map(nameOf))
     expect(tally(holders)).toEqual({ a: 5, added: 5 })
   })
 

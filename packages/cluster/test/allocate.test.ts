@@ -64,7 +64,11 @@ describe('allocate()', () => {
     const lost = candidate('lost', { problem: 'no response' })
     const kubo = candidate('kubo', { servesEverybody: true })
     const small = candidate('small', { freeBytes: 1000 })
-    const privacy = { userAllocations: [lost.peerId], allocations: [lost.peerId], visibility: 'private' } as const
+    const privacy = {
+      userAllocations: [lost.peerId],
+      placement: { kind: 'peers', peers: [lost.peerId] },
+      visibility: 'private',
+    } as const
     const request = requestOf('drafts', { userAllocations: [lost.peerId], present: [lost.peerId], privacy })
     const published = { ...request, privacy: { ...privacy, visibility: 'public' } } as const
 

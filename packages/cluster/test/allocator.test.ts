@@ -1,4 +1,5 @@
 import { OverloadedError, type PeerId, type Pin, silentLogger, NO_MEMBERS } from '@pinset/interface'
+import { allocationsOf, toPlacement } from '@pinset/model'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, type TestContext, vi } from 'vitest'
 
@@ -87,7 +88,7 @@ describe('Allocator', () => {
         clock.advance(1000)
         await turn()
       }
-      return (await consensus.allPins()).flatMap((pin) => pin.allocations.concat(pin.userAllocations))
+      return (await consensus.allPins()).flatMap((pin) => allocationsOf(pin).concat(pin.userAllocations))
     }
 
     expect(await namedSoon()).toEqual(Array.from({ length: 12 }, () => old))
@@ -113,7 +114,7 @@ describe('Allocator', () => {
       clock.advance(1000)
       await turn()
     }
-    expect((await consensus.allPins()).map(({ allocations }) => allocations)).toEqual([[member.peerId]])
+    expect((await consensus.allPins()).map((each) => allocationsOf(each))).toEqual([[member.peerId]])
     expect((await allocator.leave(removed)).problem).toBe('')
   })
 
@@ -127,7 +128,7 @@ describe('Allocator', () => {
     let chosen: readonly PeerId[] = []
     consensus.logUpdates = async (updates, options) => {
       chosen = consensus.members.map(({ peerId }) => peerId).filter((peerId) => peerId !== updates[0]?.allocations?.[0])
-      await consensus.put({ ...pin, allocations: chosen })
+      await consensus.put({ ...pin, placement: toPlacement({ allocations: chosen }) })
       return await logUpdates(updates, options)
     }
     lead(
@@ -139,7 +140,7 @@ describe('Allocator', () => {
       clock.advance(1000)
       await turn()
     }
-    expect((await consensus.allPins()).map(({ allocations }) => allocations)).toEqual([chosen])
+    expect((await consensus.allPins()).map((each) => allocationsOf(each))).toEqual([chosen])
   })
 
   it('moves the pins of a peer that is gone, also when a user has pinned something a moment before', async ({
@@ -168,7 +169,7 @@ describe('Allocator', () => {
     allocator.allocate({ cid: pin.cid, min: 1, max: 1, userAllocations: [], present: [] })
     await pass(80)
     for (let second = 0; second < 3; second++) await pass(1000)
-    expect((await consensus.allPins()).map(({ allocations }) => allocations)).toEqual([[member.peerId]])
+    expect((await consensus.allPins()).map((each) => allocationsOf(each))).toEqual([[member.peerId]])
   })
 
   it('reads the pins of a lost peer again only when a member could take them', async ({ onTestFinished }) => {
@@ -197,7 +198,7 @@ describe('Allocator', () => {
 
     consensus.members.push(added)
     await pass(5)
-    expect((await consensus.allPins())[0]?.allocations).toContain(added.peerId)
+    expect(allocationsOf((await consensus.allPins())[0])).toContain(added.peerId)
   })
 
   it('moves the pins of a leaving peer when there are enough others, also soon after a refusal', async ({
@@ -250,10 +251,10 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     consensus.members.push(source, first, second)
     await consensus.put(pin)
     const history: string[] = []
-    let { allocations } = pin
+    let allocations = allocationsOf(pin)
     consensus.events.on('pin:apply', ({ changes }) => {
       const pinned = changes.flatMap((change) => (change.kind === 'pin' ? change.pin : []))
-      allocations = pinned[0]?.allocations ?? []
+      allocations = allocationsOf(pinned[0])
       history.push(allocations.join())
     })
     const empty = {
@@ -301,7 +302,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     expect(history).toEqual([])
     expect(await allocator.rebalance(true, new AbortController().signal)).toMatchObject({ pins: 1, copies: 1 })
     await pass(600)
-    expect(history).toEqual([on(source, second).allocations.join()])
+    expect(history).toEqual([allocationsOf(on(source, second)).join()])
   })
 
   it('stays while data arrives', async ({ onTestFinished }) => {

@@ -1,6 +1,7 @@
-/** The pin tracker and the garbage collections of a real built-in node, while the tracker's work still waits. */
 import type { Block } from '@pinset/dag'
 import { type Lease, type Pin, silentLogger } from '@pinset/interface'
+/** The pin tracker and the garbage collections of a real built-in node, while the tracker's work still waits. */
+import { toPlacement } from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
@@ -42,7 +43,7 @@ beforeEach(async () => {
     {
       directory: await nodes.directory(),
       concurrency: 2,
-      isAllocatedHere: ({ allocations }) => allocations.length === 0,
+      isAllocatedHere: ({ placement }) => placement.kind === 'everywhere',
     },
   )
   await watch.start()
@@ -91,7 +92,7 @@ describe.each<[string, () => Promise<unknown>]>([
     // Only the preparation can pin now.
     stallQueues()
     for (const block of [waiting, moved]) await pinInBurst(block)
-    await pinInBurst(moved, { allocations: [memberOf('other').peerId] })
+    await pinInBurst(moved, { placement: toPlacement({ allocations: [memberOf('other').peerId] }) })
     await collect()
     expect(await readable(node.ipfs, garbage, waiting, moved)).toEqual([false, true, true])
   })

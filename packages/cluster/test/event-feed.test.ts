@@ -113,7 +113,7 @@ describe('EventFeed: changes of the pinset', () => {
     const end = consensus.events.on('pin:apply', ({ changes }) => applied.push(...changes))
     const options: Partial<Pin>[] = [
       { name: 'a name' },
-      { allocations: [alice.peerId], bytes: 7, timestampMs: 2_000 },
+      { placement: { kind: 'peers', peers: [alice.peerId] }, bytes: 7, timestampMs: 2_000 },
       { metadata: { key: 'value' } },
       { visibility: 'private' },
       { mode: 'direct' },

@@ -1,5 +1,5 @@
 import { type PeerId, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
-import { isAllocatedTo } from '@pinset/model'
+import { allocationsOf, isAllocatedTo } from '@pinset/model'
 import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { mkdtempSync } from 'node:fs'
@@ -366,7 +366,7 @@ it('a pin always has its minimum of copies, whatever moves and whoever lags behi
           else await peers[each.apply]?.apply(log, each.count)
         }
         for (const peer of peers) await peer.apply(log)
-        const allocatedPeers = log.at(-1)?.allocations ?? []
+        const allocatedPeers = allocationsOf(log.at(-1))
         await eventually(() =>
           expect(peers.map(({ ipfs: { pinned } }) => pinned.size)).toEqual(
             everybody.map((peerId) => (allocatedPeers.includes(peerId) ? 1 : 0)),

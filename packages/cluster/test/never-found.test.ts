@@ -1,4 +1,5 @@
 import type { Pin } from '@pinset/interface'
+import { toPlacement } from '@pinset/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 
 import { memberOf, pinOf } from './fakes/samples.ts'
@@ -19,7 +20,7 @@ useTracker()
 describe('CopyStatus.isNeverFound', () => {
   const pin = pinOf('a')
   const key = pin.cid.toString()
-  const isAllocatedHere = ({ allocations }: Pin): boolean => allocations.length === 0
+  const isAllocatedHere = ({ placement }: Pin): boolean => placement.kind === 'everywhere'
 
   beforeEach(() => {
     ipfs.immediate = false
@@ -90,7 +91,7 @@ describe('CopyStatus.isNeverFound', () => {
 
   it('does not name a pin that other peers held first', async () => {
     await start()
-    await consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
+    await consensus.put({ ...pin, placement: toPlacement({ allocations: [memberOf('other').peerId] }) })
     await consensus.put(pin)
     expect(await isNeverFound()).toBe(false)
   })

@@ -1,4 +1,5 @@
 import { type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
+import { toPlacement } from '@pinset/model'
 import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 
@@ -150,14 +151,14 @@ describe('PinTracker', () => {
 
     it('removes and hands over what a snapshot has removed and moved', async () => {
       ipfs.policy = KUBO_POLICY
-      await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+      await startTracker({ isAllocatedHere: ({ placement }) => placement.kind === 'everywhere' })
       // Without a size, a row would wait for its report, and that step reads the pinset too.
       const [removed, moved] = ['removed', 'moved'].map((name) => ({ ...pinOf(name), bytes: 1 })) as [Pin, Pin]
       for (const pin of [removed, moved]) await consensus.put(pin)
       for (const pin of [removed, moved]) await becomes(pin, 'pinned')
       await consensus.asSnapshot(async () => {
         await consensus.logUnpin(removed.cid)
-        await consensus.put({ ...moved, allocations: [memberOf('other').peerId] })
+        await consensus.put({ ...moved, placement: toPlacement({ allocations: [memberOf('other').peerId] }) })
       })
       await becomes(removed, 'unpinned')
       await eventually(() => expect(ipfs.calls).toContain(`unpin ${removed.cid.toString()}`))
@@ -167,14 +168,16 @@ describe('PinTracker', () => {
     })
 
     it('is not current until it has found the copies that a snapshot has moved', async () => {
-      await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+      await startTracker({ isAllocatedHere: ({ placement }) => placement.kind === 'everywhere' })
       const [moved, added] = [pinOf('moved', { bytes: 1 }), pinOf('added', { bytes: 1 })]
       await consensus.put(moved)
       await becomes(moved, 'pinned')
       const listing = Promise.withResolvers<void>()
       ipfs.mayList = listing.promise
 
-      await consensus.asSnapshot(() => consensus.putAll([{ ...moved, allocations: [memberOf('other').peerId] }, added]))
+      await consensus.asSnapshot(() =>
+        consensus.putAll([{ ...moved, placement: toPlacement({ allocations: [memberOf('other').peerId] }) }, added]),
+      )
       await becomes(added, 'pinned')
       const wasCurrent = tracker.isCurrent
       listing.resolve()
@@ -255,12 +258,12 @@ describe('PinTracker', () => {
     })
 
     it('does not pin a copy again that a hand-over removes just before a garbage collection', async () => {
-      await startTracker({ retryDelayMs: 600_000, isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+      await startTracker({ retryDelayMs: 600_000, isAllocatedHere: ({ placement }) => placement.kind === 'everywhere' })
       const pin = pinOf('moved', { bytes: 1 })
       ipfs.local.add(pin.cid.toString())
       await consensus.put(pin)
       await becomes(pin, 'pinned')
-      await consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
+      await consensus.put({ ...pin, placement: toPlacement({ allocations: [memberOf('other').peerId] }) })
       await eventually(async () => expect(await responseFor(pin)).toMatchObject({ attemptCount: 1 }))
       // The hand-over deletes the row only after the pin.
       ipfs.pinned.clear()

@@ -20,7 +20,7 @@ const DAG_PB = 0x70
 const QUICK = { reportTurnMs: 20 }
 
 /** A pin that the node has to measure. */
-function folder(name: string, bytes: number, options: Partial<Pin> = {}): Pin {
+function folder(name: string, bytes: number, options: Parameters<typeof pinOf>[1] = {}): Pin {
   const cid = CID.createV1(DAG_PB, pinOf(name).cid.multihash)
   ipfs.bytes.set(cid.toString(), bytes)
   return pinOf(name, { cid, ...options })

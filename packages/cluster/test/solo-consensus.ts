@@ -1,9 +1,3 @@
-/**
- * The real consensus with one voter, on a disk in memory. It uses no timers and no I/O, so each read and write ends
- * within one turn of the event loop, also under virtual time. Pins do not expire.
- *
- * Only what one peer cannot have is simulated: other members, catching up, and snapshots.
- */
 import {
   type Extension,
   OPERATION_VERSION,
@@ -29,6 +23,13 @@ import {
   silentLogger,
   type StateSnapshot,
 } from '@pinset/interface'
+/**
+ * The real consensus with one voter, on a disk in memory. It uses no timers and no I/O, so each read and write ends
+ * within one turn of the event loop, also under virtual time. Pins do not expire.
+ *
+ * Only what one peer cannot have is simulated: other members, catching up, and snapshots.
+ */
+import { allocationsOf } from '@pinset/model'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'
 import { MemoryDisk } from '@pinset/storage/testing'
 import { MemoryTransports } from '@pinset/transport/testing'
@@ -123,7 +124,8 @@ export class SoloConsensus extends PinsetConsensus {
    * @throws when the pinset refuses the pin.
    */
   async put(pin: Pin & PinRequest, options?: PinWriteOptions): Promise<number> {
-    const { cid, allocations, timestampMs: createdMs } = pin
+    const { cid, timestampMs: createdMs } = pin
+    const allocations = allocationsOf(pin)
     const replicationFactorMin = pin.replicationFactorMin || allocations.length
     const replicationFactorMax = pin.replicationFactorMax || allocations.length
     this.#allocations.set(cid.toString(), allocations)

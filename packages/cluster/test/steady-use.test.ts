@@ -85,7 +85,7 @@ describe('a pin that succeeds', () => {
 
   it('needs no row for a snapshot, a report, a move to this peer or an unpin', async () => {
     addBob(1)
-    await startQuietly({ reportTurnMs: 1, isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+    await startQuietly({ reportTurnMs: 1, isAllocatedHere: ({ placement }) => placement.kind === 'everywhere' })
     const pins = Array.from({ length: 100 }, (_, n) => pinOf(`file ${n}`))
     using written = watchWrites()
 

@@ -16,7 +16,7 @@ import {
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
-import { bytesKey, cidPrefixToBytes, cidText, parseCid } from '@pinset/model'
+import { allocationsOf, bytesKey, cidPrefixToBytes, cidText, parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ALLOCATIONS, ownerPrefix } from './machine/allocation-table.ts'
@@ -328,7 +328,7 @@ function pinRowKey({ bytes }: CID): RowKey {
 }
 
 function isSelected({ pin, requests }: PinRecord, select: PinSelection | undefined): boolean {
-  if (select?.by === 'allocation') return pin.allocations.includes(select.peerId)
+  if (select?.by === 'allocation') return allocationsOf(pin).includes(select.peerId)
   if (select?.by === 'cid') return cidText(pin.cid).startsWith(select.prefix)
   if (select?.by === 'name') return requests.some(({ name }) => name === select.name)
   return select?.by !== 'owner' || requests.some(({ owner }) => owner === select.owner)

@@ -1,4 +1,3 @@
-/** Allocated peers of pins, and finding pins by allocated peer, name, due time and request, in clusters that run. */
 import {
   DEFAULT_PIN_OPTIONS,
   type IndexedRequest,
@@ -11,6 +10,8 @@ import {
   type PinsOptions,
   type RequestSelection,
 } from '@pinset/interface'
+/** Allocated peers of pins, and finding pins by allocated peer, name, due time and request, in clusters that run. */
+import { allocationsOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, requestOf, TestCluster, type TestPeer } from './support/test-cluster.ts'
@@ -37,20 +38,20 @@ describe.concurrent('the holders of pins', () => {
     const [first, second, third] = cluster.peers.map(({ peerId }) => peerId).toSorted() as [PeerId, PeerId, PeerId]
     const { consensus } = await cluster.follower()
     const factors = (min: number, max = min): object => ({ replicationFactorMin: min, replicationFactorMax: max })
-    const allocationsOf = async (...args: Parameters<typeof consensus.logPin>): Promise<unknown> => {
+    const allocate = async (...args: Parameters<typeof consensus.logPin>): Promise<unknown> => {
       const { outcome } = await consensus.logPin(...args)
-      return outcome.kind === 'pinned' ? outcome.pin.allocations : outcome
+      return outcome.kind === 'pinned' ? allocationsOf(outcome.pin) : outcome
     }
     const request = await requestOf('x', factors(0))
-    expect(await allocationsOf(request)).toEqual([])
+    expect(await allocate(request)).toEqual([])
     await consensus.logDefaults({ replication: { min: 1, max: 2 } })
     expect(consensus.status().replication).toEqual({ min: 1, max: 2 })
-    expect(await allocationsOf(request)).toEqual([first, second])
-    expect(await allocationsOf(await requestOf('x', factors(-1)))).toEqual([])
+    expect(await allocate(request)).toEqual([first, second])
+    expect(await allocate(await requestOf('x', factors(-1)))).toEqual([])
     const old = await requestOf('old', factors(1))
-    expect(await allocationsOf(old)).toEqual([first])
+    expect(await allocate(old)).toEqual([first])
     const next = { ...old, cid: await cidOf('next'), pinUpdate: old.cid }
-    expect(await allocationsOf(next)).toEqual([first])
+    expect(await allocate(next)).toEqual([first])
     await expect(consensus.logPin({ ...next, pinUpdate: await cidOf('unknown') })).rejects.toThrow(NotFoundError)
 
     const cids = await Promise.all(Array.from({ length: PIN_MANY_LIMITS.maxPins }, (_, at) => cidOf(`many ${at}`)))
@@ -59,8 +60,8 @@ describe.concurrent('the holders of pins', () => {
     await consensus.logPins(many(3))
     await consensus.logPins(many(2).slice(1))
     const { records } = await consensus.find(cids)
-    expect(records[0]?.pin.allocations).toEqual([first, second, third])
-    expect(records.slice(1).every((record) => record?.pin.allocations.join() === [first, second].join())).toBe(true)
+    expect(allocationsOf(records[0]?.pin)).toEqual([first, second, third])
+    expect(records.slice(1).every((record) => allocationsOf(record?.pin).join() === [first, second].join())).toBe(true)
 
     await using view = await consensus.state()
     expect([first, second, third].map((peer) => view.held(peer))).toEqual([

@@ -1,5 +1,5 @@
 import { type ExportedRequest, INTERNAL_OWNER, type NameSettings, type PinRecord, SHARD_OWNER } from '@pinset/interface'
-import { listedSettings, nameKey } from '@pinset/model'
+import { allocationsOf, listedSettings, nameKey, toPlacement } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { integer, peerIds, text, unixTime } from './fields.ts'
@@ -30,7 +30,10 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
     'ExportedRequest',
   ),
   write(request) {
-    const json = PIN.write({ ...request, timestampMs: request.createdMs }) as Record<string, unknown>
+    const json = PIN.write({ ...request, placement: toPlacement(request), timestampMs: request.createdMs }) as Record<
+      string,
+      unknown
+    >
     json['owner'] = request.owner
     if (request.version !== 0) json['version'] = request.version
     if (request.nameSettings !== undefined) json['name_settings'] = NAME_SETTINGS.write(request.nameSettings)
@@ -47,13 +50,13 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
  * @param settings - by `nameKey`.
  */
 export function exportedRequests(
-  { requests, pin: { allocations } }: PinRecord,
+  { requests, pin }: PinRecord,
   settings: ReadonlyMap<string, NameSettings>,
 ): readonly ExportedRequest[] {
   const exported = requests.filter(({ owner }) => owner !== INTERNAL_OWNER && owner !== SHARD_OWNER)
   return exported.map((request) => ({
     ...request,
-    allocations,
+    allocations: allocationsOf(pin),
     nameSettings: listedSettings(settings.get(nameKey(request))),
   }))
 }

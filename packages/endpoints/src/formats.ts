@@ -18,7 +18,7 @@ import {
   type PinRequest,
   type ShardCounts,
 } from '@pinset/interface'
-import { cidText } from '@pinset/model'
+import { allocationsOf, cidText, toPlacement } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import {
@@ -120,8 +120,17 @@ const PIN_SCHEMA = convert(
     },
     { shard_size: 0, type: 'pin', reference: null },
   ),
-  ({ maxDepth, ...pin }): Pin => (maxDepth === 0 ? { ...pin, mode: 'direct' } : pin),
-  (pin) => ({ ...pin, maxDepth: pin.mode === 'direct' ? 0 : -1 }),
+  ({ maxDepth, allocations, shards, ...pin }): Pin => ({
+    ...pin,
+    mode: maxDepth === 0 ? 'direct' : pin.mode,
+    placement: toPlacement({ allocations, shards }),
+  }),
+  ({ placement, ...pin }) => ({
+    ...pin,
+    allocations: allocationsOf({ placement }),
+    ...(placement.kind === 'shards' && { shards: placement.shards }),
+    maxDepth: pin.mode === 'direct' ? 0 : -1,
+  }),
 )
 
 /**
@@ -131,9 +140,9 @@ export const PIN: Json<Pin> = {
   ...format(PIN_SCHEMA, 'Pin'),
   write(pin) {
     const json = requestToJson(pin, pin.timestampMs)
-    json['allocations'] = pin.allocations
+    json['allocations'] = allocationsOf(pin)
     json['bytes'] = pin.bytes
-    if (pin.shards !== undefined) json['shards'] = pin.shards.map(cidText)
+    if (pin.placement.kind === 'shards') json['shards'] = pin.placement.shards.map(cidText)
     json['shard_size'] = 0
     json['type'] = 'pin'
     json['reference'] = null
@@ -149,8 +158,8 @@ export const PIN: Json<Pin> = {
     (pin.visibility === undefined ? '' : `,"visibility":"${pin.visibility}"`) +
     (pin.isForeign === undefined ? '' : `,"foreign":${pin.isForeign}`) +
     `,"cid":"${cidText(pin.cid)}","timestamp":"${timeToText(pin.timestampMs)}"` +
-    `,"allocations":${stringifyList(pin.allocations, '[]')}${pin.bytes === undefined ? '' : `,"bytes":${pin.bytes}`}` +
-    (pin.shards === undefined ? '' : `,"shards":${JSON.stringify(pin.shards.map(cidText))}`) +
+    `,"allocations":${stringifyList(allocationsOf(pin), '[]')}${pin.bytes === undefined ? '' : `,"bytes":${pin.bytes}`}` +
+    (pin.placement.kind !== 'shards' ? '' : `,"shards":${JSON.stringify(pin.placement.shards.map(cidText))}`) +
     `,"shard_size":0,"type":"pin","reference":null,"max_depth":${pin.mode === 'direct' ? 0 : -1}}`,
 }
 

@@ -110,7 +110,7 @@ const OLD_TYPES: PinFields = { 2: 'pin', 4: 'meta-pin', 8: 'clusterdag-pin', 16:
 
 /** The JSON of a pin with these options. */
 function fieldsOf(options: PinOptions): PinFields {
-  return PIN.write({ ...options, cid: NO_CID, allocations: [], timestampMs: 0 }) as PinFields
+  return PIN.write({ ...options, cid: NO_CID, placement: { kind: 'everywhere' }, timestampMs: 0 }) as PinFields
 }
 
 /** Consecutive lines mostly differ only in these fields. The last two are ignored. */

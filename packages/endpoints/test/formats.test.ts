@@ -9,6 +9,7 @@ import {
   PIN_STATUSES,
   type PinOptions,
 } from '@pinset/interface'
+import { toPlacement } from '@pinset/model'
 import * as fc from 'fast-check'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -57,7 +58,14 @@ const options: fc.Arbitrary<PinOptions> = fc.record({
   origins: fc.array(fc.constant(`/ip4/1.2.3.4/tcp/1/p2p/${PEER_ID}`), { maxLength: 2 }),
 })
 const pin: fc.Arbitrary<Pin> = fc
-  .tuple(options, fc.record({ cid, allocations: peerIds, timestampMs: fc.nat(Date.UTC(2100, 0, 1)) }))
+  .tuple(
+    options,
+    fc.record({
+      cid,
+      placement: peerIds.map((allocations) => toPlacement({ allocations })),
+      timestampMs: fc.nat(Date.UTC(2100, 0, 1)),
+    }),
+  )
   .map(([chosen, rest]) => Object.assign({ ...chosen }, rest))
 const info: fc.Arbitrary<GlobalPinInfo> = fc.record({
   cid,

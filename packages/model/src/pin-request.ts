@@ -38,10 +38,7 @@ export function cidOfRequestId(id: string): CID | null {
  * @param requests - at least one, in the order of their last writes.
  * @param placed - where the content is, and its size.
  */
-export function mergeRequests(
-  requests: readonly StoredRequest[],
-  placed: Pick<Pin, 'allocations' | 'bytes' | 'shards'>,
-): Pin {
+export function mergeRequests(requests: readonly StoredRequest[], placed: Pick<Pin, 'bytes' | 'placement'>): Pin {
   const first = requests[0] as StoredRequest
   const options = requests.slice(1).reduce(stronger, first)
   const pin: { -readonly [Key in keyof Pin]: Pin[Key] } = {
@@ -55,7 +52,10 @@ export function mergeRequests(
     metadata: options.metadata,
     pinUpdate: options.pinUpdate,
     origins: options.origins,
-    allocations: options.replicationFactorMax === -1 ? [] : placed.allocations,
+    placement:
+      options.replicationFactorMax === -1 && placed.placement.kind === 'peers'
+        ? { kind: 'everywhere' }
+        : placed.placement,
     timestampMs: requests.reduce((latestMs, { createdMs }) => Math.max(latestMs, createdMs), 0),
   }
 
@@ -64,7 +64,6 @@ export function mergeRequests(
   if (visibility !== undefined) pin.visibility = visibility
   if (isForeign !== undefined) pin.isForeign = isForeign
   if (placed.bytes !== undefined) pin.bytes = placed.bytes
-  if (placed.shards !== undefined) pin.shards = placed.shards
   return pin
 }
 
@@ -106,8 +105,8 @@ export function ownedBy(record: PinRecord | undefined, owner: string): PinRecord
   if (record === undefined || requests.length === 0) return undefined
   if (requests.length === record.requests.length) return record
 
-  const { allocations, bytes, mode, shards } = record.pin
-  const { visibility: _visibility, isForeign: _isForeign, ...own } = mergeRequests(requests, { allocations, shards })
+  const { bytes, mode, placement } = record.pin
+  const { visibility: _visibility, isForeign: _isForeign, ...own } = mergeRequests(requests, { placement })
   const pin = {
     ...own,
     ...mergeVisibility(record.requests),

@@ -1,13 +1,47 @@
 /** Compares pins, and finds their peers. */
-import type { GlobalPinInfo, PeerId, Pin, PinOptions, ReplicationFactors, Visibility } from '@pinset/interface'
+import type {
+  GlobalPinInfo,
+  PeerId,
+  Pin,
+  PinOptions,
+  Placement,
+  ReplicationFactors,
+  Visibility,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+const EVERYWHERE: Placement = Object.freeze({ kind: 'everywhere' })
+
+/** Reads a placement from the two lists that rows and the REST API have. */
+export function toPlacement(lists: {
+  readonly allocations: readonly PeerId[]
+  readonly shards?: readonly CID[] | undefined
+}): Placement {
+  const { allocations: peers, shards } = lists
+  if (shards !== undefined) return { kind: 'shards', shards }
+  return peers.length === 0 ? EVERYWHERE : { kind: 'peers', peers }
+}
+
+/** The peers that were chosen for this pin. To learn why there are none, read `placement.kind`. */
+export function allocationsOf(pin: Pick<Pin, 'placement'> | undefined): readonly PeerId[] {
+  return pin?.placement.kind === 'peers' ? pin.placement.peers : []
+}
+
+/** The top and the other shards. Undefined unless there is a pin, and it is sharded. */
+export function shardsOf(pin: Pick<Pin, 'placement'> | undefined): readonly CID[] | undefined {
+  return pin?.placement.kind === 'shards' ? pin.placement.shards : undefined
+}
 
 /**
  * Whether this peer has to keep the content of the pin. No peer keeps a sharded pin itself. But the status of such a
  * pin describes its weakest shard.
  */
-export function isAllocatedTo(pin: Pick<Pin | GlobalPinInfo, 'allocations' | 'shards'>, peerId: PeerId): boolean {
-  const { allocations, shards } = pin
-  return allocations.length === 0 ? !Array.isArray(shards) : allocations.includes(peerId)
+export function isAllocatedTo(
+  pin: Pick<Pin, 'placement'> | Pick<GlobalPinInfo, 'allocations'>,
+  peerId: PeerId,
+): boolean {
+  if (!('placement' in pin)) return pin.allocations.length === 0 || pin.allocations.includes(peerId)
+  return pin.placement.kind === 'everywhere' || allocationsOf(pin).includes(peerId)
 }
 
 /** Whether outsiders get the content of a pin or of a stored request. Without a visibility, it must be foreign. */

@@ -72,7 +72,7 @@ describe('copyContent for a sharded pin', () => {
     const destination: Destination = {
       retry: async () => [top, shard],
       has: async (cids) => cids.map((cid) => expectedBytes !== undefined || !blocks.has(String(cid))),
-      find: async () => ({ allocations: ['member'], replicationFactorMin: 1 }) as never,
+      find: async () => ({ placement: { kind: 'peers', peers: ['member'] }, replicationFactorMin: 1 }) as never,
       storage: async () => undefined,
       async store(car, route) {
         await Array.fromAsync(car)

@@ -1,5 +1,6 @@
-/** A view of the pinset knows all allocated peers, and how many pins each of them has to hold. */
 import type { PeerId, Pin, PinsetView } from '@pinset/interface'
+/** A view of the pinset knows all allocated peers, and how many pins each of them has to hold. */
+import { allocationsOf } from '@pinset/model'
 
 import { Violation } from './violation.ts'
 
@@ -9,12 +10,12 @@ export function checkCounts(
   pins: readonly Pin[],
 ): void {
   const expected = new Map<PeerId, number>()
-  for (const peer of pins.flatMap(({ allocations }) => allocations)) expected.set(peer, (expected.get(peer) ?? 0) + 1)
-  const everywhere = pins.filter(({ allocations }) => allocations.length === 0).length
+  for (const peer of pins.flatMap((each) => allocationsOf(each))) expected.set(peer, (expected.get(peer) ?? 0) + 1)
+  const everywhere = pins.filter(({ placement }) => placement.kind === 'everywhere').length
   for (const peer of new Set([...expected.keys(), ...allocatedPeers])) {
     const count = held(peer)
     const sizes = pins
-      .filter(({ allocations }) => allocations.length === 0 || allocations.includes(peer))
+      .filter((each) => each.placement.kind === 'everywhere' || allocationsOf(each).includes(peer))
       .map(({ bytes }) => bytes)
     if (
       count.allocated !== (expected.get(peer) ?? 0) ||

@@ -15,7 +15,7 @@ export function checkAllocations(
     replicationFactorMin: min,
     replicationFactorMax: max,
     allocations,
-  }: Pick<Pin, 'replicationFactorMin' | 'replicationFactorMax' | 'allocations'>,
+  }: Pick<Pin, 'replicationFactorMin' | 'replicationFactorMax'> & { readonly allocations: readonly PeerId[] },
   members: readonly PeerId[] = allocations,
 ): void {
   const count = new Set(allocations).size

@@ -1,7 +1,3 @@
-/**
- * Tests the invariants about requests, allocated peers, expiry and repinning of pins. Each must accept correct
- * behaviour and find its violation.
- */
 import {
   DEFAULT_PIN_OPTIONS,
   EMPTY_STATE_META,
@@ -10,6 +6,11 @@ import {
   type Pin,
   type Row,
 } from '@pinset/interface'
+/**
+ * Tests the invariants about requests, allocated peers, expiry and repinning of pins. Each must accept correct
+ * behaviour and find its violation.
+ */
+import { toPlacement } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
@@ -24,7 +25,7 @@ import { checkAllocations } from './pin-holders.ts'
 import { checkWanted } from './wanted-pins.ts'
 
 const cid = CID.parse('bafkqaaa')
-const pin: Pin = { ...DEFAULT_PIN_OPTIONS, cid, allocations: [], timestampMs: 1 }
+const pin: Pin = { ...DEFAULT_PIN_OPTIONS, cid, placement: { kind: 'everywhere' }, timestampMs: 1 }
 const [a, b, c] = ['a', 'b', 'c'] as PeerId[] as [PeerId, PeerId, PeerId]
 
 describe('pin allocated peers', () => {
@@ -111,7 +112,13 @@ describe('leader duties', () => {
 
 describe('finished pins', () => {
   it('unfinishedPin() finds an expired pin, and one that has too few members as allocated peers', () => {
-    const placed = { ...pin, replicationFactorMin: 2, replicationFactorMax: 2, allocations: [a, b], expireAtMs: 100 }
+    const placed = {
+      ...pin,
+      replicationFactorMin: 2,
+      replicationFactorMax: 2,
+      placement: toPlacement({ allocations: [a, b] }),
+      expireAtMs: 100,
+    }
     const [first, second, third] = [
       { peerId: a, mayBeAway: false },
       { peerId: b, mayBeAway: false },
@@ -128,7 +135,7 @@ describe('finished pins', () => {
 
 describe('counted allocated peers', () => {
   it('checkCounts() finds a wrong count, and an allocated peer that the view does not know', () => {
-    const pins = [pin, { ...pin, allocations: [a, b] }]
+    const pins = [pin, { ...pin, placement: toPlacement({ allocations: [a, b] }) }]
     const held = () => ({ allocated: 1, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 2 })
     checkCounts({ allocatedPeers: [a, b], held }, pins)
     expect(() => checkCounts({ allocatedPeers: [a], held }, pins)).toThrow('counted holders')

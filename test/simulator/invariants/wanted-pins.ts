@@ -1,9 +1,10 @@
+import type { OwnerUsage, PeerId, Pin, PinRecord, StoredRequest } from '@pinset/interface'
 /**
  * A CID is pinned exactly while a request wants it, with the strongest of their options.
  *
  * This file states the rule again, and shares no code with the peers.
  */
-import type { OwnerUsage, PeerId, Pin, PinRecord, StoredRequest } from '@pinset/interface'
+import { allocationsOf, toPlacement } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { Violation } from './violation.ts'
@@ -46,7 +47,7 @@ export function strongest({ requests, peers, bytes }: Wanted): Pin | null {
     // No simulated peer reports foreign content.
     visibility: (['public', 'private'] as const).find((each) => requests.some(({ visibility }) => visibility === each)),
     timestampMs: highest(({ createdMs }) => createdMs),
-    allocations: isEverywhere ? [] : peers,
+    placement: toPlacement({ allocations: isEverywhere ? [] : peers }),
     bytes,
   }
 }
@@ -99,7 +100,7 @@ export function requestText(request: StoredRequest): string {
 }
 
 function pinText(pin: Pin | null): string {
-  return JSON.stringify(pin && [pin.timestampMs, pin.allocations, pin.bytes, ...optionsOf(pin)])
+  return JSON.stringify(pin && [pin.timestampMs, allocationsOf(pin), pin.bytes, ...optionsOf(pin)])
 }
 
 function optionsOf(of: Pin | StoredRequest): readonly unknown[] {

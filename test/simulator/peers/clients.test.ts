@@ -99,7 +99,7 @@ describe('clients of a broken cluster', () => {
           return await definition.logPin(request, options)
         }
         const revision = (await definition.find([])).revision + 1
-        const pin = { ...request, allocations: [], timestampMs: 0 }
+        const pin = { ...request, placement: { kind: 'everywhere' } as const, timestampMs: 0 }
         return {
           outcome: { kind: 'pinned', pin, request: request as StoredRequest, modifiedIndex: revision, changed: true },
           revision,

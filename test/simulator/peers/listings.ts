@@ -6,7 +6,7 @@
  */
 import type { PinsetConsensus } from '@pinset/consensus/internal'
 import type { IndexedRequest, OwnerUsage, Pin, PinsetView, RequestSelection } from '@pinset/interface'
-import { ownedBy } from '@pinset/model'
+import { allocationsOf, ownedBy } from '@pinset/model'
 import { isDeepStrictEqual } from 'node:util'
 
 import { checkCounts } from '../invariants/counted-holders.ts'
@@ -76,8 +76,8 @@ export async function checkView(world: PinsetWorld, { name }: SimulatedPeer, vie
 /** By the sorted allocations. */
 function sumUp(pins: readonly Pin[]): object {
   const sums: Record<string, Record<'pins' | 'bytes' | 'unknownSizes', number>> = {}
-  for (const { allocations, bytes } of pins) {
-    const key = allocations.toSorted().join()
+  for (const { placement, bytes } of pins) {
+    const key = allocationsOf({ placement }).toSorted().join()
     sums[key] ??= { pins: 0, bytes: 0, unknownSizes: 0 }
     sums[key].pins += 1
     sums[key].bytes += bytes ?? 0

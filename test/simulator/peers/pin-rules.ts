@@ -1,4 +1,5 @@
 /** Shows all changes of the pinset to the invariants about allocated peers, expiry and repinning. */
+import { allocationsOf } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
 
 import { checkExpired } from '../invariants/expired-pins.ts'
@@ -31,7 +32,7 @@ export class PinRules {
   /** The committed log has changed a pin. */
   changed({ term }: Entry, { operation, cid, before, after }: PinsetChange): void {
     const pin = strongest(after)
-    if (pin !== null) checkAllocations(pin)
+    if (pin !== null) checkAllocations({ ...pin, allocations: allocationsOf(pin) })
     const {
       request: { kind },
       peerId: node,

@@ -46,7 +46,9 @@ function unfinished({ checker, peers, pinset }: PinsetWorld): string | null {
   // Each request expires by itself, even if its CID stays.
   const requests = pinset
     .wantedAt(Infinity)
-    .flatMap(({ requests }) => requests.map((each) => ({ ...each, replicationFactorMin: 0, allocations: [] })))
+    .flatMap(({ requests }) =>
+      requests.map((each) => ({ ...each, replicationFactorMin: 0, placement: { kind: 'everywhere' } as const })),
+    )
   return unfinishedPin([...pinset.pins, ...requests], members, passedMs - clockToleranceMs)
 }
 

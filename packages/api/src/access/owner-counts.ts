@@ -15,6 +15,7 @@ import type {
   StatusFilter,
 } from '@pinset/interface'
 import {
+  allocationsOf,
   cidKey,
   countCopies,
   FETCHING_STATUSES,
@@ -160,7 +161,7 @@ async function countFromAllocations(owned: Owned, queue: Queue, options: PinStat
     const records = await view.find(infos.map(({ cid }) => cid))
     for (const [at, info] of infos.entries()) {
       const pin = ownedBy(records[at], owned.owner)?.pin
-      const group = pin && finished.get(allocationKey(pin))
+      const group = pin && finished.get(allocationKey({ allocations: allocationsOf(pin) }))
       if (group === undefined) continue // The pin is newer than the view.
 
       finished.set(allocationKey(group), { ...group, pins: group.pins - 1 })

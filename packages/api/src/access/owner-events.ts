@@ -1,6 +1,6 @@
 /** The events as one owner sees them: as if no other owner had pins. */
 import type { ClusterEvent, MemberStatus, PinsetChange } from '@pinset/interface'
-import { mergeRequests, ownedBy, visibilityOf } from '@pinset/model'
+import { allocationsOf, mergeRequests, ownedBy, visibilityOf } from '@pinset/model'
 
 /** Like `Cluster.watch`. */
 export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: string): AsyncGenerator<ClusterEvent> {
@@ -18,7 +18,7 @@ export async function* ownEvents(events: AsyncIterable<ClusterEvent>, owner: str
     } else if (event.kind === 'status' || event.kind === 'shard') {
       const { requests = [], ...status } = event
       const own = requests.filter((request) => request.owner === owner)
-      if (own.length > 0) yield { ...status, name: mergeRequests(own, { allocations: [] }).name }
+      if (own.length > 0) yield { ...status, name: mergeRequests(own, { placement: { kind: 'everywhere' } }).name }
     } else {
       yield event.kind === 'members' ? { ...event, members: withoutCounts(event.members) } : event
     }
@@ -41,7 +41,10 @@ function ownChange(change: PinsetChange, owner: string): PinsetChange | undefine
   const pin = ownedBy(record && { ...record, modifiedIndex: revision }, owner)?.pin
   if (pin === undefined) return before && { ...common, kind: 'unpin', cid: before.cid, name: before.name }
 
-  const isSame = pin.allocations.join() === before?.allocations.join() && visibilityOf(pin) === visibilityOf(before)
+  const isSame =
+    before !== undefined &&
+    allocationsOf(pin).join() === allocationsOf(before).join() &&
+    visibilityOf(pin) === visibilityOf(before)
   if (isSame && !isOwn) return undefined
 
   const isUpload = isOwn && change.kind === 'pin' && change.isUpload === true

@@ -1,6 +1,6 @@
 /** The status of the pins of one owner. */
 import type { Cluster, GlobalPinInfo, PeerInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
-import { countStatuses, inBatches } from '@pinset/model'
+import { allocationsOf, countStatuses, inBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { findOwn, openOwnView, type Owned } from './owner-view.ts'
@@ -108,7 +108,7 @@ async function narrowToOwner(
     const pin = records[at]?.pin
     if (pin === undefined) return undefined
 
-    const { cid, name, allocations, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
+    const { cid, name, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
     const known = {
       ...(visibility && { visibility }),
       ...(pin.isForeign && { isForeign: true }),
@@ -119,8 +119,18 @@ async function narrowToOwner(
       ...(info.away && { away: info.away }),
       ...(info.needsRouting && { needsRouting: true }),
     }
-    const own = { cid, name, allocations, origins, metadata, createdMs, ...known, ...peers, revision }
-    if (info.shards === undefined && pin.shards === undefined) return own
+    const own = {
+      cid,
+      name,
+      allocations: allocationsOf(pin),
+      origins,
+      metadata,
+      createdMs,
+      ...known,
+      ...peers,
+      revision,
+    }
+    if (info.shards === undefined && pin.placement.kind !== 'shards') return own
 
     return { ...own, allocations: info.allocations, shards: info.shards }
   })

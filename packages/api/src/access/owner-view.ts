@@ -9,7 +9,15 @@ import type {
   PinsOptions,
   ReadOptions,
 } from '@pinset/interface'
-import { cidPrefixToBytes, cidText, inBatches, namedRequestsOf, ownedBy, visibilityOf } from '@pinset/model'
+import {
+  allocationsOf,
+  cidPrefixToBytes,
+  cidText,
+  inBatches,
+  namedRequestsOf,
+  ownedBy,
+  visibilityOf,
+} from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ForbiddenError } from '../failure.ts'
@@ -104,7 +112,7 @@ async function* ownPins(
     if (own === undefined) continue
     if (select?.by === 'name' && !own.requests.some(({ name }) => name === select.name)) continue
     if (select?.by === 'cid' && !cidText(own.pin.cid).startsWith(select.prefix)) continue
-    if (select?.by === 'allocation' && !own.pin.allocations.includes(select.peerId)) continue
+    if (select?.by === 'allocation' && !allocationsOf(own.pin).includes(select.peerId)) continue
 
     if (count >= limit) return
     count += 1

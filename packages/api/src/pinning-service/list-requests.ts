@@ -154,7 +154,7 @@ export class RequestLister {
     if ((query.cid ?? query.name) !== undefined) return true
 
     const groups = await view.allocations(owner)
-    return groups.some((group) => isOutOfReach(unfinished, group))
+    return groups.some((group) => isOutOfReach(unfinished, group.allocations))
   }
 }
 

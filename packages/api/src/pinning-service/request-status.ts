@@ -15,7 +15,16 @@ import type {
   PinInfo,
   PinStatus,
 } from '@pinset/interface'
-import { cidText, countCopies, countStatuses, FETCHING_STATUSES, isLoopbackAddress, withOwnShards } from '@pinset/model'
+import {
+  allocationsOf,
+  cidText,
+  countCopies,
+  countStatuses,
+  FETCHING_STATUSES,
+  isLoopbackAddress,
+  shardsOf,
+  withOwnShards,
+} from '@pinset/model'
 
 import { hasLostPeer } from '../situation.ts'
 
@@ -148,8 +157,9 @@ async function* findRootsOutOfReach(
 
   await using view = await cluster.state({ signal })
   for await (const { pin } of view.pins({ select: { by: 'sharded' }, signal })) {
-    const shards = await view.find(pin.shards ?? [])
-    if (shards.some((shard) => shard !== undefined && isOutOfReach(unfinished, shard.pin))) yield cidText(pin.cid)
+    const shards = await view.find(shardsOf(pin) ?? [])
+    if (shards.some((shard) => shard !== undefined && isOutOfReach(unfinished, allocationsOf(shard.pin))))
+      yield cidText(pin.cid)
   }
 }
 
@@ -161,10 +171,10 @@ export function countUnfinished(peers: readonly PeerInfo[]): number {
 /** The status of a pin, without a question to any peer. */
 export function knownStatus(unfinished: Unfinished, pin: Pin): RequestStatus {
   const present = unfinished.statuses.size > 0 ? unfinished.statuses.get(cidText(pin.cid)) : undefined
-  return present ?? (isOutOfReach(unfinished, pin) ? 'queued' : 'pinned')
+  return present ?? (isOutOfReach(unfinished, allocationsOf(pin)) ? 'queued' : 'pinned')
 }
 
 /** Whether the pin is allocated only to peers that do not respond. */
-export function isOutOfReach({ silent }: Unfinished, { allocations }: Pick<Pin, 'allocations'>): boolean {
+export function isOutOfReach({ silent }: Unfinished, allocations: readonly PeerId[]): boolean {
   return allocations.length > 0 && allocations.every((peerId) => silent.has(peerId))
 }

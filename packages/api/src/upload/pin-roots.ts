@@ -25,8 +25,8 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
   let protection: AsyncDisposable | undefined
 
   /** A pin for all peers has no allocations, but this response of IPFS Cluster names the peers. */
-  const peersOf = ({ allocations }: Pin): readonly PeerId[] => {
-    if (allocations.length > 0) return allocations
+  const peersOf = ({ placement }: Pin): readonly PeerId[] => {
+    if (placement.kind === 'peers') return placement.peers
     members ??= cluster.clusterStatus().members.map(({ peerId }) => peerId)
     return members
   }
@@ -50,7 +50,7 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
 
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)
     const pinned = { requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
-    if (pin.shards === undefined) return { ...pinned, allocations: peersOf(pin) }
+    if (pin.placement.kind !== 'shards') return { ...pinned, allocations: peersOf(pin) }
     return { ...pinned, allocations: await findHolders(pin), isSharded: true }
   }
 

@@ -2,7 +2,7 @@
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST, PIN, PIN_TYPES } from '@pinset/endpoints'
 import type { PeerId, Pin } from '@pinset/interface'
-import { awaitsProvenance, countText, isSharded, ownerToName, sizeText } from '@pinset/model'
+import { allocationsOf, awaitsProvenance, countText, isSharded, ownerToName, sizeText } from '@pinset/model'
 
 import { CommandError } from '../command-error.ts'
 import type { Command } from '../command.ts'
@@ -147,7 +147,7 @@ async function printTable(context: Context, rows: readonly Row[]): Promise<void>
 }
 
 function allocationsText(row: Named | Pin, peers: ReadonlyMap<PeerId, string>): string {
-  const { allocations } = row
+  const allocations = 'placement' in row ? allocationsOf(row) : row.allocations
   if (isSharded(row)) return 'sharded'
   if (allocations.length === 0) return 'all'
   return allocations.length > MOST_NAMES ? countText(allocations.length, 'peer') : peersText(allocations, peers)
@@ -183,7 +183,7 @@ async function showPin(context: Context, what: string): Promise<void> {
     ['NAME', pin.name],
     ['CID', cid.toString()],
     ['SIZE', sizeText(bytes)],
-    ['PEERS', pin.allocations.length === 0 ? allocationsText(pin, peers) : peersText(pin.allocations, peers)],
+    ['PEERS', pin.placement.kind !== 'peers' ? allocationsText(pin, peers) : peersText(allocationsOf(pin), peers)],
     ['REPLICATION', max === -1 ? '' : replicationText({ min, max })],
     ['PREFERRED', peersText(pin.userAllocations, peers)],
     ['VISIBILITY', reason === 'parent' ? 'public, because a public pin contains it' : visibility + condition],

@@ -3,7 +3,7 @@
  */
 import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
 import type { Pin } from '@pinset/interface'
-import { attempt, countText, nameKey, visibilityOf } from '@pinset/model'
+import { attempt, countText, nameKey, toPlacement, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -317,5 +317,5 @@ function labelOf(removal: Removal): string {
 
 /** The pin that the cluster would have with only this request. */
 function requestToPin({ bytes: _bytes, ...request }: ListedRequest): Pin {
-  return { ...request, timestampMs: request.createdMs }
+  return { ...request, placement: toPlacement(request), timestampMs: request.createdMs }
 }

@@ -2,7 +2,7 @@
 import type { PinsetClient } from '@pinset/client'
 import { type Block, createBlockReader, type GetBlock, IDENTITY } from '@pinset/dag'
 import type { ExportedRequest, ListedRequest } from '@pinset/interface'
-import { toListedRequest, versionNumbers } from '@pinset/model'
+import { toListedRequest, toPlacement, versionNumbers } from '@pinset/model'
 import { freeAfterUse } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -107,7 +107,7 @@ function numbered(requests: readonly ExportedRequest[]): ListedRequest[] {
   return [...Map.groupBy(newestFirst, ({ owner, name }) => `${owner} ${name}`).values()].flatMap((versions) => {
     const numbers = versionNumbers(versions.map(({ version }) => version))
     return versions.map((request, at) => {
-      const record = { pin: { ...request, timestampMs: request.createdMs } }
+      const record = { pin: { ...request, placement: toPlacement(request), timestampMs: request.createdMs } }
       return toListedRequest({ request, record }, request.name === '' ? 0 : (numbers[at] ?? 0))
     })
   })

@@ -12,6 +12,7 @@ import type {
   ReplicationFactors,
 } from '@pinset/interface'
 import {
+  allocationsOf,
   bytesText,
   connectionSentences,
   countText,
@@ -20,6 +21,7 @@ import {
   numberText,
   obstacleTexts,
   ownerToName,
+  shardsOf,
   storageText,
 } from '@pinset/model'
 
@@ -134,7 +136,7 @@ export function pinText(pin: Pin): string {
     everywhere ? 'Repl. Factor: -1' : `Repl. Factor: ${pin.replicationFactorMin}--${pin.replicationFactorMax}`,
     everywhere
       ? 'Allocations: [everywhere]'
-      : `Allocations: [${pin.shards ? 'sharded' : [...pin.allocations].sort().join(' ')}]`,
+      : `Allocations: [${shardsOf(pin) ? 'sharded' : [...allocationsOf(pin)].sort().join(' ')}]`,
     pin.mode === 'direct' ? 'Direct' : 'Recursive',
     `Metadata: ${Object.keys(pin.metadata).length === 0 ? 'no' : 'yes'}`,
     `Exp: ${pin.expireAtMs === null ? '∞' : dateText(pin.expireAtMs)}`,

@@ -1,7 +1,7 @@
 /** Tells people when a pin is not what they may expect. */
 import type { DomainStatus, ListedRequest } from '@pinset/client'
 import { type GlobalPinInfo, type OwnedName, type Pin, ROUTING_IS_OFF } from '@pinset/interface'
-import { awaitsProvenance, isSharded, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'
@@ -15,7 +15,9 @@ const STAYS_PRIVATE =
 
 /** Says that `--allocations` has no effect, if all peers keep the pin. */
 export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pin | ListedRequest): void {
-  if (flags.allocations !== undefined && pin.allocations.length === 0 && !isSharded(pin)) {
+  const isForAll =
+    'placement' in pin ? pin.placement.kind === 'everywhere' : pin.allocations.length === 0 && pin.isSharded !== true
+  if (flags.allocations !== undefined && isForAll) {
     context.note('all peers keep this pin, so --allocations has no effect; to choose some peers, add --replication')
   }
 }

@@ -5,7 +5,7 @@
 import type { AllocationRequest } from '@pinset/consensus'
 import { hashToFraction } from '@pinset/dag'
 import { type PeerId, RefusedError } from '@pinset/interface'
-import { bytesText, countNodes, countText, nameOf, visibilityOf } from '@pinset/model'
+import { allocationsOf, bytesText, countNodes, countText, nameOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** A member of the cluster. */
@@ -85,7 +85,7 @@ export function findExcludedPeers(pin: AllocationRequest['privacy'], members: re
   if (pin === undefined || pin.userAllocations.length === 0 || visibilityOf(pin) === 'public') return []
 
   const kubos = members.flatMap(({ peerId, servesEverybody }) => (servesEverybody === true ? peerId : []))
-  const hasKubo = kubos.some((peerId) => pin.userAllocations.includes(peerId) || pin.allocations.includes(peerId))
+  const hasKubo = kubos.some((peerId) => pin.userAllocations.includes(peerId) || allocationsOf(pin).includes(peerId))
   return hasKubo ? [] : kubos
 }
 

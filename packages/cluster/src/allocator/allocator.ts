@@ -22,7 +22,7 @@ import {
   RefusedError,
   type Rpc,
 } from '@pinset/interface'
-import { cidKey, countText, nameOf, rootsOfShard } from '@pinset/model'
+import { allocationsOf, cidKey, countText, nameOf, rootsOfShard } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
@@ -312,7 +312,7 @@ export class Allocator {
 
     const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
     const mustMove = ({ pin }: PinRecord): boolean => leaves || this.#lacksCopies(pin)
-    const canMove = ({ pin }: PinRecord): boolean => healthy.some((member) => !pin.allocations.includes(member))
+    const canMove = ({ pin }: PinRecord): boolean => healthy.some((member) => !allocationsOf(pin).includes(member))
 
     let hasSpare = false
     const prepare: PrepareMoves = async (records) => {
@@ -385,7 +385,7 @@ export class Allocator {
   #hasReplacement(stuck: StuckPin): boolean {
     const { record, holders } = stuck
     const kubos = findExcludedPeers(record.pin, this.#placer.recentCandidates())
-    const excluded = new Set([...record.pin.allocations, ...kubos, ...this.#avoided(record.pin, [stuck])])
+    const excluded = new Set([...allocationsOf(record.pin), ...kubos, ...this.#avoided(record.pin, [stuck])])
     const isShard = rootsOfShard(record).length > 0
     return this.#placer
       .recentCandidates()
@@ -400,8 +400,8 @@ export class Allocator {
   }
 
   /** These stuck peers, and those that have failed on this pin before. */
-  #avoided({ cid, allocations }: Pin, stuck: readonly StuckPin[] = []): readonly PeerId[] {
-    const former = this.#stuck.failedPeers(cid).filter((peerId) => !allocations.includes(peerId))
+  #avoided(pin: Pin, stuck: readonly StuckPin[] = []): readonly PeerId[] {
+    const former = this.#stuck.failedPeers(pin.cid).filter((peerId) => !allocationsOf(pin).includes(peerId))
     return [...former, ...stuck.map(({ peerId }) => peerId)]
   }
 
@@ -455,9 +455,9 @@ export class Allocator {
     return { failures, problem }
   }
 
-  #lacksCopies({ allocations, replicationFactorMin }: Pin, stuck: readonly PeerId[] = []): boolean {
-    const left = allocations.filter((peerId) => !this.#isGone(peerId) && !stuck.includes(peerId))
-    return this.#members.countCopies(left) < replicationFactorMin
+  #lacksCopies(pin: Pin, stuck: readonly PeerId[] = []): boolean {
+    const left = allocationsOf(pin).filter((peerId) => !this.#isGone(peerId) && !stuck.includes(peerId))
+    return this.#members.countCopies(left) < pin.replicationFactorMin
   }
 
   /** Allocates the pin again. Returns why this failed, or undefined. */
@@ -466,7 +466,7 @@ export class Allocator {
     for (;;) {
       try {
         const { allocations, problem } = this.#placer.choose(pin, move)
-        if (problem !== undefined && allocations.join() === pin.allocations.join()) return problem
+        if (problem !== undefined && allocations.join() === allocationsOf(pin).join()) return problem
 
         // Somebody may have changed the pin in the meantime. Then that change is right.
         await consensus.logUpdates([{ cid: pin.cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })

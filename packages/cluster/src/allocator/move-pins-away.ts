@@ -167,8 +167,8 @@ async function checkCopies(components: StatusComponents, dead: Member, signal?: 
     for (const record of (await consensus.find(visible, { signal })).records) {
       if (record === undefined || roots.has(cidKey(record.pin.cid))) continue
 
-      const { cid, bytes, shards } = record.pin
-      if (shards !== undefined) roots.add(cidKey(cid))
+      const { cid, bytes, placement } = record.pin
+      if (placement.kind === 'shards') roots.add(cidKey(cid))
       // A pin has a size if it was uploaded, or if a peer has had all of it.
       if (bytes === undefined && (neverFound.has(cidKey(cid)) || isMadeAfter(record, lastSeen))) continue
 

@@ -1,6 +1,7 @@
-/** Runs on the leader: chooses the peers for new and moving pins, and reserves their space. Works only in memory. */
 import type { AllocationRequest } from '@pinset/consensus'
 import { type Consensus, OverloadedError, type PeerId, type Pin, RefusedError } from '@pinset/interface'
+/** Runs on the leader: chooses the peers for new and moving pins, and reserves their space. Works only in memory. */
+import { allocationsOf } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 
 import { addLoad, allocate, type Candidate, findExcludedPeers, hasRoom } from './allocate.ts'
@@ -104,7 +105,8 @@ export class Placer {
    * former member. The other former members stay in the allocations, so that the pin is found again when a peer joins.
    */
   choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem?: string } {
-    const { replicationFactorMax: max, allocations: present } = pin
+    const { replicationFactorMax: max } = pin
+    const present = allocationsOf(pin)
     try {
       return { allocations: max === -1 ? [] : this.#reallocate(pin, move) }
     } catch (error) {
@@ -148,7 +150,8 @@ export class Placer {
 
   /** The first version that moves finds and reserves the room for its group. The other versions follow it. */
   #reallocate(pin: Pin, { group, avoided = [], holders = [], planned }: Move): readonly PeerId[] {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
+    const present = allocationsOf(pin)
     const candidates = this.recentCandidates().map((each) =>
       avoided.includes(each.peerId) ? { ...each, problem: 'it has failed on this pin', isLost: true } : each,
     )

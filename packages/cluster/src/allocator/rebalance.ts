@@ -5,7 +5,7 @@
  * content has moved, and a second plan is empty. Reports only limit what a peer can get.
  */
 import { type PeerId, type Pin, type RebalancePlan, RefusedError } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import { allocationsOf, cidKey } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
 import { allocate, averageOf, type Candidate } from './allocate.ts'
@@ -82,7 +82,8 @@ export class Rebalancer {
 
   /** @param avoided - peers that must not hold this pin. */
   add(pin: Pin, group?: VersionGroup, avoided: readonly PeerId[] = []): void {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations } = pin
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
+    const allocations = allocationsOf(pin)
     const originKey = group ?? [min, max, userAllocations, allocations, avoided].join('/')
     const known = this.#origins.get(originKey)
     const origin = known ?? { pin, avoided: new Set(), placements: new Map(), pinsOn: new Map(), pins: 0, holders: [] }
@@ -95,7 +96,7 @@ export class Rebalancer {
     const { bytes } = group ?? pin
     if (allocations.length > 0) {
       this.#units.push({ key: group ?? cidKey(cid), origin, bytes, holders: origin.holders })
-    } else if (max === -1 && pin.shards === undefined) {
+    } else if (max === -1 && pin.placement.kind !== 'shards') {
       for (const disk of this.#disks) disk.loadBytes += bytes ?? 0
     }
   }
@@ -120,7 +121,9 @@ export class Rebalancer {
   }
 
   /** The planned allocations. Undefined: the pin stays. */
-  allocationsOf({ cid, allocations }: Pin, group?: VersionGroup): readonly PeerId[] | undefined {
+  allocationsOf(pin: Pin, group?: VersionGroup): readonly PeerId[] | undefined {
+    const { cid } = pin
+    const allocations = allocationsOf(pin)
     const planned = this.#moves.get(group ?? cidKey(cid))
     return planned === undefined || planned.join() === allocations.toSorted().join() ? undefined : planned
   }

@@ -5,7 +5,7 @@
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import { type Consensus, type OwnedName, type PeerId, type Pin, RefusedError } from '@pinset/interface'
-import { bytesText, nameOf, take } from '@pinset/model'
+import { allocationsOf, bytesText, nameOf, take } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
 
 import { addLoad, allocate, type Candidate, hasRoom } from './allocate.ts'
@@ -116,19 +116,13 @@ async function findHolders(consensus: Pinset, { owner, name }: OwnedName): Promi
   await using view = await consensus.state()
   const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }), PAGE_PINS))
   const records = await view.find(versions.map(({ cid }) => cid))
-  return [...new Set(records.flatMap((record) => record?.pin.allocations ?? []))]
+  return [...new Set(records.flatMap((record) => allocationsOf(record?.pin)))]
 }
 
 /** The peers that would get a new copy, and need room for it. */
 function chooseTargets({ pin, related }: Move, candidates: readonly Candidate[]): readonly Candidate[] {
-  const {
-    cid,
-    bytes,
-    replicationFactorMin: min,
-    replicationFactorMax: max,
-    userAllocations,
-    allocations: present,
-  } = pin
+  const { cid, bytes, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
+  const present = allocationsOf(pin)
   const request = { cid, min, max, userAllocations, privacy: pin, present, related, bytes }
   const peers = max === -1 ? [] : allocate(request, candidates)
   return candidates.filter(

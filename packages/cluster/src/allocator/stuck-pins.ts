@@ -5,7 +5,7 @@
  * has stays where it is.
  */
 import { type Consensus, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
-import { cidKey, hasCopy } from '@pinset/model'
+import { allocationsOf, cidKey, hasCopy } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -70,7 +70,9 @@ export class StuckPins {
       else this.#cursors.set(peerId, last)
 
       const { records } = await consensus.find(cids, { signal })
-      const allocated = records.flatMap((record) => (record?.pin.allocations.includes(peerId) === true ? record : []))
+      const allocated = records.flatMap((record) =>
+        record && allocationsOf(record.pin).includes(peerId) ? record : [],
+      )
       stuck.push(...(await this.#stuckAmong(allocated, peerId, signal)))
     }
     return stuck

@@ -12,7 +12,7 @@ import {
   type StoredRequest,
   SHARD_OWNER,
 } from '@pinset/interface'
-import { cidKey, take } from '@pinset/model'
+import { allocationsOf, cidKey, take } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
@@ -251,7 +251,8 @@ async function summarize(
       if (version === undefined) continue
 
       const { key, request } = version
-      const { cid, bytes = 0, allocations } = record.pin
+      const { cid, bytes = 0 } = record.pin
+      const allocations = allocationsOf(record.pin)
       const summary = summaries.get(key) ?? createSummary()
       summaries.set(key, summary)
       summary.pins += 1
@@ -290,7 +291,8 @@ function versionOf(
   const request = requests.find((each) => names.has(nameKey(each)))
   if (request === undefined || pin.bytes === undefined || pin.mode === 'direct') return undefined
 
-  const { replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations } = pin
+  const { replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
+  const allocations = allocationsOf(pin)
   return { key: [min, max, allocations.length === 0, userAllocations.toSorted(), nameKey(request)].join('/'), request }
 }
 

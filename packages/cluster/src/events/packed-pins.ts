@@ -11,7 +11,7 @@ interface Model {
   readonly request: StoredRequest
 }
 
-export interface PackedPin extends Pick<StoredRequest, 'createdMs' | 'name'>, Pick<Pin, 'allocations'> {
+export interface PackedPin extends Pick<StoredRequest, 'createdMs' | 'name'>, Pick<Pin, 'placement'> {
   readonly kind: 'packed'
   readonly model: Model
   readonly key: string
@@ -26,7 +26,7 @@ export class PinPacker {
   /** Packs a new pin that is like the model. Any other event is returned unchanged, and may become the next model. */
   pack(event: ClusterEvent): ClusterEvent | PackedPin {
     if (event.kind !== 'pin' || !event.isNew || event.isUpload === true || event.requests?.length !== 1) return event
-    if (event.pin.shards !== undefined) return event
+    if (event.pin.placement.kind === 'shards') return event
 
     const model = this.#model
     const request = event.requests[0] as StoredRequest
@@ -37,8 +37,8 @@ export class PinPacker {
 
     const { revision, more = false } = event
     const { cid, name, createdMs } = request
-    const { allocations, bytes } = event.pin
-    return { kind: 'packed', model, key: cidKey(cid), revision, more, name, createdMs, allocations, bytes }
+    const { placement, bytes } = event.pin
+    return { kind: 'packed', model, key: cidKey(cid), revision, more, name, createdMs, placement, bytes }
   }
 }
 
@@ -46,11 +46,11 @@ export class PinPacker {
 export function unpack(packed: ClusterEvent | PackedPin): ClusterEvent {
   if (packed.kind !== 'packed') return packed
 
-  const { model, key, revision, more, name, createdMs, allocations, bytes } = packed
+  const { model, key, revision, more, name, createdMs, placement, bytes } = packed
   const { more: _, ...event } = model.event
   const cid = cidFromBytes(Buffer.from(key, 'latin1'))
   const requests = [{ ...model.request, cid, name, createdMs }]
-  const pin = mergeRequests(requests, { allocations, ...(bytes !== undefined && { bytes }) })
+  const pin = mergeRequests(requests, { placement, ...(bytes !== undefined && { bytes }) })
   return { ...event, revision, pin, requests, ...(more && { more }) }
 }
 

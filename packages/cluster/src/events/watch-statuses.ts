@@ -55,7 +55,7 @@ export function watchStatuses({ consensus, rpc, logger }: WatchComponents, optio
     const events: ClusterEvent[] = []
     for (const [at, cid] of cids.entries()) {
       const [record, info] = [records[at], infos[at]]
-      if (info === undefined || record?.pin.shards !== undefined) continue
+      if (info === undefined || record?.pin.placement.kind === 'shards') continue
 
       const isHidden = record === undefined ? removedShards.has(cidKey(cid)) : isShard(record)
       if (!isHidden) events.push(statusEvent({ peerId, cid }, record, info))

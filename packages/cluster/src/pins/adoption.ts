@@ -23,7 +23,7 @@ import {
   type PinRequest,
   type Rpc,
 } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import { allocationsOf, nameOf } from '@pinset/model'
 import { declareCall, field } from '@pinset/protocol'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
@@ -166,10 +166,10 @@ export class Adoption {
 
   /** The forecast follows the rule of `allocate`: a pin with too few holders gets as many as its largest factor. */
   #countMoves({ request, holders, unnamed }: Surveyed, pin: Pin | undefined): { copies: number; surplus: number } {
-    if (pin !== undefined && pin.allocations.length > 0) {
+    if (pin !== undefined && pin.placement.kind === 'peers') {
       return {
-        copies: pin.allocations.filter((peerId) => !holders.includes(peerId)).length,
-        surplus: unnamed.filter((peerId) => !pin.allocations.includes(peerId)).length,
+        copies: allocationsOf(pin).filter((peerId) => !holders.includes(peerId)).length,
+        surplus: unnamed.filter((peerId) => !allocationsOf(pin).includes(peerId)).length,
       }
     }
 

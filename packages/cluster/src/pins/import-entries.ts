@@ -8,7 +8,7 @@ import type {
   ImportOptions,
   IpfsConnector,
   Lease,
-  Placement,
+  StoredContent,
 } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 import { PendingEntries } from '@pinset/unixfs'
@@ -29,7 +29,7 @@ export interface UploadRoute {
   /** The route protects the roots, and not this peer, because other members may have their blocks. */
   readonly isSpread: boolean
   importBlocks(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks>
-  placementOf(root: CID): Placement | undefined
+  placementOf(root: CID): StoredContent | undefined
   /** Ends the upload on all members. Never rejects. */
   end(): Promise<void>
 }

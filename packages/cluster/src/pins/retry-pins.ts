@@ -1,5 +1,5 @@
 import type { ClusterPins, Consensus, Member, Rpc } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import { cidKey, shardsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { askMembers } from '../rpc/ask-members.ts'
@@ -21,12 +21,12 @@ export async function retryPins(
   if (!consensus.hasShards()) return await findLacking(pins)
 
   const { records } = await consensus.find(pins, { signal })
-  const whole = pins.filter((_, at) => records[at]?.pin.shards === undefined)
+  const whole = pins.filter((_, at) => records[at]?.pin.placement.kind !== 'shards')
   const lackingWhole = new Set((await findLacking(whole)).map(cidKey))
 
   const lacking: CID[] = []
   for (const [at, cid] of pins.entries()) {
-    const shards = await findLacking(records[at]?.pin.shards ?? [])
+    const shards = await findLacking(shardsOf(records[at]?.pin) ?? [])
     if (shards.length > 0 || lackingWhole.has(cidKey(cid))) lacking.push(cid, ...(namesShards ? shards : []))
   }
   return lacking

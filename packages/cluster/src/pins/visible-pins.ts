@@ -7,7 +7,7 @@ import {
   type PinsOptions,
   SHARD_OWNER,
 } from '@pinset/interface'
-import { isShard } from '@pinset/model'
+import { isShard, shardsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** A view whose lists and `count` leave out the shards. `find` still finds a shard, and `held` counts it. */
@@ -43,7 +43,7 @@ export async function findStoredCids(
   options: AbortOptions,
 ): Promise<readonly (readonly CID[])[]> {
   const { records } = await consensus.find(cids, options)
-  return cids.map((cid, at) => records[at]?.pin.shards ?? [cid])
+  return cids.map((cid, at) => shardsOf(records[at]?.pin) ?? [cid])
 }
 
 async function* readPages(

@@ -1,7 +1,7 @@
 /** Names the files in missing shards. This needs only the top, which every peer stores. */
 import { dagKey, type GetBlock, RAW, storedLinks } from '@pinset/dag'
 import type { AbortOptions, Consensus, GlobalPinInfo, IpfsContent, Logger } from '@pinset/interface'
-import { attempt } from '@pinset/model'
+import { attempt, shardsOf } from '@pinset/model'
 import { pause } from '@pinset/resources'
 import { decodeNode } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
@@ -47,7 +47,7 @@ export async function withMissingPaths(
       timeout.throwIfAborted()
       return await reader.getBlock(cid)
     }
-    const top = await readPieces(record?.pin.shards?.slice(0, 1) ?? [], getBlock)
+    const top = await readPieces(shardsOf(record?.pin)?.slice(0, 1) ?? [], getBlock)
     const missing = await readPieces(shards.missing, getBlock)
 
     const stack: Step[] = [{ cid: root, path: '' }]

@@ -9,7 +9,7 @@ import {
   type Startable,
   type StoredRequest,
 } from '@pinset/interface'
-import { attempt, awaitsProvenance, cidKey, rootsOfShard, take } from '@pinset/model'
+import { allocationsOf, attempt, awaitsProvenance, cidKey, rootsOfShard, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -88,7 +88,7 @@ export class OversizedPins implements Startable {
     const grownBytes = Math.max(0, (expectedBytes ?? 0) - (previous?.bytes ?? 0))
     if (!hasTotalRoom(rooms, { bytes: grownBytes, copies })) return
 
-    await delay(Math.max(0, pin.allocations.indexOf(members.self)) * TURN_MS, undefined, { signal })
+    await delay(Math.max(0, allocationsOf(pin).indexOf(members.self)) * TURN_MS, undefined, { signal })
     const [current] = (await consensus.find([cid], { signal })).records
     if (current === undefined || !canBeSharded(current.pin)) return
 
@@ -117,7 +117,7 @@ export class OversizedPins implements Startable {
       const versions = view.requests({ by: 'name', owner, name }, { signal })
       for await (const { cid } of take(versions, SEARCHED_VERSIONS)) cids.push(cid)
     }
-    return (await view.find(cids)).find((record) => record?.pin.shards !== undefined)?.pin
+    return (await view.find(cids)).find((record) => record?.pin.placement.kind === 'shards')?.pin
   }
 
   async #plan(pin: Pin, bytes: number, signal: AbortSignal): Promise<Plan> {
@@ -224,8 +224,8 @@ export class OversizedPins implements Startable {
 }
 
 /** A pin for all peers gains nothing from shards, and a sharded pin has no allocations. */
-export function canBeSharded({ allocations, mode, userAllocations }: Pin): boolean {
-  const isMovable = allocations.length > 0 && userAllocations.length === 0
+export function canBeSharded({ placement, mode, userAllocations }: Pin): boolean {
+  const isMovable = placement.kind === 'peers' && userAllocations.length === 0
   return isMovable && mode === 'recursive'
 }
 

@@ -9,11 +9,11 @@ import {
   type Pin,
   type PinRecord,
   type PinRequest,
-  type Placement,
+  type StoredContent,
   RefusedError,
   type StoredRequest,
 } from '@pinset/interface'
-import { findRequests, nameOf, take } from '@pinset/model'
+import { allocationsOf, findRequests, nameOf, shardsOf, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { findRemovedSizes } from '../removed/removed-list.ts'
@@ -50,7 +50,7 @@ const SHARD_BYTES = { min: 256 << 10, max: 4 * 2 ** 30 }
 
 /** Whether the content gets shards, also if it fits on single machines. */
 export function wantsShards({ previous, shardBytes }: Wish): boolean {
-  return shardBytes !== undefined || previous?.shards !== undefined
+  return shardBytes !== undefined || previous?.placement.kind === 'shards'
 }
 
 /** Returns undefined if the name is empty or has no versions. */
@@ -78,14 +78,14 @@ export async function placeContent(
   root: CID,
   wish: Wish,
   options: UploadOptions,
-): Promise<Placement> {
+): Promise<StoredContent> {
   const { consensus, content, members } = context
   const { copies, userAllocations } = wish
   const plan = (bytes: number, related: readonly PeerId[]): Promise<Plan> =>
     members.plan({ cid: root, copies, userAllocations, bytes, related }, options)
 
   const [record] = (await consensus.find([root], { signal: options.signal })).records
-  const isSharded = record?.pin.shards !== undefined
+  const isSharded = record?.pin.placement.kind === 'shards'
   // An existing pin keeps its form if it can, because it may have other owners.
   const needsShards = record === undefined ? wantsShards(wish) : isSharded
   if (record === undefined && !needsShards) {
@@ -109,7 +109,7 @@ export async function placeContent(
     const lackingBytes = (peerId: PeerId): number =>
       sumBytes(cut.pieces.filter((each) => !each.holders.includes(peerId)))
     const canGrow = ({ peerId, roomBytes }: Room): boolean =>
-      wish.previous?.allocations.includes(peerId) === true && lackingBytes(peerId) <= roomBytes
+      allocationsOf(wish.previous).includes(peerId) && lackingBytes(peerId) <= roomBytes
     const related = [...new Set([...(whole?.holders ?? []), ...rooms.filter(canGrow).map(({ peerId }) => peerId)])]
 
     const fitting = (await plan(whole?.bytes ?? sizeOf(cut), related)).holders
@@ -133,7 +133,7 @@ export async function shardInPlace(
   root: CID,
   { copies, previous, mayLackBlocks = false }: Pick<Wish, 'copies' | 'previous'> & { readonly mayLackBlocks?: boolean },
   options: UploadOptions,
-): Promise<Placement | undefined> {
+): Promise<StoredContent | undefined> {
   const { consensus, content, members, survey } = context
   const { rooms } = await members.plan({ cid: root, copies, userAllocations: [], bytes: 0, related: [] }, options)
   using reader = await content.openStored(root, options)
@@ -236,7 +236,7 @@ export async function keepShards(
     rooms,
   }: Pick<CutOptions, 'maxPieceBytes'> & Pick<Plan, 'rooms'> & { readonly earlier: EarlierShards },
   options: UploadOptions & TopOptions,
-): Promise<Placement> {
+): Promise<StoredContent> {
   const below = packShards(cut.pieces, maxPieceBytes, earlier)
   const [roomiest] = rooms.toSorted((a, b) => b.roomBytes - a.roomBytes)
   const shards = [{ ...packTop(cut, below), holders: [roomiest?.peerId ?? members.self] }, ...below]
@@ -291,7 +291,7 @@ export async function keepWhole(
   root: CID,
   holders: readonly PeerId[],
   options: UploadOptions,
-): Promise<Placement> {
+): Promise<StoredContent> {
   await members.hold(holders[0] ?? members.self, [root], [], options)
 
   const [whole] = await members.locate([root], options)
@@ -302,7 +302,7 @@ export async function keepWhole(
 /** Leaves out a shard whose list is lost. Its pieces get new shards. */
 export async function readEarlierShards(pin: Pin | undefined, getBlock: GetBlock): Promise<EarlierShards> {
   const [top, ...lists] = await Promise.all(
-    (pin?.shards ?? []).map((cid) => readShardList(cid, getBlock).catch(() => undefined)),
+    (shardsOf(pin) ?? []).map((cid) => readShardList(cid, getBlock).catch(() => undefined)),
   )
 
   return {

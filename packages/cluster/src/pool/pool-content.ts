@@ -173,7 +173,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   /** A CID without a pin may be inside of a sharded pin. Other clusters ask for single shards. */
   async #mayBeSharded(root: CID, { signal }: AbortOptions): Promise<boolean> {
     const { records } = await this.#components.consensus.find(bothVersionsOf(root), { signal })
-    return records.every((record) => record === undefined || record.pin.shards !== undefined || isShard(record))
+    return records.every((record) => record === undefined || record.pin.placement.kind === 'shards' || isShard(record))
   }
 
   async #isPrivate(root: CID, { signal }: AbortOptions): Promise<boolean> {

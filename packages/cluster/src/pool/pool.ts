@@ -1,4 +1,3 @@
-/** The disks of all members as one store. See docs/decisions/shards.md. */
 import type {
   AbortOptions,
   AddedEntry,
@@ -6,9 +5,11 @@ import type {
   ImportOptions,
   PeerId,
   PinRequest,
-  Placement,
+  StoredContent,
   Startable,
 } from '@pinset/interface'
+/** The disks of all members as one store. See docs/decisions/shards.md. */
+import { allocationsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
@@ -68,7 +69,8 @@ export class Pool implements Startable {
     const isOwner = record?.requests.some((each) => each.owner === owner) === true
     if (!isOwner || !canBeSharded(record.pin) || userAllocations.length > 0) return false
 
-    const { bytes, allocations: related } = record.pin
+    const { bytes } = record.pin
+    const related = allocationsOf(record.pin)
     if (bytes === undefined || copies <= related.length) return false
 
     const { holders, rooms } = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
@@ -86,7 +88,7 @@ export class Pool implements Startable {
    */
   async withPlacement<Result>(
     request: PinRequest,
-    pin: (placement: Placement) => Promise<Result>,
+    pin: (placement: StoredContent) => Promise<Result>,
     { signal }: AbortOptions,
   ): Promise<Result> {
     const { cid: root, replicationFactorMin, userAllocations } = request

@@ -16,11 +16,11 @@ import {
   NoSpaceError,
   type PeerId,
   type PinRecord,
-  type Placement,
+  type StoredContent,
   RefusedError,
   type StoredRequest,
 } from '@pinset/interface'
-import { bytesText, cidKey, nameOf } from '@pinset/model'
+import { allocationsOf, bytesText, cidKey, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
@@ -49,7 +49,7 @@ export class PooledUpload implements UploadRoute {
   isSpread = false
   readonly #context: PoolContext
   readonly #options: ImportOptions
-  readonly #placements = new Map<string, Placement>()
+  readonly #placements = new Map<string, StoredContent>()
   readonly #uploadId: string
   #wish: Promise<Wish | undefined> | undefined
 
@@ -81,7 +81,7 @@ export class PooledUpload implements UploadRoute {
     return { ...imported, lease: { roots, release: abandon, abandon: () => {} } }
   }
 
-  placementOf(root: CID): Placement | undefined {
+  placementOf(root: CID): StoredContent | undefined {
     return this.isSpread ? this.#placements.get(cidKey(root)) : undefined
   }
 
@@ -89,12 +89,12 @@ export class PooledUpload implements UploadRoute {
     await this.#context.members.endUpload(this.#uploadId)
   }
 
-  async #place(root: CID, wish: Wish, options: UploadOptions): Promise<Placement> {
+  async #place(root: CID, wish: Wish, options: UploadOptions): Promise<StoredContent> {
     if (wish.userAllocations.length === 0) return await placeContent(this.#context, root, wish, options)
 
     const { consensus, members } = this.#context
     const [record] = (await consensus.find([root], { signal: options.signal })).records
-    if (record?.pin.shards !== undefined) throw shardsOnNamedPeers()
+    if (record?.pin.placement.kind === 'shards') throw shardsOnNamedPeers()
 
     const [whole] = await members.locate([root], options)
     const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
@@ -304,7 +304,7 @@ export class PooledUpload implements UploadRoute {
     const { members, watch } = this.#context
     const { copies, previous, userAllocations } = wish
     const { signal } = this.#options
-    const related = previous?.allocations ?? []
+    const related = allocationsOf(previous)
 
     const plan = await members.plan({ cid: this.#standInCid, bytes, copies, userAllocations, related }, { signal })
     // Only the leader knows the reserved space, but its figure for this peer can be some seconds old.
@@ -363,8 +363,7 @@ async function findWish(
   const successors = new Set(replaced.flatMap(({ peerId, successor }) => (named.includes(peerId) ? successor : [])))
   const remaining = members.map(({ peerId }) => peerId).filter((id) => named.includes(id) || successors.has(id))
   // If all named peers were removed, the upload follows the previous version. It must not go to just any peer.
-  const userAllocations =
-    named.length > 0 && remaining.length === 0 ? (parent?.record.pin.allocations ?? []) : remaining
+  const userAllocations = named.length > 0 && remaining.length === 0 ? allocationsOf(parent?.record.pin) : remaining
 
   const wish = { copies: Math.max(1, factor), userAllocations, previous: parent?.record.pin, shardBytes }
   return (factor > 0 && members.length > 1) || wantsShards(wish) ? wish : undefined

@@ -431,5 +431,5 @@ function isPublic({ state }: Pick<IpfsRoot, 'state'>): boolean {
 }
 
 function isRootOrShard({ pin, requests }: PinRecord): boolean {
-  return pin.shards !== undefined || requests.some(({ owner }) => owner === SHARD_OWNER)
+  return pin.placement.kind === 'shards' || requests.some(({ owner }) => owner === SHARD_OWNER)
 }

@@ -5,7 +5,7 @@
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { dagKey, type GetBlock, RAW, readableLinks } from '@pinset/dag'
 import type { AbortOptions, Consensus, IpfsContent } from '@pinset/interface'
-import { cidKey, listPublicRoots } from '@pinset/model'
+import { cidKey, listPublicRoots, shardsOf } from '@pinset/model'
 import { pause } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
@@ -54,7 +54,7 @@ export class PublicTops {
     const roots = records.flatMap((record) => (record ? listPublicRoots(record, readDenylist(consensus)) : []))
 
     for (const record of (await consensus.find(roots, options)).records) {
-      const top = pins.find((pin) => pin.equals(record?.pin.shards?.[0]))
+      const top = pins.find((pin) => pin.equals(shardsOf(record?.pin)?.[0]))
       if (record === undefined || top === undefined) continue
 
       const walk = this.#walkOnce(record.pin.cid, top)

@@ -355,8 +355,8 @@ function cannotPublishPrivate(): RefusedError {
 }
 
 /** A whole pin gets its size from a complete copy, but a sharded pin gets it at the cut. */
-function mayBeDownloading({ bytes, shards }: Pin): boolean {
-  return bytes === undefined || shards !== undefined
+function mayBeDownloading({ bytes, placement }: Pin): boolean {
+  return bytes === undefined || placement.kind === 'shards'
 }
 
 function needsDecision({ visibility, inheritedVisibility }: PinRequest): boolean {

@@ -76,7 +76,7 @@ export async function verifyCopies(
     const verdicts = groups[at]?.map(judge) ?? []
     const [first] = verdicts
     if (first === undefined) return { kind: 'lacking', nodes: new Set() }
-    if (pin.shards === undefined) return first
+    if (pin.placement.kind !== 'shards') return first
 
     const worst = (['lacking', 'checking'] as const).find((bad) => verdicts.some(({ kind }) => kind === bad))
     return { kind: worst ?? 'verified', nodes: new Set() }
@@ -113,9 +113,9 @@ async function findStoredPins(
   pin: Pin,
   { signal }: AbortOptions,
 ): Promise<readonly Pin[]> {
-  if (pin.shards === undefined) return [pin]
+  if (pin.placement.kind !== 'shards') return [pin]
 
-  const { records } = await consensus.find(pin.shards, { signal })
+  const { records } = await consensus.find(pin.placement.shards, { signal })
   const shards = records.flatMap((record) => record?.pin ?? [])
   return shards.length < records.length ? [] : shards
 }
@@ -129,10 +129,10 @@ async function verifyParts(
   const members = consensus.peers().membership.members.filter(({ peerId }) => peerId !== without)
   // A pin for all peers does not need them all. Otherwise, one peer that is off or full would block every release.
   const forAll = Math.min(SAFE_COPIES, members.filter((member) => !member.mayBeAway).length)
-  const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
-    allocations.length === 0 ? members.map(({ peerId }) => peerId) : allocations.filter((id) => id !== without)
+  const peersOf = ({ placement }: Pin): readonly PeerId[] =>
+    placement.kind === 'peers' ? placement.peers.filter((id) => id !== without) : members.map(({ peerId }) => peerId)
   const isEnough = ({ pin, needsOneCopy }: Part, copies: readonly Copy[] = []): boolean => {
-    const wanted = pin.allocations.length === 0 ? forAll : pin.replicationFactorMin
+    const wanted = pin.placement.kind !== 'peers' ? forAll : pin.replicationFactorMin
     return countNodes(copies) >= (needsOneCopy === true ? 1 : Math.max(1, wanted))
   }
 

@@ -7,6 +7,7 @@
  */
 import type { AbortOptions, CopyCounts, GlobalPinInfo, Member, PeerId, Pin, PinsetView } from '@pinset/interface'
 import {
+  allocationsOf,
   cidKey,
   countCopies,
   countNodes,
@@ -14,6 +15,7 @@ import {
   isAllocatedTo,
   isShard,
   lacksRoom,
+  shardsOf,
   visibleCidsOf,
 } from '@pinset/model'
 
@@ -132,7 +134,7 @@ async function countRoots(
     }
 
     const ofRoot = new Set<Problem>()
-    for (const [at, shard] of (await view.find(root.shards ?? [])).entries()) {
+    for (const [at, shard] of (await view.find(shardsOf(root) ?? [])).entries()) {
       if (shard === undefined) continue
       const problems = listProblems(shard.pin, survey)
       for (const problem of problems) {
@@ -149,7 +151,9 @@ async function countRoots(
   return counts
 }
 
-function listProblems({ cid, allocations }: Pin, { infos, isSilent, isOneMissing }: Survey): readonly Problem[] {
+function listProblems(pin: Pin, { infos, isSilent, isOneMissing }: Survey): readonly Problem[] {
+  const { cid } = pin
+  const allocations = allocationsOf(pin)
   const info = infos.get(cidKey(cid))
   const statuses = info?.peers.map(({ status }) => status) ?? []
   const isReachable = info !== undefined && countCopies(info).isReachable
@@ -191,9 +195,9 @@ async function countOnSilent(
   let affected = 0
   let unreachable = 0
   for await (const { pin } of unseen === 0 ? [] : view.pins({ limit, signal })) {
-    const { length } = pin.allocations.filter(isSilent)
+    const { length } = allocationsOf(pin).filter(isSilent)
     if (length > 0) affected += 1
-    if (length > 0 && length === pin.allocations.length) unreachable += 1
+    if (length > 0 && length === allocationsOf(pin).length) unreachable += 1
     unseen -= length
     if (unseen === 0) break
   }

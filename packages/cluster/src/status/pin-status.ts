@@ -22,11 +22,13 @@ import type {
   StatusFilter,
 } from '@pinset/interface'
 import {
+  allocationsOf,
   cidKey,
   countStatuses,
   isAllocatedTo,
   isShard,
   rootsOfShard,
+  shardsOf,
   UNFINISHED_STATUSES,
   UNPINNING_STATUSES,
 } from '@pinset/model'
@@ -123,7 +125,7 @@ class Listing {
     for await (const page of this.#pages()) {
       const isHidden = ({ record }: Subject): boolean => cids === undefined && record !== undefined && isShard(record)
       for (const { cid, record } of cids === undefined ? page.subjects : []) {
-        if (record?.pin.shards !== undefined) listed.add(cidKey(cid))
+        if (record?.pin.placement.kind === 'shards') listed.add(cidKey(cid))
         for (const root of record === undefined ? [] : rootsOfShard(record)) roots.set(cidKey(root), root)
       }
 
@@ -137,7 +139,7 @@ class Listing {
 
   async *storedInfos(): AsyncGenerator<GlobalPinInfo> {
     for await (const page of this.#pages()) {
-      const subjects = page.subjects.filter(({ record }) => record?.pin.shards === undefined)
+      const subjects = page.subjects.filter(({ record }) => record?.pin.placement.kind !== 'shards')
       for (const info of await this.#describe({ ...page, subjects })) yield info
     }
   }
@@ -150,7 +152,7 @@ class Listing {
     const infos: GlobalPinInfo[] = []
 
     for (const [at, own] of (await this.#infosOf(page)).entries()) {
-      const cids = page.subjects[at]?.record?.pin.shards
+      const cids = shardsOf(page.subjects[at]?.record?.pin)
       if (cids === undefined) {
         if (hasStatus(own, statuses)) infos.push(own)
         continue
@@ -268,7 +270,7 @@ class Listing {
       cid,
       revision,
       name: record?.pin.name ?? '',
-      allocations: record?.pin.allocations ?? [],
+      allocations: allocationsOf(record?.pin),
       origins: record?.pin.origins ?? [],
       ...(record?.pin.visibility && { visibility: record.pin.visibility }),
       ...(record?.pin.isForeign === true && { isForeign: true }),
@@ -279,7 +281,7 @@ class Listing {
       peers: this.#members.flatMap((member, at): PinInfo | [] => {
         const { peerId, name } = member
         const found = responses[at]?.[row]
-        if (found === undefined && member.mayBeAway && record?.pin.allocations.includes(peerId) !== true) return []
+        if (found === undefined && member.mayBeAway && !allocationsOf(record?.pin).includes(peerId)) return []
 
         const response = found ?? unanswered(nowMs, this.#failed.get(peerId))
         const info = { ...response, peerId, peerName: name, priorityPin: false }

@@ -6,7 +6,7 @@
  */
 import { ChangeFeed, type FeedItem } from '@pinset/consensus/internal'
 import { type IpfsCopy, type Pin, PIN_STATUSES, type PinChange, type PinRecord } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
+import { allocationsOf, cidKey, shardsOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -233,7 +233,9 @@ export class Cursor {
     const { isUploaded, jobs } = this.#context
     const wasMoved =
       before !== undefined &&
-      (before.allocations.join() !== pin?.allocations.join() || before.shards?.length !== pin.shards?.length)
+      (before.placement.kind !== pin?.placement.kind ||
+        allocationsOf(before).join() !== allocationsOf(pin).join() ||
+        shardsOf(before)?.length !== shardsOf(pin)?.length)
     return wasMoved || isUploaded(cid) || (!jobs.hasCaughtUp && this.#unapplied.has(cidKey(cid)))
   }
 

@@ -94,7 +94,7 @@ async function keepStored(
   // Blocks without a pin are garbage: those of an upload or an unfinished download, or of a pin that the node has lost.
   // But all peers have the first blocks of a sharded pin.
   const unpinned = pins.flatMap((pin, at) =>
-    copies[at]?.state === 'missing' ? { ...pin, keepsIncomplete: batch[at]?.pin.shards === undefined } : [],
+    copies[at]?.state === 'missing' ? { ...pin, keepsIncomplete: batch[at]?.pin.placement.kind !== 'shards' } : [],
   )
   if (unpinned.length > 0) {
     await pinStored(ipfs, unpinned, { isThorough: true, signal })

@@ -1,4 +1,3 @@
-/** What all steps of the tracker share. A job is a taken row together with its present pin. */
 import {
   type FoundPins,
   type IpfsCopy,
@@ -10,6 +9,8 @@ import {
   type PinRecord,
   type PinToMake,
 } from '@pinset/interface'
+/** What all steps of the tracker share. A job is a taken row together with its present pin. */
+import { allocationsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
@@ -198,7 +199,7 @@ export class Jobs {
     const { consensus, reporter } = this.#context
     if (!reporter.isNeeded(record)) return undefined
 
-    const { allocations } = record.pin
+    const allocations = allocationsOf(record.pin)
     const holders =
       allocations.length > 0 ? allocations : consensus.peers().membership.members.map(({ peerId }) => peerId)
     const first = allocations[0] ?? consensus.leader()

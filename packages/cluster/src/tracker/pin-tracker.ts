@@ -11,7 +11,7 @@ import {
   type Startable,
   type WantedRoots,
 } from '@pinset/interface'
-import { checkNotOnHold } from '@pinset/model'
+import { checkNotOnHold, shardsOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -227,11 +227,11 @@ export class PinTracker implements Startable {
   async recordDamage(root: CID, sinceMs: number, signal: AbortSignal): Promise<void> {
     const { consensus, ipfs, verifier } = this.#parts
     const [record] = (await consensus.find([root], { signal })).records
-    const { records, rows } = await this.#find([root, ...(record?.pin.shards ?? [])], signal)
+    const { records, rows } = await this.#find([root, ...(shardsOf(record?.pin) ?? [])], signal)
     const pins = records.flatMap((each, at) => (each !== undefined && hadCopy(rows[at]) ? each.pin : []))
 
     // On a Kubo, only a walk shows whether a missing block belongs to a shard of this peer.
-    if (!ipfs.policy.tracesDamage && record?.pin.shards !== undefined) {
+    if (!ipfs.policy.tracesDamage && record?.pin.placement.kind === 'shards') {
       for (const pin of pins) await verifier.verify(pin, { sinceMs, repairTimeoutMs: 0, signal })
     }
 

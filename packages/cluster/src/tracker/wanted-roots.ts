@@ -134,7 +134,7 @@ export class PinsetRoots implements WantedRoots {
 
   /** Leaves out the exceptions. */
   async #select(all: readonly PinRecord[]): Promise<readonly Pin[]> {
-    const records = all.filter(({ pin }) => pin.shards === undefined)
+    const records = all.filter(({ pin }) => pin.placement.kind !== 'shards')
     if (records.length === 0) return []
     const { ipfs, quotas, settings, store } = this.#context
     const pins = records.map(({ pin }) => pin)
@@ -169,7 +169,8 @@ export class PinsetRoots implements WantedRoots {
   async #findPinnedByHolders(pins: readonly Pin[]): Promise<ReadonlySet<Pin>> {
     const { consensus, jobs } = this.#context
     const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
-    const holdersOf = ({ allocations }: Pin): readonly PeerId[] => (allocations.length === 0 ? members : allocations)
+    const holdersOf = ({ placement }: Pin): readonly PeerId[] =>
+      placement.kind === 'peers' ? placement.peers : members
 
     const pinned = new Set<Pin>()
     const ask = async (holder: PeerId): Promise<void> => {

@@ -18,7 +18,7 @@ import {
   type VersionOutcome,
   type VersionWriteOptions,
 } from '@pinset/interface'
-import { requestIdOf } from '@pinset/model'
+import { allocationsOf, requestIdOf } from '@pinset/model'
 
 import { explainNoLeader } from '../catch-up.ts'
 import { checkSettings } from '../checks/validate-pin.ts'
@@ -228,7 +228,7 @@ async function commit(
   const needsEmptyNewest = await checkSameContent(components, read, settings, options)
   const allowsNewerVersions = !needsEmptyNewest && !dependsOnOneVersion(read)
 
-  const earlier = options.isUpload === true ? (read.newestPin?.allocations ?? []) : []
+  const earlier = options.isUpload === true ? allocationsOf(read.newestPin) : []
   const holders = [...new Set([...(request.holders ?? []), ...earlier])]
   const keepsExpiry = read.kind === 'change' && request.expireAtMs === read.same?.expireAtMs
   return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry, allowsNewerVersions })

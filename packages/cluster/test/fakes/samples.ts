@@ -1,4 +1,3 @@
-/** CIDs, pins and members for tests. */
 import {
   type Consensus,
   DEFAULT_PIN_OPTIONS,
@@ -8,6 +7,8 @@ import {
   silentLogger,
   type StoredRequest,
 } from '@pinset/interface'
+/** CIDs, pins and members for tests. */
+import { toPlacement } from '@pinset/model'
 import { MemoryDisk } from '@pinset/storage/testing'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
@@ -23,13 +24,22 @@ export function cidOf(text: string): CID {
   return CID.createV1(0x55, createDigest(0x12, digest))
 }
 
-export function pinOf(text: string, options: Partial<Pin> = {}): Pin {
-  return { ...DEFAULT_PIN_OPTIONS, cid: cidOf(text), allocations: [], timestampMs: 1_000, ...options }
+export function pinOf(
+  text: string,
+  { allocations = [], ...options }: Partial<Pin> & { readonly allocations?: readonly PeerId[] } = {},
+): Pin {
+  return {
+    ...DEFAULT_PIN_OPTIONS,
+    cid: cidOf(text),
+    placement: toPlacement({ allocations }),
+    timestampMs: 1_000,
+    ...options,
+  }
 }
 
 /** The only request of a pin. */
 export function requestOf(
-  { allocations: _allocations, bytes: _bytes, timestampMs, ...options }: Pin,
+  { placement: _placement, bytes: _bytes, timestampMs, ...options }: Pin,
   owner = '',
 ): StoredRequest {
   return { ...options, owner, createdMs: timestampMs, version: 0, isPartial: false }

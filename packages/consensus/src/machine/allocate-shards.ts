@@ -1,5 +1,6 @@
-/** Chooses the peers for all shards of a pin, on the leader and before the log. */
 import { type PeerId, type PinRecord, RefusedError } from '@pinset/interface'
+/** Chooses the peers for all shards of a pin, on the leader and before the log. */
+import { shardsOf } from '@pinset/model'
 import type { PrepareContext } from '@pinset/replica'
 
 import { type LoggedRequest, shardToRequest } from '../codec/pin-codec.ts'
@@ -23,7 +24,7 @@ export async function allocateShards(
   context: PrepareContext,
   allocate: Allocate,
 ): Promise<readonly LoggedRequest[]> {
-  const listed = (chooseShards(record?.pin.shards, given, { isUpload }) ?? []).map((cid, at) =>
+  const listed = (chooseShards(shardsOf(record?.pin), given, { isUpload }) ?? []).map((cid, at) =>
     given?.[at]?.cid.equals(cid) === true ? given[at] : shardToRequest({ cid, bytes: 0, holders: [] }),
   )
   const rows = await context.get(
@@ -44,7 +45,7 @@ export async function allocateShards(
 
   const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0) }
   // More copies of a sharded pin need room. A new root was checked when it was cut.
-  const needsRoom = record?.pin.shards === undefined ? undefined : true
+  const needsRoom = record?.pin.placement.kind !== 'shards' ? undefined : true
 
   // All first copies get their space before any second copy, so that no shard has to leave the peer that has it.
   const first = shards.map(({ cid, bytes, allocations: holders }, at): readonly PeerId[] => {

@@ -1,8 +1,9 @@
+import type { AllocationSum, Pin } from '@pinset/interface'
 /**
  * Counts the pins of each owner by their allocations. Pins that all peers hold have no row, so they cost no write here.
  * They are the rest of their owner's counters.
  */
-import type { AllocationSum, Pin } from '@pinset/interface'
+import { allocationsOf } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import { hash } from 'node:crypto'
@@ -27,9 +28,9 @@ export function ownerPrefix(owner: string): string {
 
 /** Adds a pin to the sums of its owner, or takes it away. */
 export function countAllocation(rows: Rows, owner: string, pin: Pin | undefined, by: 1 | -1): void {
-  if (pin === undefined || pin.allocations.length === 0) return
+  if (pin === undefined || pin.placement.kind !== 'peers') return
 
-  const sorted = pin.allocations.toSorted()
+  const sorted = allocationsOf(pin).toSorted()
   const key = ownerPrefix(owner) + hash('sha256', sorted.join(), 'base64url')
   const { pins = 0, bytes = 0, unknownSizes = 0 } = rows.get(ALLOCATIONS, key) ?? {}
 

@@ -10,7 +10,7 @@ import {
   type PinRecord,
   type ReplicationFactors,
 } from '@pinset/interface'
-import { bytesKey, ownedBy } from '@pinset/model'
+import { allocationsOf, bytesKey, ownedBy } from '@pinset/model'
 import type { PrepareContext } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
 
@@ -23,8 +23,8 @@ import { PINS } from './pin-table.ts'
 export interface AllocationRequest extends ReplicationFactors {
   readonly cid: CID
   readonly userAllocations: readonly PeerId[]
-  /** Decides whether a Kubo may get a copy. Its `allocations` lack the peers of the updated pin. */
-  readonly privacy?: Pick<Pin, 'allocations' | 'isForeign' | 'userAllocations' | 'visibility'> | undefined
+  /** Decides whether a Kubo may get a copy. Its `placement` lacks the peers of the updated pin. */
+  readonly privacy?: Pick<Pin, 'placement' | 'isForeign' | 'userAllocations' | 'visibility'> | undefined
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
   /** Peers that probably have most of the blocks, such as those of the previous version. */
@@ -123,11 +123,11 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
 
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
-  const needsNoPeers = isEverywhere(factors) || find(request.cid)?.pin.shards !== undefined
+  const needsNoPeers = isEverywhere(factors) || find(request.cid)?.pin.placement.kind === 'shards'
   if (needsNoPeers) return { ...request, replicationFactorMin, replicationFactorMax, allocations: [] }
 
   // Peers that have the pin or its predecessor keep it, so that no content moves without need.
-  const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
+  const allocated = [find(request.cid)?.pin, updated].flatMap((known) => allocationsOf(known))
   // See `PinRequest.holders`.
   const related = request.bytes === undefined ? undefined : request.allocations
   const present = allocated.length > 0 || related !== undefined ? allocated : request.allocations
@@ -154,7 +154,7 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
 /** The named peers of other requests count too, because all requests share the copies. */
 function privacyOf(request: LoggedRequest, present: Pin | undefined): AllocationRequest['privacy'] {
   return {
-    allocations: present?.allocations ?? [],
+    placement: present?.placement ?? { kind: 'everywhere' },
     userAllocations: [...request.userAllocations, ...(present?.userAllocations ?? [])],
     visibility: request.visibility ?? present?.visibility,
     isForeign: present?.isForeign,

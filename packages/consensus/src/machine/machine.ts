@@ -1,5 +1,6 @@
-/** The pinset as a state machine: LogPin, LogUnpin, quotas, and the commands of its extensions. */
 import { type PinRequest, RefusedError } from '@pinset/interface'
+/** The pinset as a state machine: LogPin, LogUnpin, quotas, and the commands of its extensions. */
+import { shardsOf } from '@pinset/model'
 import { neededExtensionVersion, neededVersion } from '@pinset/protocol'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
@@ -119,7 +120,7 @@ function prepareCommand(
 
     const record = find(pin.cid)
     const completed = request.kind === 'pin' ? ({ ...checked, request: { kind: 'pin', pin } } as const) : list
-    if ((command.shards ?? record?.pin.shards) === undefined) return completed
+    if ((command.shards ?? shardsOf(record?.pin)) === undefined) return completed
 
     const sharded = { request: pin, record, given: command.shards, isUpload: command.isUpload }
     const allocating = allocateShards(sharded, context, allocate)

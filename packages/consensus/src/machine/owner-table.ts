@@ -1,6 +1,6 @@
 /** The usage and the quota of each owner. */
 import { CorruptError, type OwnerUsage, type Pin, type PinRecord, type QuotaChange } from '@pinset/interface'
-import { ownedBy } from '@pinset/model'
+import { allocationsOf, ownedBy } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'
 import { logField } from '@pinset/replica/internal'
@@ -148,7 +148,7 @@ function readOwner(rows: Rows, owner: string): OwnerRow {
 }
 
 function isStoredAlike(a: Pin, b: Pin): boolean {
-  return a.bytes === b.bytes && a.mode === b.mode && a.allocations.join() === b.allocations.join()
+  return a.bytes === b.bytes && a.mode === b.mode && allocationsOf(a).join() === allocationsOf(b).join()
 }
 
 function difference(

@@ -7,7 +7,7 @@ import {
   SHARD_OWNER,
   type StoredRequest,
 } from '@pinset/interface'
-import { awaitsProvenance, mergeRequests, requestIdOf, visibilityOf } from '@pinset/model'
+import { awaitsProvenance, mergeRequests, requestIdOf, toPlacement, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
@@ -25,7 +25,11 @@ export interface PinRow {
 
 export function recordOfRow(row: PinRow): PinRecord {
   const { requests, modifiedIndex, createdIndex } = row
-  const record = { pin: mergeRequests(requests, row), requests, modifiedIndex }
+  const record = {
+    pin: mergeRequests(requests, { placement: toPlacement(row), bytes: row.bytes }),
+    requests,
+    modifiedIndex,
+  }
   return createdIndex === undefined ? record : { ...record, createdIndex }
 }
 
@@ -73,7 +77,7 @@ export function isForeignIn(mode: StoredRequest['mode'], { requests }: PinRow): 
 /** If only other owners have published the CID, the request gets no visibility. So they can take their upload back. */
 function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] {
   const own = row.requests.filter((request) => request.owner === owner)
-  const { visibility } = mergeRequests(own.length > 0 ? own : row.requests, row)
+  const { visibility } = mergeRequests(own.length > 0 ? own : row.requests, { placement: toPlacement(row) })
   return own.length === 0 && visibility === 'public' ? undefined : visibility
 }
 
@@ -169,7 +173,12 @@ export function withProvenance(
   mayHide: (request: StoredRequest) => boolean,
 ): PinRow {
   if (provenance === undefined || !row.requests.some(awaitsProvenance)) return row
-  if (provenance === 'foreign' && mergeRequests(row.requests, row).visibility === 'private') return row
+  if (
+    provenance === 'foreign' &&
+    mergeRequests(row.requests, { placement: toPlacement(row) }).visibility === 'private'
+  ) {
+    return row
+  }
 
   const settle = (request: StoredRequest): StoredRequest => {
     if (provenance === 'foreign') return { ...request, isForeign: true }

@@ -338,14 +338,14 @@ function findShardRefusal(
   before: PinRecord | undefined,
   after: PinRecord,
 ): string | null {
-  if (after.pin.shards === undefined) return null
+  if (after.pin.placement.kind !== 'shards') return null
   if (after.pin.userAllocations.length > 0) return REFUSALS.shardsOnNamedPeers
   if (changes.some(({ row }) => row?.shards !== undefined)) return REFUSALS.changedMeanwhile
   if (changes.some(({ row, next }) => row && isTooLarge(row, { ...row, ...next }, { owner: '' }))) {
     return REFUSALS.tooManyRequests
   }
 
-  const wasSpread = before?.pin.shards !== undefined && before.pin.replicationFactorMax !== -1
+  const wasSpread = before?.pin.placement.kind === 'shards' && before.pin.replicationFactorMax !== -1
   if (wasSpread && after.pin.replicationFactorMax === -1) return REFUSALS.shardsEverywhere
 
   const needsMore = after.pin.replicationFactorMin > (before?.pin.replicationFactorMin ?? 0)

@@ -5,7 +5,7 @@
  * this root. All peers keep the first shard, which is the top.
  */
 import { DEFAULT_PIN_OPTIONS, type Pin, SHARD_OWNER, type StoredRequest } from '@pinset/interface'
-import { cidKey, cidText } from '@pinset/model'
+import { cidKey, cidText, shardsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { encodeRequest, type LoggedRequest } from '../codec/pin-codec.ts'
@@ -46,13 +46,13 @@ export function planShardChanges(
   { before, after, placed, isUpload }: RootChange,
   getRow: (cid: CID) => PinRow | undefined,
 ): readonly ShardChange[] {
-  const root = after?.shards === undefined ? before : after
-  if (root?.shards === undefined) return []
+  const root = after?.placement.kind !== 'shards' ? before : after
+  if (root?.placement.kind !== 'shards') return []
 
   const rootName = cidText(root.cid)
-  const listed = after?.shards ?? []
+  const listed = shardsOf(after) ?? []
   const kept = new Set(listed.map(cidKey))
-  const dropped = before?.shards?.filter((cid) => !kept.has(cidKey(cid))) ?? []
+  const dropped = shardsOf(before)?.filter((cid) => !kept.has(cidKey(cid))) ?? []
 
   return [...listed, ...dropped].flatMap((cid, at): ShardChange | [] => {
     const row = getRow(cid)

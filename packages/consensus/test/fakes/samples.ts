@@ -1,5 +1,6 @@
+import { DEFAULT_PIN_OPTIONS, type PeerId, type Pin, type StoredUser } from '@pinset/interface'
 /** Pins, users and commands for tests. */
-import { DEFAULT_PIN_OPTIONS, type Pin, type StoredUser } from '@pinset/interface'
+import { toPlacement } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
 import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
@@ -36,8 +37,17 @@ export function cidOf(number: number): CID {
   return CID.createV1(0x70, create(0x12, hash))
 }
 
-export function pinOf(number: number, options: Partial<Pin> = {}): Pin {
-  return { ...DEFAULT_PIN_OPTIONS, cid: cidOf(number), allocations: [], timestampMs: START_MS, ...options }
+export function pinOf(
+  number: number,
+  { allocations = [], ...options }: Partial<Pin> & { readonly allocations?: readonly PeerId[] } = {},
+): Pin {
+  return {
+    ...DEFAULT_PIN_OPTIONS,
+    cid: cidOf(number),
+    placement: toPlacement({ allocations }),
+    timestampMs: START_MS,
+    ...options,
+  }
 }
 
 /** A request as it is in an operation. */

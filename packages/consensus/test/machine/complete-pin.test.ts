@@ -63,7 +63,7 @@ describe('completePin', () => {
     const request = await requestOf('x', { replicationFactorMin: 1, replicationFactorMax: 2, userAllocations: [carol] })
     const present = { ...request, allocations: [alice, bob], createdMs: 1 }
     const { pin, asked } = complete(request, [present])
-    const privacy = { allocations: [alice, bob], userAllocations: [carol, carol] }
+    const privacy = { placement: { kind: 'peers', peers: [alice, bob] }, userAllocations: [carol, carol] }
     expect(asked).toEqual({
       cid: request.cid,
       min: 1,

@@ -1,6 +1,3 @@
-/**
- * What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once.
- */
 import {
   EMPTY_STATE_META,
   type PeerId,
@@ -10,6 +7,10 @@ import {
   type PinsetChange,
   type StateMeta,
 } from '@pinset/interface'
+/**
+ * What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once.
+ */
+import { allocationsOf } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -293,7 +294,7 @@ describe('machine: every log', () => {
         expect(machine.totals.pins).toBe(stored.length)
         expect([...machine.store.index.keys()].sort()).toEqual(indexed.sort())
         const sumOf = (isHeld: (allocations: readonly PeerId[]) => boolean): SizeSum & { readonly pins: number } => {
-          const sizes = stored.filter(({ allocations }) => isHeld(allocations)).map(({ bytes }) => bytes)
+          const sizes = stored.filter((each) => isHeld(allocationsOf(each))).map(({ bytes }) => bytes)
           const known = sizes.filter((bytes) => bytes !== undefined)
           return {
             pins: sizes.length,

@@ -10,6 +10,11 @@ import { cidOf, envelope, type Operation, peer, pinOp, START_MS, unpinOp } from 
 
 const [a, b, c] = [peer('a'), peer('b'), peer('c')]
 const EVERYWHERE = { replicationFactorMin: -1, replicationFactorMax: -1 }
+const placedOn = (...peers: LoggedRequest['allocations']) => ({
+  replicationFactorMin: peers.length,
+  replicationFactorMax: peers.length,
+  placement: { kind: 'peers', peers },
+})
 const copies = (...allocations: LoggedRequest['allocations']): Partial<LoggedRequest> => ({
   replicationFactorMin: allocations.length,
   replicationFactorMax: allocations.length,
@@ -40,9 +45,9 @@ describe('the requests for one CID', () => {
       add(2, { owner: 'alice', ...weak, ...copies(b) }),
     )
     const strong = { mode: 'recursive', expireAtMs: null, visibility: 'public', name: 'site' }
-    expect(record(machine, 1)?.pin).toMatchObject({ ...strong, ...copies(a, b) })
+    expect(record(machine, 1)?.pin).toMatchObject({ ...strong, ...placedOn(a, b) })
     machine.run(unpinOp(1, envelope(3), { owner: 'bob' }))
-    expect(record(machine, 1)?.pin).toMatchObject({ ...weak, name: '', ...copies(a) })
+    expect(record(machine, 1)?.pin).toMatchObject({ ...weak, name: '', ...placedOn(a) })
     expect(machine.run(unpinOp(1, envelope(4), { owner: 'bob' }))).toEqual([{ kind: 'not-pinned' }])
     machine.run(unpinOp(1, envelope(5), { owner: 'alice' }))
     expect(record(machine, 1)).toBeNull()
@@ -73,9 +78,9 @@ describe('the requests for one CID', () => {
   it('keep their allocations while another request wants all peers', () => {
     const machine = bench()
     machine.run(add(1, { name: 'two', ...copies(b, c) }), add(2, { name: 'all', ...EVERYWHERE }))
-    expect(record(machine, 1)?.pin).toMatchObject({ ...EVERYWHERE, allocations: [] })
+    expect(record(machine, 1)?.pin).toMatchObject({ ...EVERYWHERE, placement: { kind: 'everywhere' } })
     machine.run(unpinOp(1, envelope(3), { requestId: idOf(machine, 1) }))
-    expect(record(machine, 1)?.pin).toMatchObject(copies(b, c))
+    expect(record(machine, 1)?.pin).toMatchObject(placedOn(b, c))
   })
 
   it('stay on the peers that their owner has chosen, whatever another owner asks for', () => {
@@ -84,9 +89,9 @@ describe('the requests for one CID', () => {
       add(1, { owner: 'alice', ...copies(c), userAllocations: [c] }),
       add(2, { owner: 'bob', ...copies(a, b), userAllocations: [a, b] }),
     )
-    expect(record(machine, 1)?.pin).toMatchObject(copies(a, c))
+    expect(record(machine, 1)?.pin).toMatchObject(placedOn(a, c))
     machine.run(unpinOp(1, envelope(3), { owner: 'bob' }))
-    expect(record(machine, 1)?.pin).toMatchObject(copies(c))
+    expect(record(machine, 1)?.pin).toMatchObject(placedOn(c))
   })
 
   it('of one user cannot fill the row, and can still be changed at the limit', () => {

@@ -1,6 +1,6 @@
 /** Shards change in the same command as their root. */
 import { MAX_SHARDS, PIN_LIMITS, SHARD_OWNER } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import { allocationsOf, shardsOf, visibilityOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../../../replica/src/codec/limits.ts'
@@ -40,19 +40,19 @@ function benchWithRoot(options: Partial<LoggedRequest> = {}): MachineBench {
   return machine
 }
 
-const shardsOf = (machine: MachineBench) => [TOP, OWN, SHARED].map((shard) => record(machine, shard)?.pin)
-const visibilities = (machine: MachineBench) => shardsOf(machine).map((shard) => shard && visibilityOf(shard))
+const shardPins = (machine: MachineBench) => [TOP, OWN, SHARED].map((shard) => record(machine, shard)?.pin)
+const visibilities = (machine: MachineBench) => shardPins(machine).map((shard) => shard && visibilityOf(shard))
 
 describe('the shards of a pin', () => {
   it('have the copies of their root, below a top for all peers, and do not count for its owner', () => {
     const machine = benchWithRoot()
 
-    const onA = { ...copies(1), allocations: [a], bytes: 100 }
-    expect(shardsOf(machine)).toMatchObject([{ ...copies(-1), allocations: [] }, onA, onA])
+    const onA = { ...copies(1), placement: { peers: [a] }, bytes: 100 }
+    expect(shardPins(machine)).toMatchObject([{ ...copies(-1), placement: { kind: 'everywhere' } }, onA, onA])
     expect(usage(machine, 'alice')).toMatchObject({ pins: 1, bytes: 200 })
 
     machine.run(sharded(pin(ROOT, copies(2)), [TOP, OWN, SHARED], [a, b]))
-    expect(shardsOf(machine).map((shard) => shard?.allocations)).toEqual([[], [a, b], [a, b]])
+    expect(shardPins(machine).map((shard) => allocationsOf(shard))).toEqual([[], [a, b], [a, b]])
   })
 
   it('stay in place for the next version, and go with their last root', () => {
@@ -62,7 +62,7 @@ describe('the shards of a pin', () => {
     machine.run(unpin(ROOT, { owner: 'alice' }))
     expect(machine.totals.shards).toBe(4)
     machine.run(unpin(ROOT, { owner: 'bob' }))
-    expect(shardsOf(machine)).toMatchObject([undefined, undefined, { allocations: [a] }])
+    expect(shardPins(machine)).toMatchObject([undefined, undefined, { placement: { peers: [a] } }])
     machine.run(unpin(NEXT_ROOT))
     expect(machine.totals).toMatchObject({ pins: 0, shards: 0 })
   })
@@ -73,8 +73,8 @@ describe('the shards of a pin', () => {
     expect(record(machine, NEXT_TOP)).toBeNull()
 
     machine.run({ ...sharded(pin(ROOT), [NEXT_TOP, SHARED], [b]), isUpload: true })
-    expect(record(machine, ROOT)?.pin.shards?.join()).toBe([NEXT_TOP, SHARED].map(cidOf).join())
-    expect(shardsOf(machine)).toMatchObject([undefined, undefined, { allocations: [a] }])
+    expect(shardsOf(record(machine, ROOT)?.pin)?.join()).toBe([NEXT_TOP, SHARED].map(cidOf).join())
+    expect(shardPins(machine)).toMatchObject([undefined, undefined, { placement: { peers: [a] } }])
     expect(machine.totals.shards).toBe(2)
   })
 
@@ -91,7 +91,7 @@ describe('the shards of a pin', () => {
   it('make their root foreign only together', () => {
     const machine = benchWithRoot({ visibility: undefined })
 
-    for (const cid of record(machine, ROOT)?.pin.shards ?? []) {
+    for (const cid of shardsOf(record(machine, ROOT)?.pin) ?? []) {
       expect(record(machine, ROOT)?.pin.isForeign).toBeUndefined()
       const updates = [{ cid, allocations: [], provenance: 'foreign' }] as const
       machine.run({ ...envelope(++serial), request: { kind: 'update-many', updates } })
@@ -133,7 +133,7 @@ describe('the shards of a pin', () => {
 
     expect(commandCodec.encode(operation).length).toBeLessThan(LOG_LIMITS.maxCommandBytes)
     expect(machine.run(operation)).toMatchObject([{ kind: 'pinned' }])
-    expect(record(machine, OWN)?.pin.allocations).toEqual(peers)
+    expect(allocationsOf(record(machine, OWN)?.pin)).toEqual(peers)
     expect(machine.totals.shards).toBe(MAX_SHARDS)
   })
 })

@@ -1,5 +1,5 @@
 /** The copy of a pin on one machine, in the words of the page. */
-import { type GlobalPinInfo, type MemberStatus, type Pin, type PinInfo } from '@pinset/interface'
+import type { GlobalPinInfo, MemberStatus, PinInfo } from '@pinset/interface'
 import {
   bytesText,
   countCopies,
@@ -35,7 +35,7 @@ export interface Copies extends Pick<Copy, 'mark' | 'share' | 'text'> {
   readonly checkedMs?: number | undefined
 }
 
-type Allocated = Pick<Pin, 'allocations'>
+type Allocated = Pick<GlobalPinInfo, 'allocations'>
 
 const LOST = 'The IPFS node has lost this pin. The machine gets it again by itself.'
 const BY_URGENCY: readonly Mark[] = ['failed', 'arriving', 'waiting', 'off', 'unknown', 'done']

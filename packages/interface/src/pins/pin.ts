@@ -39,22 +39,28 @@ export interface PinOptions {
   readonly allowSecrets?: boolean | undefined
 }
 
+/** Who must keep the content of a pin. */
+export type Placement =
+  /** All peers, because `replicationFactorMax` is −1. */
+  | { readonly kind: 'everywhere' }
+  /** At least one peer. */
+  | { readonly kind: 'peers'; readonly peers: readonly PeerId[] }
+  /** Other pins keep the content; the first one is the top. No peer keeps this pin itself. */
+  | { readonly kind: 'shards'; readonly shards: readonly CID[] }
+
 /**
  * A CID in the replicated pinset. It stays while any request wants it, and has the strongest of their options. The name
  * and the metadata are those of the last written request that has some.
  */
 export interface Pin extends PinOptions {
   readonly cid: CID
-  /** The peers that must have the content. Empty: all peers (`replicationFactorMax` is −1), or see `shards`. */
-  readonly allocations: readonly PeerId[]
+  readonly placement: Placement
   /** When the newest request was created, in Unix milliseconds. */
   readonly timestampMs: number
   /** The size of the blocks, as in `CompleteCopy`. Missing until a peer has reported it. */
   readonly bytes?: number | undefined
   /** Outsiders have sent all its blocks, so the pin is public without a `visibility`. Only the cluster sets this. */
   readonly isForeign?: boolean | undefined
-  /** The pins that keep the content; the first one is the top. With shards, this pin is allocated to nobody. */
-  readonly shards?: readonly CID[] | undefined
 }
 
 /** What the cluster itself changes in a pin. */

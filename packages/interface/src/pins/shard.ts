@@ -18,7 +18,7 @@ export interface Shard {
 }
 
 /** Where the members have some content that is about to be pinned. */
-export interface Placement {
+export interface StoredContent {
   /** For `PinRequest.bytes`. */
   readonly bytes: number
   /** For `PinRequest.holders`. */

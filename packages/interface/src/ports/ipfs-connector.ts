@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { PinMode, PinOptions } from '../pins/pin.ts'
-import type { Placement } from '../pins/shard.ts'
+import type { StoredContent } from '../pins/shard.ts'
 import type { CollectGarbageOptions, IpfsCopies, IpfsStoreHealth } from './ipfs-copies.ts'
 
 /** The libp2p peer id and the addresses of an IPFS node. They differ from those of its Pinset peer. */
@@ -327,7 +327,7 @@ export interface AddedEntry {
    */
   readonly uncheckedBlocks?: number
   /** For a root whose blocks may be on other members. See `ImportOptions.pin`. */
-  readonly placement?: Placement | undefined
+  readonly placement?: StoredContent | undefined
 }
 
 /** The options of `IpfsContent.open`. The signal ends all reads of the `DagReader`. */

@@ -23,8 +23,8 @@ export function isShard({ requests }: Pick<PinRecord, 'requests'>): boolean {
 }
 
 /** Whether the content of a pin or of a listed request is kept as shards. */
-export function isSharded(pin: Pick<Pin, 'shards'> & Pick<ListedRequest, 'isSharded'>): boolean {
-  return pin.isSharded ?? pin.shards !== undefined
+export function isSharded(pin: Pick<Pin, 'placement'> | Pick<ListedRequest, 'isSharded'>): boolean {
+  return 'placement' in pin ? pin.placement.kind === 'shards' : pin.isSharded === true
 }
 
 /** The pins that have this pin as a shard. */

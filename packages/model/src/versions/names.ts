@@ -6,7 +6,7 @@ import type { AbortOptions, IndexedRequest, ListedName, PinRecord, PinsetView } 
 import type { CID } from 'multiformats/cid'
 
 import { requestIdOf } from '../pin-request.ts'
-import { visibilityOf } from '../pin.ts'
+import { allocationsOf, shardsOf, visibilityOf } from '../pin.ts'
 import { type FoundRequest, newestRequest } from './versions.ts'
 
 /** One read of the view has this many CIDs. */
@@ -103,8 +103,8 @@ function toListedName({ request, record: { pin } }: FoundRequest, versions: numb
   const { name, owner, cid, createdMs, isPartial } = request
   const ofContent = {
     bytes: pin.bytes ?? null,
-    allocations: pin.allocations,
-    ...(pin.shards && { isSharded: true }),
+    allocations: allocationsOf(pin),
+    ...(shardsOf(pin) && { isSharded: true }),
     visibility: visibilityOf(pin),
   }
   return { name, owner, versions, id: requestIdOf(request), cid, createdMs, isPartial, ...ofContent }

@@ -14,7 +14,7 @@ import type { CID } from 'multiformats/cid'
 
 import { bytesKey } from '../parsers/cid.ts'
 import { requestIdOf } from '../pin-request.ts'
-import { withFactors } from '../pin.ts'
+import { allocationsOf, shardsOf, withFactors } from '../pin.ts'
 import { inBatches } from '../streams.ts'
 import { findSettings, nameKey } from './name-settings.ts'
 
@@ -208,7 +208,11 @@ export function toListedRequest(
   version: number,
 ): ListedRequest {
   const { successor = null } = request
-  const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations, ...(pin.shards && { isSharded: true }) }
+  const ofContent = {
+    bytes: pin.bytes ?? null,
+    allocations: allocationsOf(pin),
+    ...(shardsOf(pin) && { isSharded: true }),
+  }
   return { ...request, id: requestIdOf(request), version, keep, source, nameVisibility, successor, ...ofContent }
 }
 

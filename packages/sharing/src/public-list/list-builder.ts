@@ -26,6 +26,7 @@ import {
   listPublicRoots,
   parseCid,
   rootsOfShard,
+  shardsOf,
   visibilityOf,
 } from '@pinset/model'
 import { pause, Worker } from '@pinset/resources'
@@ -181,7 +182,7 @@ export class ListBuilder implements Startable {
     await using view = await this.#peer.consensus.state({ signal })
     for await (const page of view.pages({ signal })) {
       const pins = page.flatMap((record) => (publicBytes(record) === null ? [] : record.pin))
-      yield* pins.flatMap((pin) => (isAffected(pin.cid) ? withShards(pin) : (pin.shards?.filter(isAffected) ?? [])))
+      yield* pins.flatMap((pin) => (isAffected(pin.cid) ? withShards(pin) : (shardsOf(pin)?.filter(isAffected) ?? [])))
     }
   }
 
@@ -226,16 +227,16 @@ export class ListBuilder implements Startable {
 
 /** The CIDs whose entries this change may affect. */
 function listChanged({ cid, record, before, isReport }: PinChange): readonly CID[] {
-  if (record === undefined) return withShards(before?.pin ?? { cid })
+  if (record === undefined) return [cid, ...(shardsOf(before?.pin) ?? [])]
   if (isReport === true && rootsOfShard(record).length > 0) return [cid]
 
   const bytes = publicBytes(record)
-  const hasNewShards = bytes !== null && before?.pin.shards?.length !== record.pin.shards?.length
+  const hasNewShards = bytes !== null && shardsOf(before?.pin)?.length !== shardsOf(record.pin)?.length
   return hasNewShards || publicBytes(before) !== bytes ? withShards(record.pin) : []
 }
 
-function withShards({ cid, shards = [] }: Pick<Pin, 'cid' | 'shards'>): readonly CID[] {
-  return [cid, ...shards]
+function withShards(pin: Pin): readonly CID[] {
+  return [pin.cid, ...(shardsOf(pin) ?? [])]
 }
 
 /** Returns the size with which the pin is listed, or null if it is not in the list. */
@@ -244,7 +245,7 @@ function listedBytes(
   offeredRoots: ReadonlySet<string>,
   denylist: Denylist,
 ): number | null {
-  if (record?.pin.bytes === undefined || record.pin.shards !== undefined) return null
+  if (record?.pin.bytes === undefined || record.pin.placement.kind === 'shards') return null
 
   const isOfferedItself = publicBytes(record) !== null && !denylist.denies(record.pin.cid)
   const isOffered = (root: CID): boolean => offeredRoots.has(cidText(root))

@@ -6,8 +6,18 @@
 import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
 import { followChanges } from '@pinset/consensus/internal'
 import type { DomainStatus } from '@pinset/endpoints'
-import type { Consensus, ListedRequest, OwnedName, PeerId, Pin, PinChange, Rpc, Startable } from '@pinset/interface'
-import { awaitsProvenance, cidKey, countNodes, listRequests, nameKey, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import type { Consensus, ListedRequest, OwnedName, PeerId, PinChange, Rpc, Startable } from '@pinset/interface'
+import {
+  allocationsOf,
+  awaitsProvenance,
+  cidKey,
+  countNodes,
+  listRequests,
+  nameKey,
+  SAFE_COPIES,
+  shardsOf,
+  visibilityOf,
+} from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
 import { nameCommand } from './name-command.ts'
@@ -49,7 +59,7 @@ interface Copies {
   readonly hasSilentHolder: boolean
 }
 
-type Part = Pick<Pin, 'allocations' | 'cid'>
+type Part = Pick<ListedRequest, 'allocations' | 'cid'>
 
 /** Whether the whole folder of a version is pinned. */
 export function isWhole({ isPartial, mode }: ListedRequest): boolean {
@@ -204,11 +214,11 @@ export class ServedVersions implements Startable {
   /** Undefined: the version has no shards. */
   async #countShardCopies({ cid }: ListedRequest, silent: Set<PeerId>): Promise<readonly Copies[] | undefined> {
     const { consensus, tracker } = this.#components
-    const cids = consensus.hasShards() ? (await consensus.find([cid])).records[0]?.pin.shards : undefined
+    const cids = consensus.hasShards() ? shardsOf((await consensus.find([cid])).records[0]?.pin) : undefined
     if (cids === undefined) return undefined
 
     const [{ records }, here] = await Promise.all([consensus.find(cids), tracker.complete(cids)])
-    const shards = cids.map((shard, at) => ({ cid: shard, allocations: records[at]?.pin.allocations ?? [] }))
+    const shards = cids.map((shard, at) => ({ cid: shard, allocations: allocationsOf(records[at]?.pin) }))
     return await this.#countCopies(shards, new Set(here.map(cidKey)), silent)
   }
 

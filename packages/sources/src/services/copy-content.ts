@@ -286,16 +286,11 @@ async function* keepAlive<Result>(work: Promise<Result>): AsyncGenerator<Uint8Ar
 }
 
 async function chooseRoute({ source, destination }: Copy, root: CID, declaredBytes: number): Promise<Route> {
-  const {
-    allocations = [],
-    bytes,
-    replicationFactorMin = 1,
-    userAllocations = [],
-  } = (await destination.find(root)) ?? {}
+  const { placement, bytes, replicationFactorMin = 1, userAllocations = [] } = (await destination.find(root)) ?? {}
   // A pin with a size has its space already, and may lack only a part.
   const copies = bytes === undefined ? Math.max(1, replicationFactorMin) : 1
   const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
-  if (allocations.length === 0) return { pin, expectedBytes: 0 }
+  if (placement?.kind !== 'peers') return { pin, expectedBytes: 0 }
 
   const members: Pick<DagSpaceComponents, 'has' | 'read'> = {
     has: (cids) => destination.has(cids, { members: true }),
