@@ -2,7 +2,7 @@
  * Adds, moves and removes folders on five real peers that keep two copies, while disks rot, are wiped or fill up, and
  * peers and IPFS nodes are killed. No file may be lost, and no peer may report a bad copy after a scrub. The same seed
  * gives the same files and faults. With an even seed, the disks are small and unequal, and a folder needs shards.
- * Needs Linux.
+ * With every third seed, one peer uses a Kubo, whose owner also pins, unpins and collects. Needs Linux.
  *
  * npm run campaign:content -- --seed 1 --seeds 20
  * npm run campaign:content -- --seed 7 --rounds 1 --no-scrub      must fail

@@ -19,7 +19,7 @@ async function addAsUser(kubo: TestKubo, seed: string): Promise<string> {
 }
 
 async function isPinned(kubo: TestKubo, cid: string): Promise<boolean> {
-  return (await kubo.call('pin/ls?type=recursive')).includes(cid)
+  return (await kubo.call('pin/ls?type=recursive&names=true')).includes(cid)
 }
 
 describe.skipIf(!hasKubo)('a peer whose Kubo needs a token (N=1)', () => {

@@ -151,7 +151,7 @@ describe.skipIf(!hasKubo)('sizes', () => {
       everyPeer(({ error }) => error.includes('does not fit into the quota')),
       PATIENT,
     )
-    expect(await kubo.call('pin/ls?type=recursive')).not.toContain(cid)
+    expect(await kubo.call('pin/ls?type=recursive&names=true')).not.toContain(cid)
     expect((await statusOf(cid)).bytes).toBeUndefined()
     expect((await bob('add', '--no-wait', folder('upload-of-bob'))).stderr).toContain('quota')
 

@@ -189,7 +189,7 @@ describe.each(['a built-in node', ...(hasKubo ? ['a Kubo'] : [])])('sound copies
   it.runIf(kind === 'a Kubo')('pin add --wait notices that somebody has removed the copy', async () => {
     const folder = write('removed')
     const cid = await add(first, folder)
-    await kubo?.call(`pin/rm?arg=${cid}`)
+    await kubo?.call(`pin/rm?arg=${await kubo.findPin(cid)}`)
     await kubo?.call('repo/gc')
 
     await first.must('pin', 'add', cid, '--name', folder.name, '--wait')

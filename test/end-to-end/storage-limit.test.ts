@@ -98,7 +98,7 @@ it.skipIf(!hasKubo)("a Kubo keeps its own limit and Pinset's, also for pins of a
   const film = await add(large, fileOf(cluster, 'film', 20e6))
   await becomes(small, film, 'pin_error')
   expect((await infoOf(small, film)).error).toMatch(/does not fit.*Datastore\.StorageMax.*pinset ipfs gc/u)
-  expect(await kubo.call('pin/ls?type=recursive')).not.toContain(film)
+  expect(await kubo.call('pin/ls?type=recursive&names=true')).not.toContain(film)
 
   await kubo.call('repo/gc')
   const zeros = await add(large, fileOf(cluster, 'zeros', new Uint8Array(40e6)))

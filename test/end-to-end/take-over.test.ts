@@ -48,7 +48,7 @@ async function contentsOf(kubo: TestKubo): Promise<{ pins: string[]; blocks: str
 }
 
 async function isPinned(kubo: TestKubo, cid: string): Promise<boolean> {
-  return (await kubo.call('pin/ls?type=recursive')).includes(cid)
+  return (await kubo.call('pin/ls?type=recursive&names=true')).includes(cid)
 }
 
 describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
@@ -57,7 +57,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     const kubos = await Promise.all([TestKubo.start(), TestKubo.start(), TestKubo.start()])
     for (const kubo of kubos) stack.use(kubo)
     const [a, b, c] = kubos
-    const all = (): Promise<unknown> => Promise.all(kubos.map(contentsOf))
+    const all = () => Promise.all(kubos.map(contentsOf))
     const diary = await add(kubos, 'diary')
     const named = await add([a], 'named')
     await a.call(`pin/add?arg=${named}&name=mine`)
@@ -115,7 +115,8 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
         Object.values(await first.statuses(cid)).every((status) => status === 'pinned' || status === 'remote'),
       )
     }
-    expect(await all(), 'no block was copied, and no pin has changed').toEqual(before)
+    const after = (await all()).map((each) => ({ ...each, pins: each.pins.filter((pin) => !pin.includes('pinset-')) }))
+    expect(after, 'no block was copied, and no old pin has changed').toEqual(before)
     const exported = (await first.must('state', 'export', '--pins-only')).trim().split('\n')
     const essence = (line: string): string => {
       const { cid, name, metadata, timestamp, user_allocations } = JSON.parse(line) as Record<string, unknown>

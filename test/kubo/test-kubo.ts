@@ -110,6 +110,24 @@ export class TestKubo implements AsyncDisposable {
     return text
   }
 
+  /** Like `ipfs add`. Returns the CID. */
+  async add(content: string, query = ''): Promise<string> {
+    const form = new FormData()
+    form.set('file', new Blob([content]))
+    return (JSON.parse(await this.call(`add?${query}`, form)) as { readonly Hash: string }).Hash
+  }
+
+  /** Whether the node stores this block. */
+  async has(cid: string): Promise<boolean> {
+    return !(await this.call(`block/stat?arg=${cid}&offline=true`).catch(String)).includes('not found')
+  }
+
+  /** The CID of a recursive pin whose name contains this text. */
+  async findPin(name: string): Promise<string> {
+    const [line = ''] = (await this.call(`pin/ls?type=recursive&stream=true&name=${name}`)).split('\n')
+    return (JSON.parse(line) as { readonly Cid: string }).Cid
+  }
+
   async resume(): Promise<void> {
     const daemon = spawn(BINARY, ['daemon', `--routing=${this.#routing}`], {
       env: this.#environment(),
@@ -122,13 +140,13 @@ export class TestKubo implements AsyncDisposable {
     throw new Error('Kubo did not start')
   }
 
-  async stop(): Promise<void> {
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     const daemon = this.#daemon
     this.#daemon = undefined
     if (daemon === undefined) return
     const ended = once(daemon, 'exit')
     daemon.kill('SIGCONT')
-    daemon.kill('SIGTERM')
+    daemon.kill(signal)
     await ended
   }
 

@@ -14,23 +14,17 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
   beforeAll(async () => {
     kubo = stack.use(await TestKubo.start())
     peer = stack.use(await startPeer())
-    await add('a pinned file', 'pin=true')
+    await kubo.add('a pinned file', 'pin=true')
   }, 120_000)
   beforeEach(async () => void (await kubo.call('files/rm?arg=/photo&force=true')))
   afterAll(() => stack.disposeAsync())
 
   const readCid = (json: string): string => (JSON.parse(json) as { Hash: string }).Hash
 
-  async function add(text: string, query: string): Promise<string> {
-    const form = new FormData()
-    form.set('file', new Blob([text]))
-    return readCid(await kubo.call(`add?${query}`, form))
-  }
-
   /** Replaces the only file of the MFS. */
   async function putPhoto(text: string = randomUUID()): Promise<{ text: string; file: string; root: string }> {
     await kubo.call('files/rm?arg=/photo&force=true')
-    const file = await add(text, 'pin=false&to-files=/photo')
+    const file = await kubo.add(text, 'pin=false&to-files=/photo')
     return { text, file, root: readCid(await kubo.call('files/stat?arg=/')) }
   }
 
@@ -105,7 +99,7 @@ describe.skipIf(!hasKubo)('the MFS of a Kubo @long', { timeout: 120_000 }, () =>
   })
 
   it('fails the import if it cannot be read, but the pins arrive', async () => {
-    await kubo.call(`pin/add?recursive=false&name=note&arg=${await add('a note', 'pin=false')}`)
+    await kubo.call(`pin/add?recursive=false&name=note&arg=${await kubo.add('a note', 'pin=false')}`)
     using proxy = await serve(async ({ pathname, search }, { method = '' }) => {
       if (pathname.endsWith('/files/stat')) return 403
 

@@ -15,7 +15,7 @@ describePins('FakeIpfs', async () => {
       connector.local.add(cidOf(text).toString())
       return cidOf(text)
     },
-    pinAsUser: async (cid, mode) => void connector.pinned.set(cid.toString(), { cid, mode, isOwn: false }),
+    pinAsUser: async (cid, mode) => void connector.foreign.set(cid.toString(), mode),
     close: async () => {},
   }
 })

@@ -50,7 +50,7 @@ describe('PinTracker: reports', () => {
     const pin = pinOf('a')
     await consensus.put(pin)
     await becomes(pin, 'pinned')
-    const copy = { state: 'complete', isOwn: true, bytes: 1, checkedMs: Date.now() - 601_000 } as const
+    const copy = { state: 'complete', bytes: 1, checkedMs: Date.now() - 601_000 } as const
     vi.spyOn(ipfs, 'copies').mockResolvedValue([copy])
     const reading = Promise.withResolvers<void>()
     const verify = vi.spyOn(ipfs, 'verify').mockImplementation(async () => {
@@ -71,7 +71,7 @@ describe('PinTracker: reports', () => {
     await startTracker()
     await consensus.put(pin)
     await becomes(pin, 'pinned')
-    const copy = { state: 'complete', isOwn: true, bytes: 1, checkedMs: Date.now(), isInDoubt: true } as const
+    const copy = { state: 'complete', bytes: 1, checkedMs: Date.now(), isInDoubt: true } as const
     vi.spyOn(ipfs, 'copies').mockResolvedValue([copy])
     const verify = vi.spyOn(ipfs, 'verify')
 

@@ -109,7 +109,7 @@ describe('PinTracker', () => {
       const { promise, resolve } = Promise.withResolvers<void>()
       consensus.caughtUp = promise
       const [old, removed, missing] = [pinOf('only in the newest pinset'), pinOf('removed'), pinOf('missing')]
-      for (const { cid } of [old, removed]) ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: true })
+      for (const { cid } of [old, removed]) ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive' })
       await consensus.put(removed)
       await startTracker()
       await consensus.logUnpin(removed.cid)
@@ -134,18 +134,18 @@ describe('PinTracker', () => {
       const missing = pinOf('missing')
       const surplus = pinOf('surplus')
       await consensus.put(missing)
-      ipfs.pinned.set(surplus.cid.toString(), { cid: surplus.cid, mode: 'recursive', isOwn: true })
+      ipfs.pinned.set(surplus.cid.toString(), { cid: surplus.cid, mode: 'recursive' })
       await startTracker()
       await eventually(() => expect([...ipfs.pinned.keys()]).toEqual([missing.cid.toString()]))
     })
 
     it("does not remove a user's own pins from the IPFS node", async () => {
       const { cid } = pinOf('of the user')
-      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
+      ipfs.foreign.set(cid.toString(), 'recursive')
       const surplus = pinOf('surplus').cid
-      ipfs.pinned.set(surplus.toString(), { cid: surplus, mode: 'recursive', isOwn: true })
+      ipfs.pinned.set(surplus.toString(), { cid: surplus, mode: 'recursive' })
       await startTracker()
-      await eventually(() => expect([...ipfs.pinned.keys()]).toEqual([cid.toString()]))
+      await eventually(() => expect(ipfs.pinned.size).toBe(0))
       expect(ipfs.calls).toEqual([`unpin ${surplus.toString()}`])
     })
 
@@ -273,19 +273,19 @@ describe('PinTracker', () => {
     it('removes an adopted pin with its CID, but adopts only what the pinset has', async () => {
       await startTracker()
       const pins = [pinOf('listed'), pinOf('not in the pinset')] as const
-      for (const { cid } of pins) ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
+      for (const { cid } of pins) ipfs.foreign.set(cid.toString(), 'recursive')
       await consensus.put(pins[0])
       expect(await tracker.adopt([pins[0].cid, pins[1].cid], 0, new AbortController().signal)).toEqual([pins[0].cid])
       await consensus.logUnpin(pins[0].cid)
       await becomes(pins[0], 'unpinned')
-      expect([...ipfs.pinned.keys()]).toEqual([pins[1].cid.toString()])
+      expect([...ipfs.pinned.keys(), ...ipfs.foreign.keys()]).toEqual([pins[1].cid.toString()])
     })
 
     it('logs that a pin of somebody else keeps the content', async () => {
       const warnings: string[] = []
       await startTracker({}, { ...silentLogger, warn: (message) => void warnings.push(message) })
       const { cid } = pinOf('a')
-      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
+      ipfs.foreign.set(cid.toString(), 'recursive')
       await consensus.put(pinOf('a'))
       await consensus.logUnpin(cid)
       await becomes({ cid }, 'unpinned')

@@ -116,7 +116,7 @@ describe('a pin of unknown size', () => {
   it('never costs a copy: a pin of the node stays, and a pin with a size is fetched', async () => {
     await start()
     const old = pinOf('old')
-    ipfs.pinned.set(old.cid.toString(), { cid: old.cid, mode: 'recursive', isOwn: true })
+    ipfs.pinned.set(old.cid.toString(), { cid: old.cid, mode: 'recursive' })
     await becomes(await pin('old', 5000), 'pinned')
 
     // The quota was higher when the pinset accepted this pin.

@@ -13,6 +13,7 @@ export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, findNewDenyRules, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
 export { dagCbor } from './codecs/ipld-codecs.ts'
 export { exportDag } from './export-dag.ts'
+export { createAnchor, readAnchor } from './known-blocks/anchor.ts'
 export { findEmptyBlock } from './known-blocks/empty-blocks.ts'
 export { createRootList, readRootList } from './known-blocks/root-list.ts'
 export {

@@ -77,7 +77,7 @@ describe.skipIf(!hasKubo)('adopted pins', () => {
     await adopt([adopted])
     await restart()
     expect((await collect(ipfs.ownPins())).flat().map(String)).toEqual([adopted.toString()])
-    expect(await ipfs.copies([pinOf({ cid: adopted })])).toMatchObject([{ state: 'complete', isOwn: true }])
+    expect(await ipfs.findPins([adopted])).toMatchObject([{ isOwn: true }])
   })
 
   it('keeps the unnamed pins when the peer starts with another cluster or another Kubo', async () => {

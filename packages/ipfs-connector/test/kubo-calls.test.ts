@@ -1,4 +1,4 @@
-import { silentLogger } from '@pinset/interface'
+import { type Lease, silentLogger } from '@pinset/interface'
 import { fetchPins, pinStored, unpinAll } from '@pinset/model'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { type CountedKubo, startCountedKubo } from '../../../test/kubo/counted-kubo.ts'
 import { hasKubo } from '../../../test/kubo/test-kubo.ts'
+import { blocksToCar } from '../../../test/peers/content.ts'
 import { LevelEnvironment } from '../../storage/src/index.ts'
 import { KuboConnector } from '../src/index.ts'
 import { fetchPin, leaf, parent, pinOf, store, storeAndPin } from './conformance/blocks.ts'
@@ -46,7 +47,7 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
   })
   afterAll(() => resources.disposeAsync())
 
-  it('are four for a single pin and its size, and one of them reads it', async () => {
+  it('are three for a single pin and its size, and one of them reads it', async () => {
     const block = leaf()
     await store(ipfs, block)
 
@@ -54,7 +55,7 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
       await fetchPins(ipfs, [{ ...pinOf(block), mayWeaken: true }])
       expect(await ipfs.sizes([pinOf(block)])).toEqual([100])
     })
-    expect(calls).toEqual({ 'pin/ls': 2, 'pin/add': 1, 'block/get': 1 })
+    expect(calls).toEqual({ 'pin/ls': 1, 'pin/add': 1, 'block/get': 1 })
   })
 
   it('are three for each pin of a batch, and one for each batch of absent content', async () => {
@@ -65,7 +66,7 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     expect(await countCalls(() => pinStored(ipfs, pins))).toEqual({ refs: 1 })
 
     await store(ipfs, ...blocks)
-    expect(await countCalls(() => fetchPins(ipfs, pins))).toEqual({ 'pin/ls': 11, 'pin/add': 10, 'block/get': 10 })
+    expect(await countCalls(() => fetchPins(ipfs, pins))).toEqual({ 'pin/ls': 10, 'pin/add': 10, 'block/get': 10 })
   })
 
   it('are shared by the members that ask about stored content, but still show its deletion', async () => {
@@ -111,6 +112,43 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     expect(await unpinAll(ipfs, [blocks[0].cid, blocks[1].cid])).toEqual(['kept', 'unpinned'])
   })
 
+  it('skip what a version shares with the previous version, and give it its own name', async () => {
+    const shared = leaf()
+    const versions = [parent(shared), parent(shared, shared), parent(shared, shared, shared)] as const
+    const [first, second, third] = versions
+    await store(ipfs, shared, ...versions)
+    await fetchPin(ipfs, first.cid, { name: 'site 1' })
+    await fetchPin(ipfs, second.cid, { name: 'site 2', oldVersion: first.cid })
+
+    const calls = await countCalls(() => fetchPin(ipfs, third.cid, { name: 'site 3', oldVersion: second.cid }))
+    expect(calls).toMatchObject({ 'pin/update': 1, 'pin/add': 1, 'block/get': 1 })
+
+    await unpinAll(ipfs, [first.cid, second.cid])
+    await counted.kubo.call('repo/gc')
+    const names = (await counted.kubo.call('pin/ls?type=recursive&names=true')).match(/site [^"]+/gu)
+    expect(names).toEqual([`site 3 ${third.cid.toString()}`])
+    expect(await ipfs.has([third.cid])).toEqual([true])
+  })
+
+  it('begin no pin of absent content, because it would hold up garbage collection', async () => {
+    const impatient = new KuboConnector({ api: counted.url, clusterId: () => '0', stallMs: 50, logger: silentLogger })
+    resources.defer(() => impatient.stop())
+    expect(await countCalls(() => fetchPins(impatient, [pinOf(leaf())]))).not.toHaveProperty('pin/add')
+  })
+
+  it('lease a part of an upload that needs several wrappers', async () => {
+    const [first, repeated, last] = [leaf(), leaf(), leaf()]
+    const car = blocksToCar([], [first, ...Array.from({ length: 10_100 }, () => repeated), last])
+    const leases: Lease[] = []
+    await collect(ipfs.add(streamOf([file('', car)]), { format: 'car', onPartLease: (lease) => leases.push(lease) }))
+
+    for (const isKept of [true, false]) {
+      await counted.kubo.call('repo/gc')
+      expect(await ipfs.has([first.cid, last.cid])).toEqual([isKept, isKept])
+      await leases.pop()?.release()
+    }
+  })
+
   it('do not read a verified copy again after a restart, but put its check in doubt', async () => {
     const child = leaf()
     const pin = await storeAndPin(ipfs, parent(child), child)
@@ -145,9 +183,10 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
 
   it('read a copy again whose pin was lost in between', async () => {
     const pin = await storeAndPin(ipfs, leaf())
-    await counted.kubo.call(`pin/rm?arg=${pin.cid.toString()}`)
+    const anchor = await counted.kubo.findPin(pin.cid.toString())
+    await counted.kubo.call(`pin/rm?arg=${anchor}`)
     expect(await ipfs.copies([pin])).toEqual([{ state: 'missing' }])
-    await counted.kubo.call(`pin/add?arg=${pin.cid.toString()}`)
+    await counted.kubo.call(`pin/add?arg=${anchor}`)
     await restart()
 
     expect(await ipfs.copies([pin])).toMatchObject([{ checkedMs: 0 }])

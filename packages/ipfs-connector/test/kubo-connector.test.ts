@@ -1,3 +1,4 @@
+import { createAnchor } from '@pinset/dag'
 import { type AddedEntry, InvalidRequestError, NoSpaceError, silentLogger, StoppedError } from '@pinset/interface'
 import { unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
@@ -23,6 +24,10 @@ function connect(api: string, init: Partial<KuboConnectorInit> = {}): KuboConnec
   return new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger, ...init })
 }
 
+function anchorOf(cid: CID): string {
+  return createAnchor({ cluster: 'pinset-01234567', cid, mode: 'recursive' }).cid.toString()
+}
+
 function rawCid(text: string): CID {
   return CID.createV1(0x55, createDigest(0x12, createHash('sha256').update(text).digest()))
 }
@@ -40,20 +45,32 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
       await kubo[Symbol.asyncDispose]()
     })
 
-    it('gives a new version the name of the old one, because another name would need a check of all blocks', async () => {
-      const added = await collect(ipfs.add(streamOf([file('old', 'version 1'), file('new', 'version 2')])))
-      const [old, next] = added.map(({ cid }) => cid) as [CID, CID]
-      await fetchPin(ipfs, old, { mode: 'recursive', name: 'site 1' })
-      await fetchPin(ipfs, next, { mode: 'recursive', name: 'site 2', oldVersion: old })
-      expect(await kubo.call(`pin/ls?arg=${next.toString()}&names=true`)).toContain('"pinset-01234567/site 1"')
-      expect(await ipfs.findPins([old, next])).toMatchObject([{ isOwn: true }, { isOwn: true }])
+    it.each(['recursive', 'direct'] as const)('keeps a %s pin whose CID does not fit into an anchor', async (mode) => {
+      const cid = CID.createV1(0x55, createDigest(0, Buffer.alloc(128, mode)))
+      await fetchPin(ipfs, cid, { mode, name: 'long' })
+      await ipfs.collectGarbage()
+      expect((await collect(ipfs.ownPins())).flat().map(String)).toEqual([cid.toString()])
+
+      await unpinAll(ipfs, [cid])
+      expect(await kubo.call('pin/ls?names=true')).not.toContain('pinset-')
+    })
+
+    it('pins the same anchors as earlier builds', async () => {
+      const cid = CID.parse('bafkqaaly')
+      for (const mode of ['direct', 'recursive'] as const) await fetchPin(ipfs, cid, { mode })
+
+      const { Keys } = JSON.parse(await kubo.call('pin/ls?type=recursive&name=bafkqaaly')) as { Keys: object }
+      expect(Object.keys(Keys).map((key) => Buffer.from(CID.parse(key).bytes).toString('hex'))).toEqual([
+        '0171001a826f70696e7365742d3031323334353637d82a46000155000178',
+        '0171001d836f70696e7365742d3031323334353637d82a46000155000178420155',
+      ])
     })
 
     it('gives its pins the name of the cluster, cut to the limit', async () => {
       const [{ cid }] = (await collect(ipfs.add(streamOf([file('named', 'named')])))) as [AddedEntry]
       await fetchPin(ipfs, cid, { name: 'ü'.repeat(127) })
-      expect(await kubo.call(`pin/ls?arg=${cid.toString()}&names=true`)).toContain(
-        `"pinset-01234567/${'ü'.repeat(119)}"`,
+      expect(await kubo.call('pin/ls?type=recursive&names=true')).toContain(
+        `"pinset-01234567/${'ü'.repeat(96)} ${cid.toString()}"`,
       )
     })
 
@@ -136,6 +153,7 @@ describe('KuboConnector with a node that misbehaves', () => {
         res.writeHead(500, { 'content-type': 'application/json' })
         return void res.end('{"Message":"path is not pinned"}')
       }
+      if (request.url?.includes('block/get') === true) return void res.end()
       res.writeHead(200, { trailer: 'X-Stream-Error' })
       res.write('{"Progress":3}\n')
       res.addTrailers({ 'X-Stream-Error': 'no space left on device' })
@@ -154,7 +172,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     readonly removing: Promise<void>
     readonly removed: () => Promise<unknown>
   }> {
-    const pins = new Set(pinned.map(String))
+    const pins = new Set(pinned.map(anchorOf))
     const removing = Promise.withResolvers<void>()
     const removals: Promise<unknown>[] = []
     const response = async (request: IncomingMessage, res: ServerResponse): Promise<void> => {
@@ -192,7 +210,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     await expect(unpinning).rejects.toThrow('wanted again')
     await fetchPin(ipfs, cid)
     await removed()
-    expect([...pins]).toEqual([cid.toString()])
+    expect([...pins]).toEqual([anchorOf(cid)])
   })
 
   it('add() while an older pin of the content is being removed: the content stays pinned', async () => {
@@ -210,31 +228,30 @@ describe('KuboConnector with a node that misbehaves', () => {
     const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))) as [AddedEntry]
     const pinning = fetchPin(ipfs, cid)
     await removing
-    pins.delete(cid.toString())
+    pins.delete(anchorOf(cid))
     await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))
     await pinning
     await removed()
     expect(pins.size).toBe(1)
   })
 
-  it('fetch() of a new version uses `pin/update` only with a pin of this cluster, and `pin/add` if that fails', async () => {
-    const [own, foreign, next] = ['own', 'foreign', 'next'].map(rawCid) as [CID, CID, CID]
-    const calls: string[] = []
+  it('fetch() of a new version uses `pin/add` if `pin/update` fails', async () => {
+    const [oldVersion, next] = [rawCid('old'), rawCid('next')]
+    const added: unknown[] = []
     const ipfs = await nodeThat((request, res) => {
       const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
       const command = pathname.slice('/api/v0/'.length)
       const arg = searchParams.get('arg')
       if (command === 'block/get') return void res.end('next')
-      if (command.startsWith('pin/') && command !== 'pin/ls') calls.push(command)
-      if (command === 'pin/update' || (command === 'pin/ls' && arg === next.toString())) {
+      if (command === 'pin/add') added.push(arg)
+      if (command === 'pin/update' || (command === 'pin/ls' && arg !== anchorOf(oldVersion))) {
         res.writeHead(500, { 'content-type': 'application/json' })
         return void res.end('{"Message":"path is not pinned"}')
       }
-      res.end(`{"Cid":"${arg}","Name":"${arg === own.toString() ? 'pinset-01234567' : ''}","Pins":[]}\n`)
+      res.end(`{"Cid":"${arg}","Name":"pinset-01234567:version","Pins":[]}\n`)
     })
-    await fetchPin(ipfs, next, { mode: 'recursive', oldVersion: own })
-    await fetchPin(ipfs, next, { mode: 'recursive', oldVersion: foreign })
-    expect(calls).toEqual(['pin/update', 'pin/add', 'pin/add'])
+    await fetchPin(ipfs, next, { mode: 'recursive', oldVersion })
+    expect(added).toContain(anchorOf(next))
   })
 
   it('no call waits forever: before the response, during the response, or while the node does not read an upload', async () => {

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { KuboConnector } from '../src/index.ts'
 import { blockOf, fetchPin, leaf, parent, pinOf, store, storeAndPin } from './conformance/blocks.ts'
+import { flipBit } from './conformance/kinds.ts'
 import { expectAllResults } from './conformance/unusable.ts'
 import { collect, must } from './samples.ts'
 
@@ -49,24 +50,24 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
 
   it('has a result for each CID, although one is on its denylist', () => expectAllResults(ipfs, denied.cid))
 
-  it('reports that it cannot remove a pin from before its denylist, and removes the other pins', async () => {
+  it('removes a pin from before its denylist', async () => {
     const other = leaf()
     await storeAndPin(ipfs, other)
     expect(await unpinAll(ipfs, [pinned.cid, denied.cid, other.cid])).toMatchObject([
-      { code: 'ERR_IPFS', message: expect.stringContaining('denylist') },
+      'unpinned',
       'unpinned',
       'unpinned',
     ])
-    expect((await collect(ipfs.ownPins())).flat().map(String)).toEqual([pinned.cid.toString()])
+    expect((await collect(ipfs.ownPins())).flat().map(String)).toEqual([])
   })
 
   it('does not count a block as stored that only Pinset can read', async () => {
     const [block, body] = [blockOf(0x51, Uint8Array.of(0xff)), new FormData()]
     body.append('file', new Blob([Uint8Array.of(0xff)]))
     await kubo.call('block/put', body)
-    for (const mode of ['recursive', 'direct'] as const) {
-      expect(await pinStored(ipfs, [pinOf(block, mode)], { isThorough: true })).toEqual([undefined])
-    }
+    expect(await pinStored(ipfs, [pinOf(block)], { isThorough: true })).toEqual([undefined])
+    // A direct anchor has a raw link, so Kubo need not decode the block.
+    expect(await pinStored(ipfs, [pinOf(block, 'direct')], { isThorough: true })).toMatchObject([{ bytes: 1 }])
   })
 
   it('fails a thorough check when it cannot open a file', async () => {
@@ -90,6 +91,29 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
     using _ = hide(block.bytes)
     await pinStored(ipfs, [{ ...pinOf(block, 'direct'), mayWeaken: true }])
     expect(await ipfs.findPins([block.cid])).toMatchObject([{ mode: 'recursive' }])
+  })
+
+  it('is refused while it announces only roots', async () => {
+    const connector = connect(kubo)
+    await kubo.call('config?arg=Provide.Strategy&arg=roots')
+    await expect(connector.state()).rejects.toThrow('ipfs config Provide.Strategy pinned')
+
+    await kubo.call('config?arg=Provide.Strategy&arg=pinned')
+    await expect(connector.state()).resolves.toBeDefined()
+  })
+
+  it('repairs a block below a pin of its owner, if it cannot decode this block', async () => {
+    await using source = await TestKubo.start()
+    const child = leaf()
+    const top = parent(child)
+    for (const node of [ipfs, connect(source)]) await store(node, top, child)
+    await kubo.call(`pin/add?arg=${top.cid.toString()}`)
+    await kubo.call(`swarm/connect?arg=${await source.address()}`)
+    flipBit(join(dirname(kubo.socket), 'blocks'), top.bytes)
+
+    await fetchPin(ipfs, top.cid)
+
+    expect(await ipfs.copies([pinOf(top)])).toMatchObject([{ state: 'complete' }])
   })
 
   it('keeps a direct pin when the recursive one exceeds the storage limit', async () => {

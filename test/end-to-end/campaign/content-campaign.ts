@@ -7,6 +7,7 @@
  * 2. After a scrub, each peer that reports `pinned` has all files. For a sharded pin, each block has the reported number
  *    of copies.
  * 3. The cluster repairs every pin to two good copies.
+ * 4. The owner of a Kubo and the cluster have not removed each other's protection.
  *
  * Within a round, `add` must leave two copies without rot, and so must the release of an old version.
  */
@@ -16,10 +17,12 @@ import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { must } from '../../../packages/ipfs-connector/test/samples.ts'
+import { TestKubo } from '../../kubo/test-kubo.ts'
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
 import { damage, killDuring, nodeDirectory, PoolCluster, SETTINGS } from './content-faults.ts'
-import { FACTOR, isPool, PEERS, planOf, POOL, type Round, shuffled } from './content-plan.ts'
+import { FACTOR, isPool, PEERS, planOf, POOL, type Round, shuffled, usesKubo } from './content-plan.ts'
+import { KuboMember, kubos } from './kubo-member.ts'
 import { type Files, StoredFiles } from './stored-files.ts'
 
 const FIRST_FOLDERS = 3
@@ -59,7 +62,14 @@ export async function runContentCampaign(options: ContentCampaignOptions): Promi
   const beginMs = performance.now()
   const seconds = (): string => `${((performance.now() - beginMs) / 1000).toFixed(1)} s`
   Object.assign(process.env, SETTINGS)
-  await using cluster = await (isPool(seed) ? PoolCluster : TestCluster).of(PEERS)
+  await using kubo = usesKubo(seed) ? await TestKubo.start() : undefined
+  await using cluster = await (isPool(seed) ? PoolCluster : TestCluster).of(kubo === undefined ? PEERS : PEERS - 1)
+  if (kubo !== undefined) {
+    const invitation = (await cluster.peer(1).must('invite')).trim()
+    kubos.set(await cluster.add(['--join', invitation, '--ipfs', kubo.socket]), new KuboMember(kubo))
+    await cluster.allVoters(PEERS)
+  }
+
   process.env['XDG_CACHE_HOME'] = join(cluster.directory, 'cache')
   const campaign = new Campaign(cluster, print)
   try {
@@ -71,6 +81,7 @@ export async function runContentCampaign(options: ContentCampaignOptions): Promi
       campaign.checkNothingIsLost()
       if (scrub) await campaign.scrub()
       await campaign.checkRepair()
+      await campaign.checkKuboOwner(round.random)
     }
     const files = await campaign.checkDownloads()
     print(`seed ${seed}: ${rounds} rounds in ${seconds()}; ${files} files, none lost, no false "pinned"`)
@@ -249,6 +260,25 @@ class Campaign {
     const running = this.#cluster.peers.filter(({ isReady }) => isReady)
     const signal = AbortSignal.timeout(PATIENCE_MS)
     await Promise.allSettled(running.map((peer) => call(peer, 'POST', '/ipfs/gc?local=true', signal)))
+    await kubos.get(this.#cluster.peer(PEERS))?.collect()
+  }
+
+  /** No scrub follows the actions of the owner, so nothing hides a lost copy. */
+  async checkKuboOwner(random: Random): Promise<void> {
+    const peer = this.#cluster.peer(PEERS)
+    const kubo = kubos.get(peer)
+    if (kubo === undefined) return
+
+    const lost = await kubo.findLostPins()
+    if (lost.length > 0) throw new Violation(`the owner of the Kubo has lost these pins: ${lost.join(' ')}`)
+
+    const stored = [...this.#folders.values()].filter((folder) => this.#missing(folder, [peer]).length === 0)
+    this.#print(`  the owner of the Kubo pins and unpins ${stored.map(({ name }) => name).join(', ') || 'nothing'}`)
+    await kubo.actAsOwner(
+      random,
+      stored.map(({ cid }) => cid),
+    )
+    await this.checkRepair()
   }
 
   async scrub(): Promise<void> {

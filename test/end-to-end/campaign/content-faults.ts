@@ -6,13 +6,15 @@ import { packedBlocks, packFiles, rot } from '../../pack-files.ts'
 import { bytesOf, ipfsNodeOf, TestCluster, TestPeer } from '../harness.ts'
 import { killProcess } from '../processes.ts'
 import { POOL, type Round, shuffled } from './content-plan.ts'
+import { kubos } from './kubo-member.ts'
+import { listKuboFiles } from './stored-files.ts'
 
 /** Peers replace a dead or full peer quickly, so that pins move during the faults. */
 export const SETTINGS = { PINSET_CLUSTER_REPIN_AFTER: '3s' }
 /** Content fits into a peer at its limit only after garbage collection. */
 const SPARE_BYTES = 1_000_000
 
-export const nodeDirectory = ({ directory }: TestPeer): string => join(directory, 'ipfs')
+export const nodeDirectory = (peer: TestPeer): string => kubos.get(peer)?.directory ?? join(peer.directory, 'ipfs')
 const blocksDirectory = (peer: TestPeer): string => join(nodeDirectory(peer), 'blocks')
 
 /** Its peers have small, unequal disks. */
@@ -33,8 +35,12 @@ class SmallPeer extends TestPeer {
 }
 
 /** Only the first holder loses bytes, so a good copy of everything is left. */
-export async function damage({ fault, random }: Round, holders: readonly [TestPeer, ...TestPeer[]]): Promise<void> {
+export async function damage(round: Round, holders: readonly [TestPeer, ...TestPeer[]]): Promise<void> {
+  const { fault, random } = round
   const [peer] = holders
+  const kubo = kubos.get(peer)
+  if (kubo !== undefined && fault !== 'reach the storage limit') return await kubo.damage(round)
+
   const wipe = (): void => rmSync(blocksDirectory(peer), { recursive: true, maxRetries: 5 })
   const restart = async (each: TestPeer, change: (index: string) => void, settings = {}): Promise<void> => {
     await each.kill()
@@ -57,11 +63,14 @@ export async function damage({ fault, random }: Round, holders: readonly [TestPe
       wipe()
       return void mkdirSync(blocksDirectory(peer), { recursive: true })
     case 'wipe the indexes of both holders':
-      return void (await Promise.all(holders.map((each) => restart(each, (index) => replaceIndex(index)))))
+      return void (await Promise.all(
+        holders.map((each) => kubos.get(each)?.damage(round) ?? restart(each, (index) => replaceIndex(index))),
+      ))
     case 'damage the index':
       return await restart(peer, (index) => replaceIndex(index, bytesOf('index', 20_000)))
     case 'reach the storage limit': {
-      const bytes = packFiles(nodeDirectory(peer)).reduce((sum, file) => sum + statSync(file).size, SPARE_BYTES)
+      const files = (kubo === undefined ? packFiles : listKuboFiles)(nodeDirectory(peer))
+      const bytes = files.reduce((sum, file) => sum + statSync(file).size, SPARE_BYTES)
       return await restart(peer, () => {}, { PINSET_IPFS_STORAGE_MAX: `${Math.ceil(bytes / 1e6)}MB` })
     }
   }
@@ -83,6 +92,7 @@ export async function killDuring(round: Round, victim: TestPeer, work: Promise<u
   const killed = Promise.withResolvers<string>()
   const kill = async (moment: string): Promise<string> => {
     if (round.kill === 'peer') await victim.kill()
+    else if (kubos.has(victim)) await kubos.get(victim)?.killAndRestart()
     else killProcess(ipfsNodeOf(victim))
     return `killed the ${round.kill} of ${victim.name} ${moment}`
   }

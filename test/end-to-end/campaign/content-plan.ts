@@ -38,6 +38,11 @@ export function isPool(seed: number): boolean {
   return seed % 2 === 0
 }
 
+/** Whether the last peer of this seed uses a Kubo. */
+export function usesKubo(seed: number): boolean {
+  return seed % 3 === 0
+}
+
 export function planOf(seed: number, rounds: number): Round[] {
   const random = new Random(seed)
   const [faults, operations] = [

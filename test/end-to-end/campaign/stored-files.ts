@@ -1,7 +1,12 @@
-/** Reads folders from the packs of a node. It shares no code with Pinset, and uses neither the index nor the node. */
+/** Reads folders from the disk of a node. It shares no code with Pinset, and uses neither the index nor the node. */
 import { decode } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
+import { base32upper } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
+import { decode as decodeHash } from 'multiformats/hashes/digest'
+import { hash } from 'node:crypto'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 
 import { packedBlocks } from '../../pack-files.ts'
 
@@ -22,7 +27,8 @@ export class StoredFiles {
     const holders = new Map<string, Set<string>>()
     for (const directory of directories) {
       try {
-        for (const { cid, bytes, isSound } of packedBlocks(directory)) {
+        const isKubo = existsSync(join(directory, 'datastore_spec'))
+        for (const { cid, bytes, isSound } of isKubo ? readKuboBlocks(directory) : packedBlocks(directory)) {
           if (!isSound) continue
 
           const key = keyOf(cid)
@@ -62,5 +68,26 @@ export class StoredFiles {
     const { Data = new Uint8Array(), Links } = decode(block)
     yield UnixFS.unmarshal(Data).data ?? new Uint8Array()
     for (const { Hash } of Links) yield* this.#content(Hash)
+  }
+}
+
+/** Kubo has one file for each block. */
+export function listKuboFiles(directory: string): string[] {
+  return globSync('blocks/*/*.data', { cwd: directory })
+    .map((path) => join(directory, path))
+    .sort()
+}
+
+function* readKuboBlocks(directory: string): Generator<{ cid: CID; bytes: Buffer; isSound: boolean }> {
+  for (const file of listKuboFiles(directory)) {
+    if (!existsSync(file)) continue // a collection is running
+
+    const multihash = decodeHash(base32upper.baseDecode(basename(file, '.data')))
+    const bytes = readFileSync(file)
+    yield {
+      cid: CID.createV1(RAW, multihash),
+      bytes,
+      isSound: hash('sha256', bytes, 'buffer').equals(multihash.digest),
+    }
   }
 }

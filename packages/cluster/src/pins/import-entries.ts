@@ -6,6 +6,7 @@ import type {
   ImportBlocks,
   ImportedBlocks,
   ImportOptions,
+  IpfsAddOptions,
   IpfsConnector,
   Lease,
   StoredContent,
@@ -42,7 +43,7 @@ export interface UploadRoute {
 export async function* importEntries(
   components: ImportComponents,
   entries: AddSource,
-  options: ImportOptions = {},
+  options: ImportOptions & Pick<IpfsAddOptions, 'onPartLease'> = {},
   route?: UploadRoute,
 ): AsyncGenerator<AddedEntry> {
   const { content, ipfs, privateContent, tracker } = components

@@ -35,6 +35,7 @@ import {
 } from './calls.ts'
 import type { Piece } from './cut-dag.ts'
 import type { PoolContent } from './pool-content.ts'
+import { UploadParts } from './upload-parts.ts'
 
 export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus & ExtensionHost
@@ -69,6 +70,7 @@ const PLAN_PAUSE_MS = 250
 
 export class PoolMembers implements Startable {
   readonly self: PeerId
+  readonly parts = new UploadParts(ABANDONED_MS)
   readonly #components: PoolComponents
   readonly #held = new Map<string, Held>()
   readonly #ends: (() => void)[] = []
@@ -92,6 +94,7 @@ export class PoolMembers implements Startable {
 
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
+    await this.parts.stop()
     await Promise.all([...this.#held.keys()].map((uploadId) => this.#release(uploadId)))
   }
 
@@ -213,6 +216,7 @@ export class PoolMembers implements Startable {
         expectedBytes,
         isForeign,
         onProtected: (protection) => this.#protect(uploadId, protection),
+        onPartLease: (lease) => this.parts.keep(uploadId, lease),
         onImported(imported) {
           stats = imported
         },
@@ -237,6 +241,7 @@ export class PoolMembers implements Startable {
     const { consensus } = this.#components
     await consensus.find([], { minRevision, signal })
 
+    await this.parts.release(uploadId)
     await this.#release(uploadId)
     return null
   }

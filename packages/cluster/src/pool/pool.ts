@@ -53,7 +53,9 @@ export class Pool implements Startable {
   /** See `Cluster.createImportStream`. */
   importEntries(entries: AddSource, options: ImportOptions = {}): AsyncGenerator<AddedEntry> {
     const route = options.pin && new PooledUpload(this.#context, options)
-    return importEntries(this.#context, entries, options, route)
+    return this.#context.members.parts.during(options.uploadId, (onPartLease) =>
+      importEntries(this.#context, entries, { ...options, onPartLease }, route),
+    )
   }
 
   /** Whether the running members together have the whole DAG. */

@@ -110,11 +110,11 @@ async function keepStored(
 
   const held = new Map<Job, Held>()
   for (const [at, root] of roots.entries()) {
-    if (root.state !== 'missing' && root.isOwn) held.set(lacking[at] as Job, 'incomplete')
+    if (root.state !== 'missing') held.set(lacking[at] as Job, 'incomplete')
   }
   for (const [at, copy] of copies.entries()) {
     const job = batch[at] as Job
-    if (copy.state === 'missing' || !copy.isOwn) continue
+    if (copy.state === 'missing') continue
 
     if (copy.state === 'damaged') held.set(job, 'incomplete')
     else held.set(job, copy.checkedMs === 0 ? 'unchecked' : 'verified')

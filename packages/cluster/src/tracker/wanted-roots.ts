@@ -85,7 +85,7 @@ export class PinsetRoots implements WantedRoots {
   }
 
   async *list(): AsyncGenerator<readonly WantedPin[]> {
-    const { consensus, cursor } = this.#context
+    const { consensus } = this.#context
     yield* splitList(await this.#listUnapplied(), BATCH_ROWS)
 
     for await (const { records } of pinsetPages(consensus, {
@@ -93,11 +93,8 @@ export class PinsetRoots implements WantedRoots {
       pagesPerView: 1,
       signal: this.#signal,
     })) {
-      const rows = await cursor.findCopies(
-        records.map(({ pin }) => pin.cid),
-        records,
-      )
-      yield await this.#select(records.filter(({ pin }, at) => rows[at]?.mode !== pin.mode))
+      // This includes finished copies, because the owner of a Kubo may have removed any pin.
+      yield await this.#select(records)
     }
   }
 

@@ -39,7 +39,9 @@ interface Fetch {
 }
 
 export class FakeIpfs implements IpfsConnector {
-  readonly pinned = new Map<string, { readonly cid: CID; readonly mode: PinMode; readonly isOwn: boolean }>()
+  readonly pinned = new Map<string, { readonly cid: CID; readonly mode: PinMode }>()
+  /** The pins of other users of the node, by CID. */
+  readonly foreign = new Map<string, PinMode>()
   readonly fetching = new Map<string, Fetch>()
   /** Fetches and unpins in order: `pin <cid>`, `unpin <cid>`. */
   readonly calls: string[] = []
@@ -109,15 +111,15 @@ export class FakeIpfs implements IpfsConnector {
     return cids.map(String).map((key) => {
       this.calls.push(`unpin ${key}`)
       if (this.denied.has(key)) return new IpfsError(`${key} is on a denylist`)
-      if (this.pinned.get(key)?.isOwn === true) this.pinned.delete(key)
-      return this.pinned.has(key) ? 'kept' : 'unpinned'
+      this.pinned.delete(key)
+      return this.foreign.has(key) ? 'kept' : 'unpinned'
     })
   }
 
   async adopt(pins: readonly Omit<WantedPin, 'name'>[]): Promise<readonly boolean[]> {
     return pins.map(({ cid, mode }) => {
-      const isAdoptable = this.pinned.get(cid.toString())?.mode === mode
-      if (isAdoptable) this.pinned.set(cid.toString(), { cid, mode, isOwn: true })
+      const isAdoptable = this.foreign.get(cid.toString()) === mode && this.foreign.delete(cid.toString())
+      if (isAdoptable) this.pinned.set(cid.toString(), { cid, mode })
       return isAdoptable
     })
   }
@@ -126,14 +128,15 @@ export class FakeIpfs implements IpfsConnector {
     this.#check()
     return cids.map((cid) => {
       const pin = this.pinned.get(cid.toString())
-      return pin && { mode: pin.mode, isOwn: pin.isOwn, isAdoptable: !pin.isOwn }
+      const mode = pin?.mode ?? this.foreign.get(cid.toString())
+      return mode && { mode, isOwn: pin !== undefined, isAdoptable: this.foreign.has(cid.toString()) }
     })
   }
 
   async *ownPins(): AsyncIterable<readonly CID[]> {
     await this.mayList
     this.#check()
-    yield [...this.pinned.values()].flatMap(({ cid, isOwn }) => (isOwn ? cid : []))
+    yield [...this.pinned.values()].map(({ cid }) => cid)
   }
 
   async copies(pins: readonly WantedPin[]): Promise<readonly IpfsCopy[]> {
@@ -141,7 +144,7 @@ export class FakeIpfs implements IpfsConnector {
     return pins.map(({ cid, mode }) => {
       const pin = this.pinned.get(cid.toString())
       const isPinned = pin !== undefined && (pin.mode === 'recursive' || mode === 'direct')
-      return isPinned ? { state: 'complete', isOwn: pin.isOwn, ...this.#copy(cid) } : { state: 'missing' }
+      return isPinned ? { state: 'complete', ...this.#copy(cid) } : { state: 'missing' }
     })
   }
 
@@ -248,9 +251,9 @@ export class FakeIpfs implements IpfsConnector {
   }
 
   #pin({ cid, mode, mayWeaken = false }: PinToMake): CompleteCopy {
-    const { isOwn = true, mode: present = mode } = this.pinned.get(cid.toString()) ?? {}
-    const staysRecursive = present === 'recursive' && !(mayWeaken && isOwn)
-    this.pinned.set(cid.toString(), { cid, mode: staysRecursive ? present : mode, isOwn })
+    const { mode: present = mode } = this.pinned.get(cid.toString()) ?? {}
+    const staysRecursive = present === 'recursive' && !mayWeaken
+    this.pinned.set(cid.toString(), { cid, mode: staysRecursive ? present : mode })
     return this.#copy(cid)
   }
 

@@ -300,6 +300,11 @@ export type ImportBlocks = (upload: BlockImport) => Promise<ImportedBlocks>
 export interface IpfsAddOptions extends AddOptions {
   /** Takes over the lease, before the first root comes. Without this function, the lease ends with the stream. */
   readonly onLease?: (lease: Lease) => void
+  /**
+   * Takes over a lease of the stored blocks, unless they are known to be complete DAGs. Only a Kubo makes this lease,
+   * because its garbage collection does not spare recent uploads.
+   */
+  readonly onPartLease?: (lease: Lease) => void
   /** Called for each root of a CAR file that lacks blocks. Yields those that other peers have, as CAR sections. */
   readonly gather?: (root: CID) => AsyncIterable<Uint8Array>
   /** Asked before `gather`. If it returns false, the upload fails instead. */

@@ -84,10 +84,7 @@ export type Fetched = PinnedCopy | NoSpaceError | NotArrivedError | IpfsError
 export interface NodeBatch {
   /** Only for a node with `IpfsAccess`. */
   readonly access?: AccessChanges | undefined
-  /**
-   * Pins the content that the node stores completely, within its storage limit. Fetches nothing. An existing pin keeps
-   * its owner.
-   */
+  /** Pins the content that the node stores completely, within its storage limit. Fetches nothing. */
   readonly pins?: readonly StoredPin[] | undefined
   /** Removes the pins that this cluster has made or adopted. */
   readonly unpins?: readonly CID[] | undefined
@@ -153,15 +150,14 @@ export interface NodePolicy {
  * - `damaged`: the node has the pin, but a block is missing or does not match its hash.
  * - `missing`: the node has no pin, or only a direct one for a recursive pin.
  *
- * `isOwn`: this cluster has made or adopted the pin. Other pins belong to people who use the same Kubo, and are never
- * removed.
+ * Only a pin that this cluster has made counts. Other users of a Kubo may remove their pins at any time.
  *
  * `isInDoubt`: since its check, a Kubo may have restarted, or found damage in a shared block. No release may rest on
  * it.
  */
 export type IpfsCopy =
-  | ({ readonly state: 'complete'; readonly isOwn: boolean; readonly isInDoubt?: true } & CompleteCopy)
-  | { readonly state: 'damaged'; readonly isOwn: boolean }
+  | ({ readonly state: 'complete'; readonly isInDoubt?: true } & CompleteCopy)
+  | { readonly state: 'damaged' }
   | { readonly state: 'missing' }
 
 /** What a node stores of a DAG, with or without a pin. */

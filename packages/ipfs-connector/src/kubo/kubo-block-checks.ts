@@ -3,13 +3,12 @@
  * block has to be deleted first.
  */
 import { type HasOptions, IpfsError } from '@pinset/interface'
-import { splitCid } from '@pinset/model'
-import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import type { KuboCopies } from './kubo-copies.ts'
+import { SectionScanner } from './section-scanner.ts'
 
 /** How long Kubo asks other nodes for a deleted block. The sender of an upload has the block anyway. */
 const REPAIR_MS = { pin: 10_000, upload: 100 }
@@ -50,18 +49,9 @@ export class KuboBlockChecks {
    * @param sections - the length and the CID of a section are in one chunk.
    */
   async *beforeImport(sections: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    let at = 0
+    const scanner = new SectionScanner()
     for await (const chunk of sections) {
-      const cids: CID[] = []
-      while (at < chunk.length) {
-        const [length, lengthBytes] = varint.decode(chunk, at)
-        const [cid] = splitCid(chunk.subarray(at + lengthBytes))
-        cids.push(cid)
-        at += lengthBytes + length
-      }
-      at -= chunk.length
-
-      await this.check(cids, { signal })
+      await this.check(scanner.scan(chunk), { signal })
       yield chunk
     }
   }

@@ -69,7 +69,7 @@ export class KuboBlocks {
    * @throws {IpfsError} when Kubo fails for a reason that says nothing about the block.
    */
   async read(cid: CID, signal: AbortSignal | undefined, { offline = true } = {}): Promise<BlockRead> {
-    const call = { query: { arg: cid.toString(), offline }, signal }
+    const call = { query: { arg: cid.toString(), offline }, worksSilently: !offline, signal }
     try {
       const bytes = Buffer.concat(await Array.fromAsync(this.#rpc.bytes('block/get', call)))
       return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'

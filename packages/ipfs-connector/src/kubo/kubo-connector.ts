@@ -12,6 +12,7 @@ import {
   type FetchedPin,
   type FetchOptions,
   type ImportedBlocks,
+  type IpfsAddOptions,
   type IpfsCall,
   type IpfsConnector,
   IpfsError,
@@ -52,15 +53,7 @@ import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
 import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
 import { findOverlap } from './kubo-overlap.ts'
-import {
-  covers,
-  hidesPinNames,
-  type KuboPinOptions,
-  KuboPins,
-  type NamedPin,
-  tooOldText,
-  shareDirectPins,
-} from './kubo-pins.ts'
+import { covers, hidesPinNames, KuboPins, tooOldText } from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
 import { importToKubo } from './kubo-uploads.ts'
 import { protectWanted } from './kubo-wanted.ts'
@@ -79,6 +72,10 @@ export interface KuboConnectorInit extends ConnectorInit {
   readonly logger: Logger
   /** Called when Kubo has sent a damaged block of this pin. */
   readonly onDamage?: (pin: CID) => void
+}
+
+interface ProvideSettings {
+  readonly Value?: { readonly Enabled?: boolean | null; readonly Strategy?: string | null } | null
 }
 
 /** A health check waits this long for the size of the repository. A later result goes into the next check. */
@@ -113,6 +110,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   #agent: string | undefined
   /** Undefined if the node did not respond to the last request for its id. */
   #nodeId: string | undefined
+  #isStrategyChecked = false
 
   /** @throws {InvalidRequestError} when `api` is not an address. */
   constructor(init: KuboConnectorInit) {
@@ -129,7 +127,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     this.#adopted = new AdoptedPins(directory, scope)
 
     const blocks = new KuboBlocks(rpc)
-    const pins = new KuboPins(rpc, { adopted: this.#adopted, clusterId, stallMs })
+    const pins = new KuboPins(rpc, { adopted: this.#adopted, blocks, clusterId, stallMs })
     const leases = new KuboLeases({ pins, logger }, abandonedMs)
     const verified = new VerifiedCopies(directory, logger)
     this.#parts = { rpc, blocks, pins, leases, verified, logger, stallMs }
@@ -159,7 +157,10 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         throw err
       })
 
-    if (ID !== this.#nodeId) this.#copies.reset()
+    if (ID !== this.#nodeId) {
+      this.#copies.reset()
+      this.#isStrategyChecked = false
+    }
     this.#nodeId = ID
     this.#parts.verified.nodeId = ID
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
@@ -170,6 +171,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
   async state(options: AbortOptions = {}): Promise<IpfsState> {
     const identity = await this.id(options)
+    if (!this.#isStrategyChecked) await this.#checkStrategy(options)
     const store = await this.#copies.storeHealth(options)
 
     this.#measuring ??= this.#storage().catch(() => undefined)
@@ -265,15 +267,11 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const report = this.#sumProgress(pins, { ...options, signal })
-    const directPins = shareDirectPins(pins)
-    let finding: Promise<unknown> | undefined
 
     return await pLimit(PARALLEL_FETCHES).map(pins, async (pin, at) => {
       try {
-        finding ??= this.#copies.findKnown(pins, { signal })
-        await finding
         const onProgress = (progress: PinProgress): void => report(at, progress)
-        return await this.#fetchOne(pin, { ...options, directPins, onProgress }, signal)
+        return await this.#fetchOne(pin, { ...options, onProgress }, signal)
       } catch (err) {
         if (err instanceof NoResponseError || err instanceof StoppedError) failed.abort(err)
         signal.throwIfAborted()
@@ -286,7 +284,11 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   // ---- content ----
 
   readonly add: IpfsConnector['add'] = (entries, options) =>
-    addContent((upload) => this.#import({ ...upload, sections: this.#limit.upload(upload.sections) }), entries, options)
+    addContent(
+      (upload) => this.#import({ ...upload, sections: this.#limit.upload(upload.sections) }, options),
+      entries,
+      options,
+    )
 
   readonly has: IpfsConnector['has'] = (cids, options = {}) =>
     options.checkedWithinMs === undefined ? this.#parts.blocks.has(cids, options) : this.#checks.check(cids, options)
@@ -315,10 +317,10 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return this.#parts.blocks.stream(cids, { ...options, onDamaged })
   }
 
-  async #import(upload: BlockImport): Promise<ImportedBlocks> {
+  async #import(upload: BlockImport, { onPartLease }: IpfsAddOptions = {}): Promise<ImportedBlocks> {
     if (upload.expectedBytes !== undefined) await this.#limit.admitUpload(upload.expectedBytes)
     const sections = this.#checks.beforeImport(upload.sections, upload.signal)
-    return await importToKubo(this.#parts, { ...upload, sections })
+    return await importToKubo(this.#parts, { ...upload, sections }, onPartLease)
   }
 
   async #findRefusal(pin: FetchedPin, signal: AbortSignal): Promise<NoSpaceError | undefined> {
@@ -330,8 +332,8 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return pin.size && (await checkDagSpace(node, pin.cid, pin.size)).refusal
   }
 
-  async #fetchOne(pin: FetchedPin, options: FetchOptions & KuboPinOptions, signal: AbortSignal): Promise<CompleteCopy> {
-    const { sources = [], directPins, onProgress, onSearch } = options
+  async #fetchOne(pin: FetchedPin, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {
+    const { sources = [], onProgress, onSearch } = options
     const { cid, mode, name, origins = [] } = pin
     const { pins } = this.#parts
     signal.throwIfAborted()
@@ -345,11 +347,11 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
 
     const pinStored = async (as: PinMode): Promise<unknown> =>
       (await this.#copies.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
-    let before: NamedPin | undefined
+    let before: PinMode | undefined
 
     return await this.#limit.pin({
       run: async (running) => {
-        const fetching = { directPins, onProgress, originErrors, signal: running }
+        const fetching = { onProgress, originErrors, signal: running }
         // Each member has the first block of a shard, so this says nothing about its other blocks.
         const isAtMember = sources.length > 0 && pin.shardOf === undefined
         const failures = isAtMember ? [] : await importFromGateways(this.#parts, this.gateways, pin, fetching)
@@ -357,14 +359,14 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
         return await this.#copies.fetch(pin, fetching)
       },
       isPinned: async () => {
-        const [found] = await pins.lookUp([cid], { signal })
+        const [found] = await pins.findAnchors([{ cid }], { signal })
         before = found
         return covers(found, mode)
       },
       pinStored: () => pinStored(mode),
       undo: async () => {
         if (before !== undefined) {
-          await pinStored(before.mode)
+          await pinStored(before)
           return
         }
 
@@ -431,6 +433,23 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const files = Readable.from([{ path: 'record', content: [bytes] }])
     const body = { contentType: `multipart/form-data; boundary=${boundary}`, bytes: encodeUpload(files, boundary) }
     await this.#rpc.value('routing/put', { query: { arg: `/ipns/${name}` }, body, signal })
+  }
+
+  /** Refuses a Kubo that would announce the anchors, but not their content. A Kubo that hides its settings passes. */
+  async #checkStrategy({ signal }: AbortOptions): Promise<void> {
+    const settings = await this.#rpc
+      .value<ProvideSettings>('config', { query: { arg: 'Provide' }, signal })
+      .catch((err: unknown) => {
+        if (!(err instanceof IpfsError) || err instanceof NoResponseError) throw err
+      })
+
+    const strategies = settings?.Value?.Strategy?.split('+') ?? []
+    if (settings?.Value?.Enabled !== false && strategies.includes('roots') && !strategies.includes('pinned')) {
+      throw new IpfsError(
+        'With the strategy "roots", Kubo would not announce the pins of the cluster, because they are indirect. Run `ipfs config Provide.Strategy pinned`, and restart Kubo.',
+      )
+    }
+    this.#isStrategyChecked = true
   }
 
   /** To an old Kubo, all pins seem to have no name. */

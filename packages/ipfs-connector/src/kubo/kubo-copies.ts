@@ -13,11 +13,11 @@ import {
   type IpfsCopies,
   type IpfsCopy,
   IpfsError,
-  type IpfsPin,
   type IpfsStoreHealth,
   type IpfsVerification,
   type Logger,
   MAX_DAMAGED_LISTED,
+  type PinMode,
   type PinToCheck,
   type PinToMake,
   type StatOptions,
@@ -31,8 +31,8 @@ import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
-import { covers, type KuboPinOptions, type KuboPins, shareDirectPins } from './kubo-pins.ts'
-import { type KuboUploadsComponents, protectBlock } from './kubo-uploads.ts'
+import { covers, type KuboPinOptions, type KuboPins, type UnpinOptions } from './kubo-pins.ts'
+import type { KuboUploadsComponents } from './kubo-uploads.ts'
 import { CheckedDags, type VerificationInit, verifyOnKubo } from './kubo-verification.ts'
 import { KuboError } from './rpc-client.ts'
 import type { VerifiedCopies } from './verified-copies.ts'
@@ -46,9 +46,9 @@ export interface KuboCopiesComponents extends KuboUploadsComponents {
 /** Undefined: the copy is damaged. */
 type Checked = CompleteCopy | undefined
 
-/** The pin that Kubo has for a CID, and the last check of its copy in the wanted mode. */
+/** The mode of the anchor of a CID, and the last check of its copy in the wanted mode. */
 interface Found {
-  readonly present?: IpfsPin | undefined
+  readonly present?: PinMode | undefined
   readonly verified?: Checked
 }
 
@@ -94,7 +94,7 @@ export class KuboCopies {
   }
 
   /**
-   * Fetches, pins and verifies one pin of `NodeBatch.fetches`. Call `findKnown` first.
+   * Fetches, pins and verifies one pin of `NodeBatch.fetches`.
    *
    * @throws {NotArrivedError} when no block comes for `stallMs`.
    * @throws {IpfsError} when Kubo refuses the pin, or a damaged block cannot be repaired.
@@ -102,15 +102,15 @@ export class KuboCopies {
   async fetch(pin: FetchedPin, options: KuboPinOptions): Promise<CompleteCopy> {
     const { cid, mode } = pin
     const { onProgress, signal } = options
-    if (pin.mayWeaken === true && mode === 'direct') {
-      await this.#weaken(pin, (await this.#pins.find([cid], options))[0], signal)
-    }
+    const [{ present, verified } = {}] = await this.#find([pin], options)
+    const isPinned = covers(await this.#weaken(pin, present, signal), mode)
+    if (isPinned && verified !== undefined && !this.#damaged.has(cid.toString())) return verified
 
-    const wasPinned = await this.#pins.pin(pin, options)
-    const [entry] = wasPinned ? await this.#components.verified.get([cid]) : []
-    if (entry?.mode === mode && !this.#damaged.has(cid.toString())) return entry.copy
+    const rootBytes = isPinned ? undefined : await this.#pins.fetchRoot(cid, options)
+    if (!isPinned) await this.#pinOrRepair(pin, options)
 
-    const { copy, lost } = await this.#verify(pin, { sinceMs: 0, repairTimeoutMs: REPAIR_MS, signal, onProgress })
+    const check = { sinceMs: 0, repairTimeoutMs: REPAIR_MS, rootBytes, signal, onProgress }
+    const { copy, lost } = await this.#verify(pin, check)
     if (copy === undefined) throw new IpfsError(`No other IPFS node has sent block ${String(lost[0])}.`)
     return copy
   }
@@ -119,13 +119,12 @@ export class KuboCopies {
   async pinStored(pins: readonly PinToMake[], options: ApplyOptions = {}): Promise<readonly Checked[]> {
     const { isThorough = false, signal } = options
     const candidates = isThorough ? pins : await this.#withoutAbsent(pins, signal)
-    const found = isThorough ? await this.#find(candidates, options) : await this.findKnown(candidates, options)
+    const found = await this.#find(candidates, options)
 
-    const pinning = { isThorough, directPins: shareDirectPins(candidates), signal }
     const copies = new Map<PinToMake, Checked>()
     await pLimit(PARALLEL_CALLS).map(candidates, async (pin, at) => {
       try {
-        copies.set(pin, await this.#pinStored(pin, found[at] ?? {}, pinning))
+        copies.set(pin, await this.#pinStored(pin, found[at] ?? {}, { isThorough, signal }))
       } catch (err) {
         // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
         if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return
@@ -135,7 +134,7 @@ export class KuboCopies {
     return pins.map((pin) => copies.get(pin))
   }
 
-  async unpin(cids: readonly CID[], options: AbortOptions = {}): Promise<AppliedBatch['unpinned']> {
+  async unpin(cids: readonly CID[], options: UnpinOptions): Promise<AppliedBatch['unpinned']> {
     const keys = new Set(cids.map(String))
     for (const key of keys) this.#damaged.delete(key)
     this.#canaries = this.#canaries.filter(({ cid }) => !keys.has(cid.toString()))
@@ -149,7 +148,7 @@ export class KuboCopies {
     this.#foundDamage(root, block)
 
     const repair = async (): Promise<void> => {
-      if ((await pins.lookUp([root], {}))[0] !== undefined) return
+      if ((await pins.findAnchors([{ cid: root }], {}))[0] !== undefined) return
       this.#damaged.delete(root.toString())
       await this.#blocks.repair(block, 'corrupt', { timeoutMs: REPAIR_MS, signal: undefined })
     }
@@ -166,7 +165,7 @@ export class KuboCopies {
 
   /** If Kubo has this pin, its copy counts as damaged until the tracker has read it again. */
   async suspect(pin: CID, options: AbortOptions): Promise<void> {
-    if ((await this.#pins.lookUp([pin], options))[0] === undefined) return
+    if ((await this.#pins.findAnchors([{ cid: pin }], options))[0] === undefined) return
 
     this.#checked.clear()
     if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
@@ -182,7 +181,7 @@ export class KuboCopies {
   async storeHealth({ signal }: AbortOptions = {}): Promise<IpfsStoreHealth> {
     const [canary] = this.#canaries
     if (canary !== undefined) {
-      const [pin] = await this.#components.pins.lookUp([canary.cid], { signal })
+      const [pin] = await this.#pins.findAnchors([canary], { signal })
       const isLost = pin === undefined || typeof (await this.#blocks.read(canary.cid, signal)) === 'string'
       // This peer may have removed the pin in the meantime.
       if (isLost && this.#canaries.includes(canary)) this.reset()
@@ -199,7 +198,7 @@ export class KuboCopies {
       const { present, verified } = found[at] ?? {}
       if (!covers(present, pin.mode)) return { state: 'missing' as const }
 
-      const copy = toCopy(await this.#known(pin, options), present)
+      const copy = toCopy(await this.#known(pin, options))
       const isOnlyListed = copy.state === 'complete' && copy.checkedMs === 0 && verified !== undefined
       return isOnlyListed ? { ...copy, ...verified, isInDoubt: true as const } : copy
     })
@@ -238,20 +237,21 @@ export class KuboCopies {
     if (!covers(present, pin.mode)) return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
 
     const { copy, ...verification } = await this.#verify(pin, options)
-    return { ...verification, copy: toCopy(copy, present) }
+    return { ...verification, copy: toCopy(copy) }
   }
 
-  /** Looks up the pins that this peer has checked or may weaken. `KuboPins.pin` looks up the new pins in any case. */
-  async findKnown(pins: readonly PinToMake[], options: AbortOptions): Promise<readonly Found[]> {
-    const entries = await this.#components.verified.get(pins.map(({ cid }) => cid))
-    const isChecked = ({ cid, mode }: PinToMake): boolean =>
-      this.#checked.get(cid, mode) !== undefined || this.#damaged.has(cid.toString())
-    const mayWeaken = (pin: PinToMake): boolean => pin.mode === 'direct' && pin.mayWeaken === true
-    const known = pins.filter((pin, at) => entries[at] !== undefined || isChecked(pin) || mayWeaken(pin))
+  /** Kubo cannot pin a DAG with a block that it cannot read. But a plain pin keeps this block, so it needs a repair. */
+  async #pinOrRepair(pin: FetchedPin, options: KuboPinOptions): Promise<void> {
+    const { signal } = options
+    try {
+      await this.#pins.pin(pin, options)
+    } catch (err) {
+      if (!(err instanceof KuboError) || (await this.#pins.find([pin.cid], options))[0] === undefined) throw err
 
-    const found = await this.#find(known, options)
-    const byPin = new Map(known.map((pin, at) => [pin, found[at]]))
-    return pins.map((pin) => byPin.get(pin) ?? {})
+      const { repaired } = await this.#verify(pin, { sinceMs: Date.now(), repairTimeoutMs: REPAIR_MS, signal })
+      if (repaired === 0) throw err
+      await this.#pins.pin(pin, options)
+    }
   }
 
   /** Forgets the checks of damaged copies, and those of lost pins, because Kubo may have deleted their blocks. */
@@ -261,7 +261,7 @@ export class KuboCopies {
 
     const cids = pins.map(({ cid }) => cid)
     const entries = await verified.get(cids)
-    const found = await this.#pins.find(cids, options)
+    const found = await this.#pins.findAnchors(pins, options)
 
     await verified.forget(cids.filter((_, at) => entries[at] && !covers(found[at], entries[at].mode)))
     return pins.map(({ mode }, at) => ({
@@ -295,13 +295,12 @@ export class KuboCopies {
   async #pinStored(
     pin: PinToMake,
     { present, verified }: Found,
-    options: KuboPinOptions & { readonly isThorough: boolean },
+    options: AbortOptions & { readonly isThorough: boolean },
   ): Promise<Checked> {
-    const { isThorough, directPins, signal } = options
+    const { isThorough, signal } = options
     const budget = isThorough ? undefined : QUICK_CHECK
     const { cid, mode, name } = pin
-    const isWeakened = pin.mayWeaken === true && (await this.#weaken(pin, present, signal))
-    const isPinned = !isWeakened && covers(present, mode)
+    const isPinned = covers(await this.#weaken(pin, present, signal), mode)
     if (isPinned && this.#damaged.has(cid.toString())) return undefined
     if (isPinned && verified !== undefined) return verified
 
@@ -314,27 +313,21 @@ export class KuboCopies {
     const { copy } = await verifyOnKubo(this.#blocks, this.#checked, pin, init)
     if (copy === undefined) return undefined
 
-    if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, directPins, signal })
+    if (!isPinned) await this.#pins.pin({ cid, mode, name }, { signal })
     await this.#remember(pin, copy)
     return copy
   }
 
-  /**
-   * Kubo cannot turn a recursive pin into a direct one in one call.
-   *
-   * @returns true if the recursive pin was removed.
-   */
-  async #weaken({ cid, mode, name }: PinToMake, present: IpfsPin | undefined, signal?: AbortSignal): Promise<boolean> {
-    if (mode !== 'direct' || present?.mode !== 'recursive' || !present.isOwn) return false
-    const isStored = typeof (await this.#blocks.read(cid, signal)) !== 'string'
+  /** See `PinToMake.mayWeaken`. Returns the mode of the anchor afterwards. */
+  async #weaken(pin: PinToMake, present: PinMode | undefined, signal?: AbortSignal): Promise<PinMode | undefined> {
+    if (pin.mayWeaken !== true || pin.mode !== 'direct' || present !== 'recursive') return present
 
-    const change = async (): Promise<void> => {
-      const [result] = await this.unpin([cid], { signal })
-      if (result instanceof Error) throw result
-      if (isStored) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
-    }
-    await (isStored ? protectBlock(this.#components, cid, change, { signal }) : change())
-    return true
+    const keepsDirect = typeof (await this.#blocks.read(pin.cid, signal)) !== 'string'
+    if (keepsDirect) await this.#pins.pin(pin, { signal })
+
+    const [result] = await this.unpin([pin.cid], { keepsDirect, signal })
+    if (result instanceof Error) throw result
+    return keepsDirect ? 'direct' : undefined
   }
 
   async #known({ cid, mode }: WantedPin, { signal }: AbortOptions): Promise<Checked> {
@@ -408,7 +401,6 @@ export class KuboCopies {
   }
 }
 
-function toCopy(copy: Checked, pin: IpfsPin | undefined): IpfsCopy {
-  const isOwn = pin?.isOwn === true
-  return copy === undefined ? { state: 'damaged', isOwn } : { state: 'complete', isOwn, ...copy }
+function toCopy(copy: Checked): IpfsCopy {
+  return copy === undefined ? { state: 'damaged' } : { state: 'complete', ...copy }
 }

@@ -3,7 +3,7 @@
  *
  * They are stored on demand, because each hash function has its own, and garbage collection deletes unpinned blocks.
  */
-import { findEmptyBlock, hashNameOf } from '@pinset/dag'
+import { type Block, findEmptyBlock, hashNameOf } from '@pinset/dag'
 import type { AddEntry } from '@pinset/interface'
 import { attempt, encodeUpload, parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -15,19 +15,19 @@ import { KuboError, type RpcClient } from './rpc-client.ts'
 /** Each repetition may read a whole DAG again. */
 const MAX_REPETITIONS = 16
 
-/**
- * Uses `block/put`, because it does not wait for a garbage collection, which may itself wait for the running pin.
- *
- * @returns the stored bytes. Undefined if the CID is not that of an empty block.
- */
+/** @returns the stored bytes. Undefined if the CID is not that of an empty block. */
 export async function supplyEmptyBlock(
   rpc: RpcClient,
   cid: CID,
   signal: AbortSignal | undefined,
 ): Promise<Uint8Array | undefined> {
   const bytes = findEmptyBlock(cid)
-  if (bytes === undefined) return undefined
+  if (bytes !== undefined) await putBlock(rpc, { cid, bytes }, signal)
+  return bytes
+}
 
+/** Unlike an import, this does not wait for a garbage collection, which may itself wait for a running pin. */
+export async function putBlock(rpc: RpcClient, { cid, bytes }: Block, signal: AbortSignal | undefined): Promise<void> {
   const { code, size } = cid.multihash
   // A running pin notices the block only under the same CID.
   const format = cid.version === 0 ? { format: 'v0' } : { 'cid-codec': String(cid.code) }
@@ -39,7 +39,6 @@ export async function supplyEmptyBlock(
     bytes: encodeUpload(Readable.from([file]), boundary),
   }
   await rpc.value('block/put', { query, body, signal })
-  return bytes
 }
 
 /** Supplies the empty blocks that Kubo asks other nodes for. */

@@ -1,13 +1,15 @@
 /**
- * The pins of the IPFS node. Other people and programs may have pins there, too.
+ * The pins of this cluster on a Kubo. Other people and programs may have pins there, too.
  *
- * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted
- *   pins are ever removed.
- * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has
- *   all blocks.
+ * - Kubo has one pin for each CID. So this cluster pins only its anchors (see `createAnchor`), and relies on no other
+ *   pin.
+ * - A _plain_ pin is a pin of the content's own CID. It is removed only if it was adopted, whatever its name is.
+ * - The only anchor of a copy is never pinned again, because Kubo removes the old pin before it checks that it has all
+ *   blocks.
  * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks
  *   whether the CID is pinned.
  */
+import { type Block, createAnchor, dagCbor, findEmptyBlock, IDENTITY, readAnchor } from '@pinset/dag'
 import {
   type AbortOptions,
   type AppliedBatch,
@@ -20,48 +22,20 @@ import {
   type PinMode,
   type WantedPin,
 } from '@pinset/interface'
-import { parseCid } from '@pinset/model'
+import { attempt, parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import { noCluster } from '../errors.ts'
 import type { AdoptedPins } from './adopted-pins.ts'
-import { IS_REFUSED, PARALLEL_CALLS } from './kubo-blocks.ts'
-import { supplyWantedBlocks, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
+import { IS_REFUSED, type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
+import { putBlock, repeatWithEmptyBlocks, supplyWantedBlocks } from './kubo-empty-blocks.ts'
+import { findPinNames, listPins, type LookUpOptions } from './pin-lookup.ts'
 import type { RpcClient } from './rpc-client.ts'
 
-/** A pin with the name that it has on the Kubo. Empty: no name. */
-export interface NamedPin {
-  readonly mode: PinMode
-  readonly name: string
-}
-
-interface Lookup {
-  readonly arg: string
-  pin?: NamedPin
-  /** Kubo does not respond for this CID. It may still have a pin from the time before its denylist. */
-  isRefused?: true
-}
-
-/** The list of direct pins that the lookups of one batch share. */
-export interface DirectPins {
-  /** Undefined: Kubo has not sent the list. */
-  cids?: Promise<ReadonlySet<string> | undefined>
-  /** As in `performance.now()`. */
-  askedMs?: number
-}
-
-interface LookUpOptions extends AbortOptions {
-  readonly directPins?: DirectPins | undefined
-  /**
-   * Also find the pins of refused CIDs, in the list of all pins. Otherwise they count as missing, because nobody can
-   * read them.
-   */
-  readonly findsRefused?: boolean
-}
-
 export interface KuboPinsInit {
+  readonly blocks: KuboBlocks
   readonly adopted: AdoptedPins
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
@@ -70,28 +44,17 @@ export interface KuboPinsInit {
 
 /** The options of `KuboPins.pin`. */
 export interface KuboPinOptions extends AbortOptions {
-  readonly directPins?: DirectPins | undefined
   readonly onProgress?: FetchOptions['onProgress']
-  /**
-   * Fail if the first block is not stored. Kubo still fetches the blocks below it.
-   *
-   * @default false
-   */
-  readonly offline?: boolean
   /** Gets the errors of the connections to the origins, for the message of a pin that does not arrive. */
   readonly originErrors?: readonly string[]
 }
 
+export interface UnpinOptions extends AbortOptions {
+  /** The direct anchor stays. */
+  readonly keepsDirect?: boolean
+}
+
 const MODES = ['recursive', 'direct'] as const
-const CIDS_PER_LOOKUP = 32
-/** If Kubo's owner makes a direct pin within this time before `pin`, this pin may get the name of the cluster. */
-const LIST_VALID_MS = 1_000
-/** A longer list of direct pins costs more than the calls that it saves. */
-const MAX_LISTED_PINS = 100
-const LIST_MS = 5_000
-/** The pause after a list that was too long or too slow. */
-const LIST_PAUSE_MS = 600_000
-const MAX_MISSES_IN_ROW = 2
 const PAGE_PINS = 256
 /** `pin/update` sends nothing before it has ended. */
 const UPDATE_MS = 10_000
@@ -108,59 +71,112 @@ export class KuboPins {
   readonly #removals = new Map<string, Promise<unknown>>()
   /** As in `performance.now()`. */
   #nextSupplyMs = 0
-  #nextListMs = 0
 
   constructor(rpc: RpcClient, init: KuboPinsInit) {
     this.#rpc = rpc
     this.#init = init
   }
 
-  /** See `IpfsConnector.findPins`. Waits for the running removals of these CIDs. */
-  async find(cids: readonly CID[], options: LookUpOptions): Promise<readonly (IpfsPin | undefined)[]> {
-    await this.#removed(cids, options)
-    const pins = await this.lookUp(cids, options)
+  /**
+   * The mode in which an anchor keeps each CID, or undefined. Waits for the running removals of these CIDs.
+   *
+   * @param pins - with the mode `recursive`, a direct anchor is not looked up.
+   */
+  async findAnchors(
+    pins: readonly { readonly cid: CID; readonly mode?: PinMode }[],
+    options: AbortOptions,
+  ): Promise<readonly (PinMode | undefined)[]> {
+    if (this.#init.clusterId() === null) return pins.map(() => undefined)
+    await this.#removed(
+      pins.map(({ cid }) => cid),
+      options,
+    )
 
-    const areUnnamed = pins.map((pin) => pin?.name === '')
-    const areAdopted = await this.#init.adopted.has(cids, areUnnamed, options)
-    const isOwn = ({ name }: NamedPin, at: number): boolean => this.#isOwnName(name) || areAdopted[at] === true
-    return pins.map((pin, at) => pin && { mode: pin.mode, isOwn: isOwn(pin, at), isAdoptable: pin.name === '' })
+    const found = new Map<CID, PinMode>()
+    for (const mode of MODES) {
+      const open = pins.filter((pin) => !found.has(pin.cid) && covers(mode, pin.mode ?? mode))
+      const anchors = open.map(({ cid }) => this.#anchorOf(cid, mode).cid)
+      const names = await findPinNames(this.#rpc, 'recursive', anchors, options)
+      for (const { cid } of open.filter((_, at) => names[at] !== undefined)) found.set(cid, mode)
+    }
+    return pins.map(({ cid }) => found.get(cid))
+  }
+
+  /** See `IpfsConnector.findPins`. If a CID has an anchor and a plain pin, the stronger pin counts. */
+  async find(cids: readonly CID[], options: AbortOptions): Promise<readonly (IpfsPin | undefined)[]> {
+    const anchors = await this.findAnchors(
+      cids.map((cid) => ({ cid })),
+      options,
+    )
+    const plain = await this.#findPlain(cids, options)
+
+    return anchors.map((mode, at) => {
+      const pin = plain[at]
+      if (mode === undefined || !covers(mode, pin?.mode ?? mode)) return pin
+      return { mode, isOwn: true, isAdoptable: pin?.mode === mode && pin.isAdoptable }
+    })
   }
 
   /**
-   * Pins a CID, but does not check its blocks. Looks it up just before, because Kubo's owner may pin it at any time.
+   * Waits for the first block. A pin that waits would hold up Kubo's garbage collection, and so all other pins.
    *
-   * @returns true if the node had the pin already.
+   * @returns undefined if the block is corrupt or refused.
+   * @throws {NotArrivedError} after `stallMs`.
+   */
+  async fetchRoot(cid: CID, options: KuboPinOptions): Promise<Uint8Array | undefined> {
+    const { blocks, stallMs } = this.#init
+    const { signal } = options
+    const root = await (findEmptyBlock(cid) ? blocks.read(cid, signal) : blocks.fetch(cid, stallMs, signal))
+
+    if (root === undefined) throw this.#notArrived(cid, options)
+    return typeof root === 'string' ? undefined : root
+  }
+
+  /**
+   * Pins an anchor that `findAnchors` has not found. Fetches the missing blocks, but does not check any block.
+   *
    * @throws {NotArrivedError} when no block comes for `stallMs`.
    * @throws {IpfsError} when Kubo refuses the pin, or this peer has no cluster yet.
    */
-  async pin(pin: FetchedPin, options: KuboPinOptions): Promise<boolean> {
+  async pin(pin: FetchedPin, options: KuboPinOptions): Promise<void> {
     const { cid, mode, oldVersion = null } = pin
-    const ownName = this.#ownName(pin.name)
-    await this.#removed([cid], options)
-    const [present] = await this.lookUp([cid], options)
-    if (covers(present, mode)) return true
+    const name = this.#nameOf(pin)
+    if (mode === 'direct' || oldVersion === null) return await this.#add({ cid, mode, name }, options)
 
-    const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
-    if (!isUpdate || !(await this.#update(oldVersion, cid, options))) {
-      const wanted = { cid, mode, name: present?.name ?? ownName }
-      await repeatWithEmptyBlocks(this.#rpc, () => this.#add(wanted, options), options.signal)
-    }
-    return false
+    // `pin/update` copies the name of the old pin. So this name has no CID, and the direct anchor shows the version.
+    const version = { cid, mode, name: `${this.#cluster}:version` }
+    if (!(await this.#update(oldVersion, version, options))) await this.#add(version, options)
+    await this.#add({ cid, mode: 'direct', name }, { signal: options.signal })
   }
 
-  /** See `IpfsCopies.unpin`. */
-  async unpin(cids: readonly CID[], { signal }: AbortOptions): Promise<AppliedBatch['unpinned']> {
-    const pins = await this.find(cids, { findsRefused: true, signal })
+  /** See `NodeBatch.unpins`. */
+  async unpin(cids: readonly CID[], { keepsDirect = false, signal }: UnpinOptions): Promise<AppliedBatch['unpinned']> {
+    const anchors = await this.findAnchors(
+      cids.map((cid) => ({ cid })),
+      { signal },
+    )
+    const plain = await this.#findPlain(cids, { findsRefused: true, signal })
+
+    const remove = async (cid: CID, at: number): Promise<void> => {
+      if (plain[at]?.isOwn === true) {
+        await this.remove(cid)
+        await this.#init.adopted.forget([cid])
+      }
+
+      // A recursive pin may have a direct anchor too.
+      const modes = MODES.filter((mode) => covers(anchors[at], mode) && !(keepsDirect && mode === 'direct'))
+      if (modes.length > 0) await this.remove(...modes.map((mode) => this.#anchorOf(cid, mode).cid))
+    }
+
     return await pLimit(PARALLEL_CALLS).map(cids, async (cid, at) => {
-      if (pins[at]?.isOwn !== true) return pins[at] === undefined ? 'unpinned' : 'kept'
       signal?.throwIfAborted()
 
       const key = cid.toString()
-      const removal = this.#removals.get(key) ?? this.remove(cid).finally(() => this.#removals.delete(key))
+      const removal = this.#removals.get(key) ?? remove(cid, at).finally(() => this.#removals.delete(key))
       this.#removals.set(key, removal)
       try {
         await raceSignal(removal, signal)
-        return 'unpinned'
+        return plain[at]?.isOwn === false ? 'kept' : 'unpinned'
       } catch (cause) {
         if (!IS_REFUSED.test(messageOf(cause))) throw cause
         return new IpfsError(
@@ -171,20 +187,19 @@ export class KuboPins {
     })
   }
 
-  /** Removes a pin, whoever has made it. */
-  async remove(cid: CID): Promise<void> {
+  /** Removes pins, whoever has made them. Stops at the first CID that has no pin. */
+  async remove(...cids: readonly CID[]): Promise<void> {
     try {
-      await this.#rpc.value('pin/rm', { query: { arg: cid.toString() } })
+      await this.#rpc.value('pin/rm', { query: { arg: cids.map(String) } })
     } catch (err) {
       if (!/not pinned/.test(messageOf(err))) throw err
     }
-    await this.#init.adopted.forget([cid])
   }
 
   /** See `IpfsCopies.adopt`. */
   async adopt(pins: readonly Omit<WantedPin, 'name'>[], options: AbortOptions): Promise<readonly boolean[]> {
     const cids = pins.map(({ cid }) => cid)
-    const found = await this.find(cids, options)
+    const found = await this.#findPlain(cids, options)
     const areAdopted = pins.map(({ mode }, at) => found[at]?.isAdoptable === true && found[at].mode === mode)
     const adopted = cids.filter((_, at) => areAdopted[at])
     await this.#init.adopted.add(adopted, options)
@@ -200,32 +215,44 @@ export class KuboPins {
     if (this.#init.clusterId() === null) return
 
     const leaseName = this.leaseName()
-    let page: CID[] = []
-    for (const mode of MODES) {
-      for await (const { Cid, Name = '' } of this.#pinList(mode, options)) {
-        if (Name === leaseName) onLease(parseCid(Cid))
-        if (this.#isOwnName(Name)) page.push(parseCid(Cid))
-        if (page.length < PAGE_PINS) continue
-        yield page
-        page = []
-      }
+    const page: CID[] = []
+    for await (const { Cid, Name = '' } of listPins(this.#rpc, 'recursive', options)) {
+      const pinned = attempt(() => parseCid(Cid))
+      if (pinned === undefined) continue
+      if (Name === leaseName) onLease(pinned)
+
+      const cid = await this.#readOwnAnchor(pinned, Name, options)
+      if (cid !== undefined) page.push(cid)
+      if (page.length === PAGE_PINS) yield page.splice(0)
     }
     if (page.length > 0) yield page
 
     for await (const cids of this.#init.adopted.pages(options)) {
-      const pins = await this.find(cids, options)
-      yield cids.filter((_, at) => pins[at]?.isOwn === true && pins[at].isAdoptable)
+      const pins = await this.#findPlain(cids, options)
+      yield cids.filter((_, at) => pins[at]?.isOwn === true)
     }
   }
 
   /** The name of the pin of a lease. It has no slash, so no pin of the pinset can have this name. */
   leaseName(): string {
-    return `${this.#ownName('')}:lease`
+    return `${this.#cluster}:lease`
   }
 
-  async #add({ cid, mode, name }: WantedPin, options: KuboPinOptions): Promise<void> {
-    const { offline = false, originErrors = [], onProgress, signal } = options
-    const query = { arg: cid.toString(), recursive: mode === 'recursive', name, progress: true, offline }
+  async #add(pin: WantedPin, options: KuboPinOptions): Promise<void> {
+    const anchor = await this.#storeAnchor(pin, options)
+    await repeatWithEmptyBlocks(this.#rpc, () => this.#pinAnchor(pin, anchor, options), options.signal)
+  }
+
+  async #storeAnchor({ cid, mode }: WantedPin, { signal }: AbortOptions): Promise<Block> {
+    const anchor = this.#anchorOf(cid, mode)
+    if (anchor.cid.multihash.code !== IDENTITY) await putBlock(this.#rpc, anchor, signal)
+    return anchor
+  }
+
+  async #pinAnchor({ cid, name }: WantedPin, anchor: Block, options: KuboPinOptions): Promise<void> {
+    const { onProgress, signal } = options
+    // Nobody searches for an anchor.
+    const query = { arg: anchor.cid.toString(), name, progress: true, 'fast-provide-root': false }
     const lines = this.#rpc.values<{ Pins?: string[]; Progress?: number; Bytes?: number }>('pin/add', { query, signal })
 
     let blocks = 0
@@ -238,16 +265,20 @@ export class KuboPins {
       } else if (Progress !== blocks) {
         blocks = Progress
         sinceMs = performance.now()
-        onProgress?.({ blocks, bytes: Bytes })
+        onProgress?.({ blocks: blocks - 1, bytes: Math.max(0, Bytes - anchor.bytes.length) })
       } else if (performance.now() - sinceMs > this.#init.stallMs) {
-        const stall = `No block of ${cid.toString()} came for ${this.#init.stallMs / 1000} s`
-        throw new NotArrivedError(`${[stall, ...originErrors].join('; ')}.`)
+        throw this.#notArrived(cid, options)
       } else {
         await this.#supplyWanted(signal)
       }
     }
 
     if (!isPinned) throw new IpfsError(`The IPFS node did not say whether it pinned ${cid.toString()}.`)
+  }
+
+  #notArrived(cid: CID, { originErrors = [] }: KuboPinOptions): NotArrivedError {
+    const stall = `No block of ${cid.toString()} came for ${this.#init.stallMs / 1000} s`
+    return new NotArrivedError(`${[stall, ...originErrors].join('; ')}.`)
   }
 
   /** Only the wantlist shows which blocks a pin waits for. One look serves all pins. */
@@ -259,16 +290,17 @@ export class KuboPins {
   }
 
   /**
-   * Pins a new version of pinned content. This skips everything that both versions have, however large it is. The new
-   * pin gets the name of the old one, so the old one must be a pin of this cluster.
+   * Pins a new version of pinned content. This skips everything that both versions have, however large it is.
    *
    * @returns false if `pin/add` has to do it. It reads all blocks, but reports its progress.
    */
-  async #update(oldVersion: CID, cid: CID, options: AbortOptions): Promise<boolean> {
-    const [old] = await this.lookUp([oldVersion], options)
-    if (old?.mode !== 'recursive' || !this.#isOwnName(old.name)) return false
+  async #update(oldVersion: CID, version: WantedPin, options: AbortOptions): Promise<boolean> {
+    const old = this.#anchorOf(oldVersion, 'recursive').cid
+    const [oldName] = await findPinNames(this.#rpc, 'recursive', [old], options)
+    if (oldName !== version.name) return false
 
-    const query = { arg: [oldVersion.toString(), cid.toString()], unpin: false }
+    const anchor = await this.#storeAnchor(version, options)
+    const query = { arg: [old.toString(), anchor.cid.toString()], unpin: false, 'fast-provide-root': false }
     try {
       await this.#rpc.value('pin/update', { query, idleTimeoutMs: UPDATE_MS, signal: options.signal })
       return true
@@ -285,115 +317,57 @@ export class KuboPins {
     await raceSignal(Promise.allSettled(cids.flatMap((cid) => this.#removals.get(cid.toString()) ?? [])), signal)
   }
 
-  /** Returns the pin of each CID, or undefined if it has none. Unlike `find`, this waits for no removal. */
-  async lookUp(cids: readonly CID[], options: LookUpOptions): Promise<readonly (NamedPin | undefined)[]> {
-    const responses = cids.map((cid): Lookup => ({ arg: cid.toString() }))
-    const parts = Array.from({ length: Math.ceil(cids.length / CIDS_PER_LOOKUP) }, (_, part) =>
-      responses.slice(part * CIDS_PER_LOOKUP, (part + 1) * CIDS_PER_LOOKUP),
-    )
-    await Promise.all(parts.map((part) => this.#lookUpPart('recursive', part, options)))
+  /** The plain pin of each CID, or undefined. `isOwn`: it was adopted. */
+  async #findPlain(cids: readonly CID[], options: LookUpOptions): Promise<readonly (IpfsPin | undefined)[]> {
+    await this.#removed(cids, options)
 
-    const open = responses.filter(({ pin }) => pin === undefined)
-    if (open.length > 0 && (await this.#mayHaveDirectPin(open, options))) {
-      await Promise.all(parts.map((part) => this.#lookUpPart('direct', part, options)))
-    }
-
-    const refused = responses.filter(({ isRefused }) => isRefused && options.findsRefused)
-    for (const mode of refused.length > 0 ? MODES : []) {
-      for await (const { Cid, Name: name = '' } of this.#pinList(mode, options)) {
-        for (const response of refused) {
-          if (response.arg === Cid) response.pin ??= { mode, name }
-        }
+    const found = new Map<CID, Omit<IpfsPin, 'isOwn'>>()
+    for (const mode of MODES) {
+      const open = cids.filter((cid) => !found.has(cid))
+      const names = await findPinNames(this.#rpc, mode, open, options)
+      for (const [at, cid] of open.entries()) {
+        if (names[at] !== undefined) found.set(cid, { mode, isAdoptable: names[at] === '' })
       }
     }
 
-    return responses.map(({ pin }) => pin)
+    const pins = cids.map((cid) => found.get(cid))
+    const areUnnamed = pins.map((pin) => pin?.isAdoptable === true)
+    const areAdopted = await this.#init.adopted.has(cids, areUnnamed, options)
+    return pins.map((pin, at) => pin && { ...pin, isOwn: areAdopted[at] === true })
   }
 
-  /** Most Kubos have few direct pins. Then their list replaces a call for each CID. */
-  async #mayHaveDirectPin(lookups: readonly Lookup[], options: LookUpOptions): Promise<boolean> {
-    const shared = options.directPins ?? shareDirectPins(lookups)
-    if (shared === undefined || performance.now() < this.#nextListMs) return true
+  /** The CID of the content, if this is an anchor of this cluster. The name only saves reads. */
+  async #readOwnAnchor(pinned: CID, name: string, { signal }: AbortOptions): Promise<CID | undefined> {
+    const mayBeStored =
+      pinned.code === dagCbor.code && pinned.multihash.code !== IDENTITY && name.startsWith(this.#cluster)
+    const bytes = mayBeStored ? await this.#init.blocks.read(pinned, signal) : undefined
 
-    if (performance.now() - (shared.askedMs ?? -Infinity) > LIST_VALID_MS) {
-      shared.askedMs = performance.now()
-      shared.cids = this.#listDirectPins(options)
-    }
-    const direct = await shared.cids
-    options.signal?.throwIfAborted()
-    return direct === undefined || lookups.some(({ arg }) => direct.has(arg))
+    const copy = typeof bytes === 'string' ? undefined : readAnchor(pinned, bytes)
+    return copy?.cluster === this.#cluster ? copy.cid : undefined
   }
 
-  /** Never rejects, because other pins may wait for the list. */
-  async #listDirectPins({ signal }: AbortOptions): Promise<ReadonlySet<string> | undefined> {
-    // A proxy may cut a stream unnoticed, but not a single JSON value.
-    const call = { query: { type: 'direct' }, idleTimeoutMs: LIST_MS, signal }
-    const list = await this.#rpc.value<{ readonly Keys?: object }>('pin/ls', call).catch(() => undefined)
-    if (signal?.aborted === true) return undefined
-
-    const direct = new Set(Object.keys(list?.Keys ?? {}))
-    if (list === undefined || direct.size > MAX_LISTED_PINS) this.#nextListMs = performance.now() + LIST_PAUSE_MS
-    return list && direct
+  #anchorOf(cid: CID, mode: PinMode): Block {
+    return createAnchor({ cluster: this.#cluster, cid, mode })
   }
 
-  /**
-   * The node lists the pins in the order of the request. At the first CID that is not pinned, it stops with an error.
-   */
-  async #lookUpPart(mode: PinMode, responses: readonly Lookup[], options: AbortOptions): Promise<void> {
-    let open = responses.filter(({ pin }) => pin === undefined)
-    let missesInRow = 0
-    while (open.length > 0 && missesInRow < MAX_MISSES_IN_ROW) {
-      const args = open.map(({ arg }) => arg)
-      let count = 0
-      try {
-        for await (const { Name = '' } of this.#pinList(mode, options, args)) {
-          const response = open[count]
-          if (response !== undefined) response.pin = { mode, name: Name }
-          count += 1
-        }
-        // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused
-        // it.
-        if (count === 0) throw this.#rpc.incomplete('pin/ls')
-      } catch (err) {
-        // A CID on a denylist fails the request before its first pin.
-        const isRefused = IS_REFUSED.test(messageOf(err))
-        if (isRefused && args.length > 1) {
-          for (const each of open) await this.#lookUpPart(mode, [each], options)
-          return
-        }
-        if (isRefused) (open[0] as Lookup).isRefused = true
-        else if (!/is not pinned/.test(messageOf(err))) throw err
-        missesInRow = count === 0 ? missesInRow + 1 : 1
-        count += 1
-      }
-      open = open.slice(count)
-    }
-
-    // These are probably new pins. Each needs its own call, so they need not wait for each other.
-    await pLimit(PARALLEL_CALLS).map(open, (each) => this.#lookUpPart(mode, [each], options))
-  }
-
-  #pinList(type: PinMode, { signal }: AbortOptions, arg: string[] = []): AsyncIterable<{ Cid: string; Name?: string }> {
-    return this.#rpc.values('pin/ls', { query: { arg, type, names: true, stream: true }, signal })
-  }
-
-  #isOwnName(name: string): boolean {
-    const clusterId = this.#init.clusterId()
-    return clusterId !== null && `${name}/`.startsWith(`${prefixOf(clusterId)}/`)
-  }
-
-  #ownName(name: string): string {
+  get #cluster(): string {
     const clusterId = this.#init.clusterId()
     if (clusterId === null) throw noCluster()
-    const text = Buffer.from(name === '' ? prefixOf(clusterId) : `${prefixOf(clusterId)}/${name}`)
+    return `pinset-${clusterId.slice(0, CLUSTER_ID_DIGITS)}`
+  }
+
+  /** `pinset-CLUSTER/NAME CID`, for people. A long name is cut first. */
+  #nameOf({ cid, name }: WantedPin): string {
+    const end = ` ${cid.toString()}`.slice(0, MAX_PIN_NAME_BYTES - this.#cluster.length)
+    const text = Buffer.from(name === '' ? this.#cluster : `${this.#cluster}/${name}`)
     // If the limit cuts a character in two, its first half is left out.
-    return new TextDecoder().decode(text.subarray(0, MAX_PIN_NAME_BYTES), { stream: true })
+    return new TextDecoder().decode(text.subarray(0, MAX_PIN_NAME_BYTES - end.length), { stream: true }) + end
   }
 }
 
-/** Whether this pin keeps all that a pin with this mode needs. */
-export function covers(pin: { readonly mode: PinMode } | undefined, mode: PinMode): boolean {
-  return pin?.mode === 'recursive' || pin?.mode === mode
+/** Whether a pin with the `present` mode keeps all that the `wanted` mode needs. */
+export function covers(present: PinMode | undefined, wanted: PinMode): boolean {
+  return present === 'recursive' || present === wanted
 }
 
 /**
@@ -407,14 +381,5 @@ export function hidesPinNames(agent: string): boolean {
 }
 
 export function tooOldText(agent: string): string {
-  return `${agent} does not tell the names of its pins, so Pinset cannot remove any pin from it; update it to 0.${OLDEST_KUBO_MINOR} or newer`
-}
-
-function prefixOf(clusterId: string): string {
-  return `pinset-${clusterId.slice(0, CLUSTER_ID_DIGITS)}`
-}
-
-/** For a single CID, a lookup is cheaper than the list. */
-export function shareDirectPins(batch: readonly unknown[]): DirectPins | undefined {
-  return batch.length > 1 ? {} : undefined
+  return `${agent} does not tell the names of its pins, so Pinset cannot adopt any of them; update it to 0.${OLDEST_KUBO_MINOR} or newer`
 }

@@ -2,11 +2,10 @@
  * Sends blocks to a Kubo, and protects their roots with a lease.
  *
  * The lease is a pin on a new _wrapper_ block that links to the roots. Nobody else has this block, so a pin of the same
- * content keeps its name.
+ * content keeps its name. A part of an upload has no complete DAG, so its lease links to each block as a raw block.
  */
-import { type Block, carHeader, carSection, cidOf, RAW } from '@pinset/dag'
+import { carHeader, carSection, cidOf, IDENTITY, RAW } from '@pinset/dag'
 import {
-  type AbortOptions,
   type AddEntry,
   type ImportStats,
   InvalidRequestError,
@@ -18,17 +17,16 @@ import {
 import { encodeUpload } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
-import { Readable } from 'node:stream'
 
-import { importAndLease } from '../content/uploads.ts'
 import { incompleteDag } from '../errors.ts'
 import { findMissingBlock, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
 import type { KuboLeases } from './kubo-leases.ts'
 import type { KuboPins } from './kubo-pins.ts'
 import { KuboError, type RpcCall, type RpcClient } from './rpc-client.ts'
+import { SectionScanner } from './section-scanner.ts'
 
-/** More roots get a chain of wrappers, so that no block is too large. */
-const ROOTS_PER_WRAPPER = 10_000
+/** More links get a chain of wrappers, so that no block is too large. */
+const LINKS_PER_WRAPPER = 10_000
 
 export interface KuboUploadsComponents {
   readonly rpc: RpcClient
@@ -48,77 +46,60 @@ interface ImportLine {
  * With `pin-roots`, Kubo delays garbage collection until it has pinned the wrapper. But it would wait for a missing
  * block without a limit. So a DAG that may be incomplete is checked first.
  *
- * @param options.isOneBlock - Kubo has no DAG to read, so a long silence means that the block is lost.
+ * @param onPartLease - see `IpfsAddOptions.onPartLease`.
  * @throws {IncompleteDagError} when a block is missing, or a collection has deleted it meanwhile.
  * @throws {InvalidRequestError} when a block does not match its hash.
  */
 export async function importToKubo(
   components: KuboUploadsComponents,
   upload: BlockImport,
-  { isOneBlock = false } = {},
+  onPartLease?: (lease: Lease) => void,
 ): Promise<ImportedBlocks> {
   const { rpc, pins, leases, stallMs: idleTimeoutMs } = components
   const { isComplete, signal } = upload
   const pinName = pins.leaseName()
 
-  let wrappers: readonly Block[] = []
+  const pinsAtOnce = isComplete || onPartLease !== undefined
+  const [ofBlocks, ofRoots] = [new Wrappers(), new Wrappers()]
+  const isPart = (): boolean => !isComplete || upload.roots().length === 0
+
   async function* files(): AsyncGenerator<AddEntry> {
-    yield { path: 'blocks.car', content: carFile([], upload.sections) }
-    wrappers = wrappersOf(upload.roots())
-    const last = wrappers.at(-1)
-    const sections = wrappers.flatMap((block) => carSection(block))
-    if (last !== undefined) yield { path: 'wrapper.car', content: carFile([last.cid], sections) }
+    const sections = onPartLease === undefined ? upload.sections : wrapBlocks(upload.sections, ofBlocks)
+    yield { path: 'blocks.car', content: carFile([], sections) }
+
+    ofRoots.add(upload.roots())
+    const wrappers = [...ofRoots.flush(), ...(isPart() ? ofBlocks.flush() : [])]
+    const pinned = (isPart() ? ofBlocks : ofRoots).last
+    if (wrappers.length > 0 || pinned !== undefined) {
+      yield { path: 'wrapper.car', content: carFile(pinned === undefined ? [] : [pinned], wrappers) }
+    }
   }
 
   const boundary = randomUUID()
   const lines = rpc.values<ImportLine>('dag/import', {
-    query: { 'pin-roots': isComplete, stats: true },
+    query: { 'pin-roots': pinsAtOnce, stats: true },
     body: { contentType: `multipart/form-data; boundary=${boundary}`, bytes: encodeUpload(files(), boundary) },
     idleTimeoutMs,
-    worksSilently: isComplete && !isOneBlock,
+    worksSilently: pinsAtOnce,
     signal,
   })
   const stats = await statsOf(rpc, lines)
 
-  const wrapper = wrappers.at(-1)?.cid
-  if (wrapper !== undefined) {
-    const arg = wrapper.toString()
-    if (!isComplete) await callOffline(rpc, 'dag/stat', { arg, progress: false }, signal)
-    // The pin of `dag/import` has no name, so nobody would remove it.
-    await callOffline(rpc, 'pin/add', { arg, name: pinName }, signal)
+  // The pin of `dag/import` has no name, so nobody would remove it.
+  const lease = async (wrapper: CID, roots: readonly CID[]): Promise<Lease> => {
+    await callOffline(rpc, 'pin/add', { arg: wrapper.toString(), name: pinName }, signal)
+    return leases.add(wrapper, roots)
+  }
+  if (isPart() && ofBlocks.last !== undefined) onPartLease?.(await lease(ofBlocks.last, []))
+  if (!isComplete && ofRoots.last !== undefined) {
+    await callOffline(rpc, 'dag/stat', { arg: ofRoots.last.toString(), progress: false }, signal)
   }
 
-  const blockBytes = wrappers.reduce((rest, { bytes }) => rest - bytes.length, stats.blockBytes)
-  return { blocks: stats.blocks - wrappers.length, blockBytes, lease: wrapper && leases.add(wrapper, upload.roots()) }
-}
-
-/**
- * Runs `work` while a lease protects the first block of a CID, but not its links. Another pin must keep this block
- * until then.
- */
-export async function protectBlock(
-  components: KuboUploadsComponents,
-  cid: CID,
-  work: () => Promise<void>,
-  { signal = new AbortController().signal }: AbortOptions,
-): Promise<void> {
-  let lease: Lease | undefined
-  const roots = (): CID[] => [CID.createV1(RAW, cid.multihash)]
-  await importAndLease(
-    (upload) => importToKubo(components, upload, { isOneBlock: true }),
-    { sections: Readable.from([]), roots, isComplete: true, signal },
-    (each) => {
-      lease = each
-    },
-  )
-
-  try {
-    await work()
-  } catch (err) {
-    lease?.abandon() // the block may have no other pin now
-    throw err
+  return {
+    blocks: stats.blocks - ofBlocks.blocks - ofRoots.blocks,
+    blockBytes: stats.blockBytes - ofBlocks.bytes - ofRoots.bytes,
+    lease: ofRoots.last && (await lease(ofRoots.last, upload.roots())),
   }
-  await lease?.release()
 }
 
 /**
@@ -164,13 +145,45 @@ async function* carFile(roots: CID[], sections: AsyncIterable<Uint8Array> | Uint
   yield* sections
 }
 
-/** The last wrapper leads to all roots. */
-function wrappersOf(roots: readonly CID[]): Block[] {
-  const wrappers: Block[] = []
-  for (let at = 0; at < roots.length; at += ROOTS_PER_WRAPPER) {
-    const links = [...roots.slice(at, at + ROOTS_PER_WRAPPER), ...wrappers.slice(-1).map(({ cid }) => cid)]
-    const bytes = Buffer.from(JSON.stringify([...links.map((cid) => ({ '/': cid.toString() })), randomUUID()]))
-    wrappers.push({ cid: cidOf(bytes, 'dag-json', 'sha2-256', 1), bytes })
+/** Passes the sections on, and links to their blocks. Full wrappers go between them, so that memory does not grow. */
+async function* wrapBlocks(sections: AsyncIterable<Uint8Array>, wrappers: Wrappers): AsyncGenerator<Uint8Array> {
+  const scanner = new SectionScanner()
+  for await (const chunk of sections) {
+    const { offset } = scanner
+    const stored = scanner.scan(chunk).filter(({ multihash }) => multihash.code !== IDENTITY)
+    wrappers.add(stored.map(({ multihash }) => CID.createV1(RAW, multihash)))
+
+    if (wrappers.isFull) yield Buffer.concat([chunk.subarray(0, offset), ...wrappers.flush(), chunk.subarray(offset)])
+    else yield chunk
   }
-  return wrappers
+}
+
+/** A chain of wrappers. */
+class Wrappers {
+  /** Leads to all flushed links. */
+  last: CID | undefined
+  blocks = 0
+  bytes = 0
+  readonly #links: string[] = []
+
+  get isFull(): boolean {
+    return this.#links.length >= LINKS_PER_WRAPPER
+  }
+
+  add(links: readonly CID[]): void {
+    for (const cid of links) this.#links.push(cid.toString())
+  }
+
+  /** Yields the sections of new wrappers for the added links. */
+  *flush(): Generator<Uint8Array> {
+    while (this.#links.length > 0) {
+      const links = this.#links.splice(0, LINKS_PER_WRAPPER).concat(this.last?.toString() ?? [])
+      const bytes = Buffer.from(JSON.stringify([...links.map((cid) => ({ '/': cid })), randomUUID()]))
+
+      this.last = cidOf(bytes, 'dag-json', 'sha2-256', 1)
+      this.blocks += 1
+      this.bytes += bytes.length
+      yield* carSection({ cid: this.last, bytes })
+    }
+  }
 }

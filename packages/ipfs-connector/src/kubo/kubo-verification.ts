@@ -20,6 +20,8 @@ import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 export interface VerificationInit extends Omit<DagCheckInit, 'batchBlocks' | 'skipped'>, Pick<VerifyOptions, 'bases'> {
   /** Called for each damaged or missing block, before its repair. */
   readonly onDamage: (block: CID) => void
+  /** The first block, if the caller has just read and hashed it. */
+  readonly rootBytes?: Uint8Array | undefined
 }
 
 /** Single blocks and DAGs have their own limit, so that the leaves of one large file do not evict all DAGs. */
@@ -57,12 +59,12 @@ export async function verifyOnKubo(
   { cid: root, mode }: Omit<WantedPin, 'name'>,
   init: VerificationInit,
 ): Promise<IpfsVerification & { readonly copy: CompleteCopy | undefined }> {
-  const { bases = [], onDamage, signal } = init
+  const { bases = [], onDamage, rootBytes, signal } = init
   const corrupt = new WeakSet<CID>()
   const store: CheckedStore = {
     reading: checked.reading,
     async read(cid) {
-      const block = await blocks.read(cid, signal)
+      const block = rootBytes !== undefined && cid.equals(root) ? rootBytes : await blocks.read(cid, signal)
       if (typeof block !== 'string') return block
       if (block === 'corrupt') corrupt.add(cid)
       onDamage(cid)

@@ -35,15 +35,14 @@ export async function protectWanted<Result>(
   }
 }
 
-/** The stored blocks of the wanted roots that Kubo has not pinned, as raw CIDs, in lists for one lease each. */
+/** The stored blocks of the wanted roots without an anchor, as raw CIDs, in lists for one lease each. */
 async function* listUnpinnedBlocks(
   { blocks, pins }: KuboCopiesComponents,
   { wanted, signal }: CollectGarbageOptions,
 ): AsyncGenerator<CID[]> {
   const found: CID[] = []
   for await (const page of wanted?.list() ?? []) {
-    const roots = page.map(({ cid }) => cid)
-    const present = await pins.find(roots, { signal })
+    const present = await pins.findAnchors(page, { signal })
     const unpinned = page.filter(({ mode }, at) => !covers(present[at], mode))
 
     for (const pin of unpinned) {

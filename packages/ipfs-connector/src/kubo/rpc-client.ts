@@ -32,7 +32,7 @@ export interface RpcCall {
    */
   readonly idleTimeoutMs?: number
   /**
-   * Kubo reads whole DAGs for this call, and sends nothing meanwhile. So after the body, the call may take any time, as
+   * Kubo reads whole DAGs or searches, and sends nothing meanwhile. So after the body, the call may take any time, as
    * long as Kubo responds to other calls.
    */
   readonly worksSilently?: boolean

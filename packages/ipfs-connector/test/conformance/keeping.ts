@@ -112,7 +112,7 @@ export function describeKeeping(kind: NodeKind): void {
 
       // A shared node may still serve the other cluster. A built-in node has left it.
       await pinStored(neighbour, [pinOf(block)])
-      expect(await unpinAll(neighbour, [cid])).toEqual([kind.isShared ? 'kept' : 'unpinned'])
+      expect(await unpinAll(neighbour, [cid])).toEqual(['unpinned'])
       expect(await statesOf(pinOf(block))).toEqual([kind.isShared ? 'complete' : 'missing'])
     })
 

@@ -78,7 +78,7 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
       const pins = [pinOf({ cid: whole }), pinOf({ cid: fixture.missing }), pinOf({ cid: direct }, 'direct')]
       const cids = pins.map(({ cid }) => cid)
       expect((await pinStored(ipfs, pins)).map((copy) => copy !== undefined)).toEqual([true, false, true])
-      const complete = { state: 'complete', isOwn: true }
+      const complete = { state: 'complete' }
       expect(await ipfs.copies(pins)).toMatchObject([complete, { state: 'missing' }, complete])
       expect(await unpinAll(ipfs, cids)).toEqual(['unpinned', 'unpinned', 'unpinned'])
       expect(await ipfs.findPins(cids)).toEqual([undefined, undefined, undefined])
@@ -97,18 +97,18 @@ export function describePins(name: string, open: () => Promise<PinsFixture>, { i
     })
 
     it.runIf(isShared)("does not change a user's pin, even if the pinset has the same CID for a while", async () => {
-      for (const [userMode, mode, after] of [
-        ['recursive', 'recursive', 'recursive'],
-        ['recursive', 'direct', 'recursive'],
-        ['direct', 'direct', 'direct'],
-        ['direct', 'recursive', 'recursive'],
+      for (const [userMode, mode] of [
+        ['recursive', 'recursive'],
+        ['recursive', 'direct'],
+        ['direct', 'direct'],
+        ['direct', 'recursive'],
       ] as const) {
         const cid = await fixture.store(`of the user: ${userMode} ${mode}`)
         await fixture.pinAsUser(cid, userMode)
         expect(await ipfs.findPins([cid])).toEqual([foreign(userMode)])
         await fetchPin(ipfs, cid, { mode, mayWeaken: true })
         expect(await unpinAll(ipfs, [cid])).toEqual(['kept'])
-        expect(await ipfs.findPins([cid])).toEqual([foreign(after)])
+        expect(await ipfs.findPins([cid])).toEqual([foreign(userMode)])
         expect(await isListed(cid)).toBe(false)
       }
     })

@@ -237,7 +237,7 @@ function findCopy(node: IpfsNode, { cid, mode }: NodePin, owner: string): IpfsCo
 }
 
 function toCopy(copy: CompleteCopy | undefined): IpfsCopy {
-  return copy === undefined ? { state: 'damaged', isOwn: true } : { state: 'complete', isOwn: true, ...copy }
+  return copy === undefined ? { state: 'damaged' } : { state: 'complete', ...copy }
 }
 
 function toPin(

@@ -1,0 +1,152 @@
+/** A Kubo's owner and Pinset cannot remove each other's protection. The Kubo itself tells what it stores. */
+import { randomUUID } from 'node:crypto'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { startCountedKubo } from '../kubo/counted-kubo.ts'
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { blocksToCar, cidOf, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { randomFiles } from '../peers/pool.ts'
+
+describe.skipIf(!hasKubo)('a shared Kubo @long', { timeout: 120_000 }, () => {
+  const stack = new AsyncDisposableStack()
+  let kubo: TestKubo
+  let peer: TestPeer
+
+  beforeAll(async () => {
+    kubo = stack.use(await TestKubo.start())
+    peer = stack.use(await startPeer({ settings: { 'ipfs.api': kubo.socket } }))
+    // The health check watches the smallest pin, and would notice its loss.
+    await pin(await kubo.add('x', 'pin=false'))
+  }, 120_000)
+  afterAll(() => stack.disposeAsync())
+
+  const store = (): Promise<string> => kubo.add(randomUUID(), 'pin=false')
+  const pin = (cid: string, ...flags: string[]): Promise<string> => peer.must(['pin', 'add', cid, '--wait', ...flags])
+
+  async function survives(cid: string): Promise<boolean> {
+    await kubo.call('repo/gc')
+    return await kubo.has(cid)
+  }
+
+  it.each(['before', 'after'])('keeps a copy when its owner removes a pin from %s that of Pinset', async (order) => {
+    const cid = await store()
+    if (order === 'after') await pin(cid)
+    await kubo.call(`pin/add?arg=${cid}`)
+    if (order === 'before') await pin(cid)
+
+    await kubo.call(`pin/rm?arg=${cid}`)
+
+    expect(await survives(cid)).toBe(true)
+  })
+
+  it('keeps a copy when a pin of its owner times out', async () => {
+    const cid = await kubo.add(randomUUID().repeat(100), 'pin=false&chunker=size-7')
+    await pin(cid)
+
+    for (const ms of [1, 2, 4, 8]) {
+      await kubo.call(`pin/add?arg=${cid}&timeout=${ms}ms`).catch(() => {})
+      expect(await survives(cid)).toBe(true)
+    }
+  })
+
+  it('keeps the copy of one cluster when another cluster removes it', async () => {
+    await using other = await startPeer({ settings: { 'ipfs.api': kubo.socket } })
+    const cid = await store()
+    await other.must(['pin', 'add', cid, '--wait'])
+    await pin(cid)
+
+    await other.must(['pin', 'rm', cid, '--wait'])
+    expect(await survives(cid)).toBe(true)
+
+    await peer.must(['pin', 'rm', cid, '--wait'])
+    expect(await survives(cid)).toBe(false)
+  })
+
+  it("keeps a pin of its owner that has got Pinset's name", async () => {
+    const [old, next] = [await store(), await store()]
+    await pin(old, '--name', 'updated')
+    await kubo.call(`pin/update?arg=${await kubo.findPin('updated')}&arg=${next}&unpin=false`)
+
+    await pin(next)
+    await peer.must(['pin', 'rm', next, '--wait'])
+
+    expect(await survives(next)).toBe(true)
+  })
+
+  it("keeps a copy in `pinset ipfs gc`, also if its owner has removed Pinset's pin", async () => {
+    const cid = await store()
+    await pin(cid, '--name', 'removed')
+    await kubo.call(`pin/rm?arg=${await kubo.findPin('removed')}`)
+
+    await peer.must(['ipfs', 'gc'])
+
+    expect(await kubo.has(cid)).toBe(true)
+  })
+
+  it('shows a pin by its name and by its CID, also to the import of another cluster', async () => {
+    const [cid, direct] = [await store(), await store()]
+    await pin(cid, '--name', 'photos')
+    await pin(direct, '--mode', 'direct')
+
+    const anchor = await kubo.findPin('photos')
+    expect(await kubo.call(`pin/ls?arg=${cid}`)).toContain(anchor)
+    expect(await kubo.call('pin/ls?type=recursive&names=true')).toContain(`/photos ${cid}`)
+
+    await using other = await startPeer()
+    await other.must(['state', 'import', await kubo.url()])
+    const imported = await Array.fromAsync(other.admin.requests({}), (each) => `${String(each.cid)} ${each.mode}`)
+    expect(imported).toEqual(expect.arrayContaining([`${cid} recursive`, `${direct} direct`]))
+    expect(imported.join()).not.toContain(anchor)
+  })
+
+  it('keeps the parts of an upload until its last request', async () => {
+    const toBlock = async (text: string) => ({ cid: await cidOf(text), bytes: Buffer.from(text) })
+    const [part, last] = [await toBlock('a part'), await toBlock('the last part')]
+
+    await peer.admin.addCar([blocksToCar([], [part])], { noPin: true, uploadId: 'parts' })
+    expect(await survives(part.cid.toString())).toBe(true)
+
+    await peer.admin.addCar([blocksToCar([last.cid], [last])], { uploadId: 'parts' })
+    await until(async () => !(await survives(part.cid.toString())))
+  })
+
+  it('keeps the parts that another member has passed on, and frees them with their pin', async () => {
+    await using resources = new AsyncDisposableStack()
+    const { kubo: holder, url, beforeCall } = await startCountedKubo(resources)
+    const [asked, named] = resources.use(await startCluster([{}, { 'ipfs.api': url }])).peers
+    const before = await holder.call('pin/ls')
+    // The cluster asks for the size when it has passed all blocks on.
+    for (const call of ['dag/stat', 'dag/import']) beforeCall.set(call, () => holder.call('repo/gc'))
+
+    const query = `replication=1&user-allocations=${named?.peerId}&expected-bytes=${5e6}`
+    const { '': root } = await asked.add('root', query, randomFiles(5, 1e6))
+    await asked.untilPinned(root)
+
+    await asked.must(['pin', 'rm', root, '--wait'])
+    await until(async () => (await holder.call('pin/ls')) === before)
+  })
+})
+
+describe.skipIf(!hasKubo)('the announcements of a Kubo @long', { timeout: 120_000 }, () => {
+  it.each(['pinned', 'pinned+entities'])('include whole and sharded roots with the strategy %s', async (Strategy) => {
+    await using outsider = await TestKubo.start({ dht: '' })
+    const config = { Provide: { Strategy, DHT: { SweepEnabled: false } } }
+    await using kubo = await TestKubo.start({ routing: 'dhtserver', config })
+    await using peer = await startPeer({ settings: { 'ipfs.api': kubo.socket } })
+    const roots: string[] = []
+    for (const query of ['', 'replication=1&shard=true&shard-size=300000']) {
+      const { '': root } = await peer.add('root', query, randomFiles(3, 200_000))
+      await peer.untilPinned(root)
+      roots.push(root)
+    }
+
+    await kubo.call(`swarm/connect?arg=${await outsider.address()}`)
+    await until(async () => (await kubo.call('stats/dht?arg=lan')).includes('"Connected":true'))
+    await kubo.call('routing/reprovide')
+    await kubo.stop()
+
+    for (const root of roots) {
+      expect(await outsider.call(`routing/findprovs?arg=${root}&num-providers=1`)).toContain('"Type":4')
+    }
+  })
+})
