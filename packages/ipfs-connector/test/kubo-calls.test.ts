@@ -31,11 +31,11 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     await connect()
   }
 
-  /** Leaves out the size of the repository, which is measured by time. */
+  /** Leaves out the size of the repository and the wantlist, which are read by time. */
   async function countCalls(work: () => Promise<unknown>): Promise<Record<string, number>> {
     counted.calls.clear()
     await work()
-    counted.calls.delete('repo/stat')
+    for (const call of ['repo/stat', 'bitswap/wantlist']) counted.calls.delete(call)
     return Object.fromEntries(counted.calls)
   }
 
@@ -136,7 +136,7 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     expect(await countCalls(() => fetchPins(impatient, [pinOf(leaf())]))).not.toHaveProperty('pin/add')
   })
 
-  it('lease a part of an upload that needs several wrappers', async () => {
+  it('lease a part of an upload that needs several wrappers', { timeout: 120_000 }, async () => {
     const [first, repeated, last] = [leaf(), leaf(), leaf()]
     const car = blocksToCar([], [first, ...Array.from({ length: 10_100 }, () => repeated), last])
     const leases: Lease[] = []

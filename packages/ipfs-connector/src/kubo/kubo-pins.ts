@@ -120,7 +120,8 @@ export class KuboPins {
   /**
    * Waits for the first block. A pin that waits would hold up Kubo's garbage collection, and so all other pins.
    *
-   * @returns undefined if the block is corrupt or refused.
+   * @returns undefined if the block is corrupt.
+   * @throws {KuboError} when Kubo refuses the CID.
    * @throws {NotArrivedError} after `stallMs`.
    */
   async fetchRoot(cid: CID, options: KuboPinOptions): Promise<Uint8Array | undefined> {
@@ -129,6 +130,8 @@ export class KuboPins {
     const root = await (findEmptyBlock(cid) ? blocks.read(cid, signal) : blocks.fetch(cid, stallMs, signal))
 
     if (root === undefined) throw this.#notArrived(cid, options)
+    // This call fails with Kubo's own reason.
+    if (root === 'missing') await this.#rpc.value('block/stat', { query: { arg: cid.toString(), offline: true }, signal })
     return typeof root === 'string' ? undefined : root
   }
 
