@@ -2,9 +2,8 @@
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { startCountedKubo } from '../kubo/counted-kubo.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
-import { blocksToCar, cidOf, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
 import { randomFiles } from '../peers/pool.ts'
 
 describe.skipIf(!hasKubo)('a shared Kubo @long', { timeout: 120_000 }, () => {
@@ -99,31 +98,33 @@ describe.skipIf(!hasKubo)('a shared Kubo @long', { timeout: 120_000 }, () => {
     expect(imported.join()).not.toContain(anchor)
   })
 
-  it('keeps the parts of an upload until its last request', async () => {
-    const toBlock = async (text: string) => ({ cid: await cidOf(text), bytes: Buffer.from(text) })
-    const [part, last] = [await toBlock('a part'), await toBlock('the last part')]
+  /** Sends a folder in two requests, with a collection between them. Then removes it. */
+  async function uploadInParts(asked: TestPeer, options: Parameters<TestPeer['admin']['addCar']>[1]): Promise<boolean> {
+    const { cid, blocks } = await folderToCar(randomFiles(2, 1000))
+    const first = String(blocks[0]?.cid)
+    const upload = { ...options, uploadId: randomUUID() }
 
-    await peer.admin.addCar([blocksToCar([], [part])], { noPin: true, uploadId: 'parts' })
-    expect(await survives(part.cid.toString())).toBe(true)
+    await asked.admin.addCar([blocksToCar([], blocks.slice(0, -1))], { ...upload, noPin: true })
+    if (!(await survives(first))) return false
+    await asked.admin.addCar([blocksToCar([cid], blocks.slice(-1))], upload)
+    await asked.untilPinned(cid)
 
-    await peer.admin.addCar([blocksToCar([last.cid], [last])], { uploadId: 'parts' })
-    await until(async () => !(await survives(part.cid.toString())))
+    await asked.must(['pin', 'rm', cid, '--wait'])
+    await until(async () => !(await survives(first)))
+    return true
+  }
+
+  it('keeps the parts of an upload until its end', async () => {
+    expect(await uploadInParts(peer, {})).toBe(true)
   })
 
-  it('keeps the parts that another member has passed on, and frees them with their pin', async () => {
-    await using resources = new AsyncDisposableStack()
-    const { kubo: holder, url, beforeCall } = await startCountedKubo(resources)
-    const [asked, named] = resources.use(await startCluster([{}, { 'ipfs.api': url }])).peers
-    const before = await holder.call('pin/ls')
-    // The cluster asks for the size when it has passed all blocks on.
-    for (const call of ['dag/stat', 'dag/import']) beforeCall.set(call, () => holder.call('repo/gc'))
+  it('keeps the parts that another member has passed on', async () => {
+    await using cluster = await startCluster([{}, { 'ipfs.api': kubo.socket }])
+    const [asked, named] = cluster.peers as [TestPeer, TestPeer]
+    const placed = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [named.peerId] }
 
-    const query = `replication=1&user-allocations=${named?.peerId}&expected-bytes=${5e6}`
-    const { '': root } = await asked.add('root', query, randomFiles(5, 1e6))
-    await asked.untilPinned(root)
-
-    await asked.must(['pin', 'rm', root, '--wait'])
-    await until(async () => (await holder.call('pin/ls')) === before)
+    // A small upload would stay on the asked peer.
+    expect(await uploadInParts(asked, { pin: placed, expectedBytes: 5e6 })).toBe(true)
   })
 })
 

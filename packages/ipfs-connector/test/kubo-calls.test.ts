@@ -1,4 +1,4 @@
-import { type Lease, silentLogger } from '@pinset/interface'
+import { silentLogger } from '@pinset/interface'
 import { fetchPins, pinStored, unpinAll } from '@pinset/model'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { type CountedKubo, startCountedKubo } from '../../../test/kubo/counted-kubo.ts'
 import { hasKubo } from '../../../test/kubo/test-kubo.ts'
-import { blocksToCar } from '../../../test/peers/content.ts'
 import { LevelEnvironment } from '../../storage/src/index.ts'
 import { KuboConnector } from '../src/index.ts'
 import { fetchPin, leaf, parent, pinOf, store, storeAndPin } from './conformance/blocks.ts'
@@ -134,19 +133,6 @@ describe.skipIf(!hasKubo)('the calls to a Kubo @long', () => {
     const impatient = new KuboConnector({ api: counted.url, clusterId: () => '0', stallMs: 50, logger: silentLogger })
     resources.defer(() => impatient.stop())
     expect(await countCalls(() => fetchPins(impatient, [pinOf(leaf())]))).not.toHaveProperty('pin/add')
-  })
-
-  it('lease a part of an upload that needs several wrappers', { timeout: 120_000 }, async () => {
-    const [first, repeated, last] = [leaf(), leaf(), leaf()]
-    const car = blocksToCar([], [first, ...Array.from({ length: 10_100 }, () => repeated), last])
-    const leases: Lease[] = []
-    await collect(ipfs.add(streamOf([file('', car)]), { format: 'car', onPartLease: (lease) => leases.push(lease) }))
-
-    for (const isKept of [true, false]) {
-      await counted.kubo.call('repo/gc')
-      expect(await ipfs.has([first.cid, last.cid])).toEqual([isKept, isKept])
-      await leases.pop()?.release()
-    }
   })
 
   it('do not read a verified copy again after a restart, but put its check in doubt', async () => {

@@ -216,7 +216,7 @@ export class PoolMembers implements Startable {
         expectedBytes,
         isForeign,
         onProtected: (protection) => this.#protect(uploadId, protection),
-        onPartLease: (lease) => this.parts.keep(uploadId, lease),
+        onPartLease: (lease) => (signal?.aborted === true ? void lease.release() : this.parts.keep(uploadId, lease)),
         onImported(imported) {
           stats = imported
         },

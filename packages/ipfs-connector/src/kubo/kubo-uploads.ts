@@ -4,7 +4,7 @@
  * The lease is a pin on a new _wrapper_ block that links to the roots. Nobody else has this block, so a pin of the same
  * content keeps its name. A part of an upload has no complete DAG, so its lease links to each block as a raw block.
  */
-import { carHeader, carSection, cidOf, IDENTITY, RAW } from '@pinset/dag'
+import { carHeader } from '@pinset/dag'
 import {
   type AddEntry,
   type ImportStats,
@@ -15,7 +15,7 @@ import {
   type BlockImport,
 } from '@pinset/interface'
 import { encodeUpload } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { incompleteDag } from '../errors.ts'
@@ -23,10 +23,7 @@ import { findMissingBlock, repeatWithEmptyBlocks } from './kubo-empty-blocks.ts'
 import type { KuboLeases } from './kubo-leases.ts'
 import type { KuboPins } from './kubo-pins.ts'
 import { KuboError, type RpcCall, type RpcClient } from './rpc-client.ts'
-import { SectionScanner } from './section-scanner.ts'
-
-/** More links get a chain of wrappers, so that no block is too large. */
-const LINKS_PER_WRAPPER = 10_000
+import { wrapBlocks, Wrappers } from './wrappers.ts'
 
 export interface KuboUploadsComponents {
   readonly rpc: RpcClient
@@ -143,47 +140,4 @@ async function statsOf(rpc: RpcClient, lines: AsyncIterable<ImportLine>): Promis
 async function* carFile(roots: CID[], sections: AsyncIterable<Uint8Array> | Uint8Array[]): AsyncGenerator<Uint8Array> {
   yield carHeader(roots)
   yield* sections
-}
-
-/** Passes the sections on, and links to their blocks. Full wrappers go between them, so that memory does not grow. */
-async function* wrapBlocks(sections: AsyncIterable<Uint8Array>, wrappers: Wrappers): AsyncGenerator<Uint8Array> {
-  const scanner = new SectionScanner()
-  for await (const chunk of sections) {
-    const { offset } = scanner
-    const stored = scanner.scan(chunk).filter(({ multihash }) => multihash.code !== IDENTITY)
-    wrappers.add(stored.map(({ multihash }) => CID.createV1(RAW, multihash)))
-
-    if (wrappers.isFull) yield Buffer.concat([chunk.subarray(0, offset), ...wrappers.flush(), chunk.subarray(offset)])
-    else yield chunk
-  }
-}
-
-/** A chain of wrappers. */
-class Wrappers {
-  /** Leads to all flushed links. */
-  last: CID | undefined
-  blocks = 0
-  bytes = 0
-  readonly #links: string[] = []
-
-  get isFull(): boolean {
-    return this.#links.length >= LINKS_PER_WRAPPER
-  }
-
-  add(links: readonly CID[]): void {
-    for (const cid of links) this.#links.push(cid.toString())
-  }
-
-  /** Yields the sections of new wrappers for the added links. */
-  *flush(): Generator<Uint8Array> {
-    while (this.#links.length > 0) {
-      const links = this.#links.splice(0, LINKS_PER_WRAPPER).concat(this.last?.toString() ?? [])
-      const bytes = Buffer.from(JSON.stringify([...links.map((cid) => ({ '/': cid })), randomUUID()]))
-
-      this.last = cidOf(bytes, 'dag-json', 'sha2-256', 1)
-      this.blocks += 1
-      this.bytes += bytes.length
-      yield* carSection({ cid: this.last, bytes })
-    }
-  }
 }
