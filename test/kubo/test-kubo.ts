@@ -148,6 +148,8 @@ export class TestKubo implements AsyncDisposable {
     daemon.kill('SIGCONT')
     daemon.kill(signal)
     await ended
+    // After a kill, the old socket would stop the next start.
+    await rm(this.socket, { force: true })
   }
 
   /** Restarts the daemon with an empty repository, and so with a new id. */
