@@ -121,6 +121,7 @@ tests:
       - { series: 'process_open_fds{job="pinset", instance="grace"}', values: '1000x420' }
       - { series: 'process_max_fds{job="pinset", instance="grace"}', values: '1024x420' }
       - { series: 'pinset_ipfs_up{job="pinset", instance="heidi"}', values: '0x420' }
+      - { series: 'pinset_ipfs_writable{job="pinset", instance="ivan"}', values: '0x420' }
       - { series: 'pinset_ipfs_disconnected{job="pinset", instance="ivan", member="bob"}', values: '1x420' }
       - { series: 'pinset_backup_failed{job="pinset", instance="heidi"}', values: '1x420' }
       - { series: 'pinset_problem{job="pinset", instance="heidi", feature="follow", subject="docs"}', values: '1x420' }
@@ -147,6 +148,7 @@ tests:
           - { labels: '{alertname="PinsetIpfsDisconnected", instance="ivan", member="bob"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsDiskNearlyFull", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsNodeDown", instance="heidi"}', value: 1 }
+          - { labels: '{alertname="PinsetIpfsWritesFail", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetLeaderChangesOften"}', value: 1 }
           - { labels: '{alertname="PinsetMemberBehind", instance="alice", member="carol"}', value: 1 }
           - { labels: '{alertname="PinsetStateDiffers", member="dave"}', value: 1 }

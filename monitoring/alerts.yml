@@ -175,6 +175,15 @@ groups:
             The IPFS node of {{ $labels.instance }} does not answer, so its pins wait and its content is out of reach. Run `pinset id` there to see the
             reason. Start your Kubo again, or, with the built-in node, the peer.
 
+      - alert: PinsetIpfsWritesFail
+        expr: pinset_ipfs_writable == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot store content, because its disk refuses writes. `pinset cluster status` shows the reason.
+
       - alert: PinsetIpfsDisconnected
         expr: pinset_ipfs_disconnected == 1
         for: 5m

@@ -113,6 +113,7 @@ describe.skipIf(!canMountLoopDisks('content disks'))('the content disk of a peer
     const trigger = 'echo test > "/sys/fs/ext4/$(basename "$(findmnt -no SOURCE "$0")")/trigger_fs_error"'
     await disks.run('sh', '-c', trigger, folder).catch(() => skip('/sys is not writable'))
     expect((await add(peer, 'refused').catch(() => undefined))?.cid).toBeUndefined()
+    await expectWarning(peer, cluster.peer(1), `the disk of ${join(folder, 'blocks')} is read-only`)
     // A garbage collection begins with a health check.
     await (await peer.fetch('/ipfs/gc?local=true', { method: 'POST' })).text()
     expect(await statusOn(peer, file)).toBe('pinned')
@@ -122,6 +123,23 @@ describe.skipIf(!canMountLoopDisks('content disks'))('the content disk of a peer
     for (const pack of packFiles(disks.outside(folder))) await disks.run('dd', `if=${pack}`, 'iflag=nocache', 'count=0')
     await peer.cli('verify', file.cid)
     await until('the node is down', async () => (await peer.must('cluster', 'status')).includes('does not work (EIO)'))
+  })
+
+  it('is named while other files fill it, and its copies still count', async () => {
+    const filler = join(folder, 'filler')
+    await disks.run(
+      'sh',
+      '-c',
+      'fallocate -l "$(df -B1 --output=avail "$0" | tail -1 | tr -d " ")" "$1"',
+      folder,
+      filler,
+    )
+    await expectWarning(peer, cluster.peer(1), `the disk of ${join(folder, 'blocks')} is full`)
+    expect(await statusOn(peer, file)).toBe('pinned')
+
+    await disks.run('rm', filler)
+    await until('the warning is gone', async () => !(await peer.must('cluster', 'status')).includes('cannot store'))
+    expect(stores(disks.outside(folder), await add(peer, 'after the cleanup'))).toBe(true)
   })
 
   it('is not replaced by the system disk while it is not mounted, and is used again when it is', async () => {

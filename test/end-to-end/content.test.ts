@@ -87,7 +87,7 @@ describe('content: add, pin, read (N=3)', () => {
     await add('after the crash', '--wait')
   })
 
-  it("reads from a broken disk of the leader's IPFS node do not stop writes", async () => {
+  it("reads from a broken disk of the leader's IPFS node stop no write, and go on at the others", async () => {
     await using cluster = await TestCluster.of(3)
     const leader = await cluster.leader()
     const cids: string[] = []
@@ -95,22 +95,41 @@ describe('content: add, pin, read (N=3)', () => {
     for (const [at, bytes] of [20_000, 200_000].flatMap((size) => Array<number>(6).fill(size)).entries()) {
       const file = join(cluster.directory, `file ${at}`)
       writeFileSync(file, bytesOf(`file ${at}`, bytes))
-      cids.push((await leader.must('add', file, '--quieter')).trim())
+      const body = new FormData()
+      body.append('file', new Blob([readFileSync(file)]), `file ${at}`)
+      const added = await leader.fetch('/add?visibility=public', { method: 'POST', body })
+      cids.push(((await added.json()) as { readonly cid: string }).cid)
+    }
+    for (const cid of cids) {
+      await until('all peers have the file', async () =>
+        Object.values(await leader.statuses(cid)).every((status) => status === 'pinned'),
+      )
     }
     for (const path of packFiles(join(leader.directory, 'ipfs'))) {
       rmSync(path)
       execFileSync('mkfifo', [path]) // A read of this pipe waits forever, because nobody writes.
     }
-    const left = new AbortController()
-    const reads = cids.map((cid) => leader.fetch(`/ipfs/${cid}`, { signal: left.signal }))
+    const readAll = (get: (path: string) => Promise<Response>): Promise<boolean[]> =>
+      Promise.all(
+        cids.map(async (cid, at) => {
+          const bytes = await (await get(`/ipfs/${cid}`)).bytes()
+          return readFileSync(join(cluster.directory, `file ${at}`)).equals(bytes)
+        }),
+      )
+    const reads = readAll((path) => leader.fetch(path))
 
     for (let n = 0; n < 50; n += 1) {
       expect((await leader.fetch(`/pins/${cidOf(`disk ${n}`)}`, { method: 'POST' })).status).toBe(200)
     }
     expect(await cluster.leader()).toBe(leader)
-    left.abort()
-    const responses = await Promise.allSettled(reads)
-    expect(responses.filter((response) => response.status === 'fulfilled' && response.value.ok)).toEqual([])
+    expect(await reads).not.toContain(false)
+
+    const other = cluster.peers.find((peer) => peer !== leader) ?? leader
+    const problem = `the IPFS node of ${leader.name} does not work: reads from the disk`
+    const isNamed = async (): Promise<boolean> => (await (await other.fetch('/cluster')).text()).includes(problem)
+    await until('the status names the leader', isNamed, { timeoutMs: 100_000, pauseMs: 1000 })
+    expect(await readAll((path) => fetch(`${leader.runFile.gateway}${path}`))).not.toContain(false)
+    await leader.must('get', cids[0] ?? '', '--output', join(cluster.directory, 'got'))
     expect(await leader.stop()).toBe(0)
-  })
+  }, 360_000)
 })

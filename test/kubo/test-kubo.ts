@@ -40,6 +40,7 @@ export class TestKubo implements AsyncDisposable {
    *   routing servers too, see `gateway`.
    * @param options.routing - of `ipfs daemon`.
    * @param options.profile - of `ipfs init`.
+   * @param options.parent - the folder in which the repository is made.
    * @param options.config - settings by their names in `ipfs config`, such as `Addresses.Swarm`.
    */
   static async start(
@@ -47,10 +48,11 @@ export class TestKubo implements AsyncDisposable {
       readonly dht?: string
       readonly routing?: string
       readonly profile?: string | undefined
+      readonly parent?: string
       readonly config?: Readonly<Record<string, unknown>>
     } = {},
   ): Promise<TestKubo> {
-    const directory = await mkdtemp(join(tmpdir(), 'pinset-kubo-'))
+    const directory = await mkdtemp(join(options.parent ?? tmpdir(), 'pinset-kubo-'))
     const kubo = new TestKubo(directory, options.routing ?? (options.dht === undefined ? 'none' : 'dhtserver'))
     await kubo.#createRepository(options.profile)
     for (const [name, value] of Object.entries(options.config ?? {})) {

@@ -86,6 +86,14 @@ export const garbageMutants: readonly Mutant[] = [
     test: { file: 'packages/ipfs-node/test/garbage.test.ts', name: 'only waits for a lost block' },
   },
   {
+    id: 'content-gc-reclaims-for-a-tentative-upload',
+    file: `${node}/blockstore/batch-writer.ts`,
+    find: "transfer.claim.kind === 'tentative'",
+    replace: 'false',
+    harm: 'An upload without a reservation deletes removed content, and is then refused.',
+    test: { file: 'packages/ipfs-node/test/leases.test.ts', name: 'gives a tentative upload' },
+  },
+  {
     id: 'content-gc-before-the-pins-are-back',
     file: `${node}/pins/garbage-collector.ts`,
     find: '#isAllowed = false',

@@ -284,6 +284,14 @@ export const privacyMutants: readonly Mutant[] = [
     test: { file: rules, name: 'starts no search' },
   },
   {
+    id: 'content-hanging-node-learns-nothing',
+    file: `${cluster}/monitor/ipfs-watch.ts`,
+    find: 'this.instance = store.instance',
+    replace: 'this.instance = state.readError === undefined ? store.instance : undefined',
+    harm: 'A node with one hanging pack keeps serving a pin that has become private.',
+    test: { file: 'test/rules/broken-members.test.ts', name: 'still learns that a pin is private' },
+  },
+  {
     id: 'content-privacy-gateway-serves-private-pins',
     file: `${cluster}/privacy/public-content.ts`,
     find: 'record && listPublicRoots(record, denylist).length > 0 ?',

@@ -99,14 +99,26 @@ function leaderOf({ consensus, advise }: ClusterComponents): PeerId {
 type Description = Omit<PeerInfo, 'id' | 'error' | 'rpcProtocol' | 'clusterPeers' | 'clusterPeersAddresses'>
 
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
-  const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins, revision = 0 } = described
+  const {
+    name,
+    addresses,
+    version,
+    ipfs,
+    ipfsError,
+    storage,
+    tags,
+    gateway,
+    pins,
+    revision = 0,
+    writeError,
+  } = described
   const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins, ...(gateway && { gateway }) }
 
   const { members } = consensus.peers().membership
   const clusterPeers = members.map(({ peerId }) => peerId)
   const clusterPeersAddresses = members.flatMap((member) => member.addresses)
 
-  const known = revision > 0 ? { revision } : {}
+  const known = { ...(revision > 0 && { revision }), ...(writeError !== undefined && { writeError }) }
   return { ...description, ...known, id, error, rpcProtocol: PROTOCOLS.rpc, clusterPeers, clusterPeersAddresses }
 }
 

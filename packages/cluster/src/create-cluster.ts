@@ -35,7 +35,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
 
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
-    const own = { ...init, ipfsError: watch.error ?? '', pins: tracker.damage }
+    const own = { ...init, ipfsError: watch.error ?? '', writeError: watch.writeError, pins: tracker.damage }
     const states = [own, ...otherReports()]
     return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))
   }

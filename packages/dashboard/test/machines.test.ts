@@ -39,19 +39,21 @@ function problemEdges(status: ClusterStatus): string[] {
 
 describe('conditionsOf', () => {
   it('puts failed machines first, and machines that may be away last', () => {
-    const status = statusOf({ a: AWAY, b10: {}, b2: {}, full: {}, kubo: {}, off: OFF, rotten: {} })
+    const status = statusOf({ a: AWAY, b10: {}, b2: {}, full: {}, kubo: {}, off: OFF, rotten: {}, worn: {} })
     const healthy = { ipfs: {}, storage: null, pins: { byStatus: { pinned: 2 } } }
     const infos = {
       b2: healthy,
       full: { ...healthy, storage: { usedBytes: 99, freeBytes: 1 } },
       kubo: { ...healthy, ipfs: null, ipfsError: 'start Kubo' },
       rotten: { ...healthy, pins: { byStatus: { pinned: 1, pin_error: 1 }, damaged: 1 } },
+      worn: { ...healthy, writeError: 'the disk is read-only' },
     }
     const peers = new Map(Object.entries(infos)) as unknown as Map<PeerId, PeerInfo>
     expect(conditionsOf({ status, peers }).map(({ member, level, text }) => [member.name, level, text])).toEqual([
       ['kubo', 'failed', 'Its IPFS node does not answer'],
       ['off', 'failed', 'No answer'],
       ['rotten', 'failed', '1 copy to repair'],
+      ['worn', 'failed', 'Cannot store files'],
       ['full', 'warning', 'Disk almost full'],
       ['b2', 'running', 'All 2 pins'],
       ['b10', 'running', 'Running'],

@@ -24,6 +24,8 @@ const PEER_FIELDS = renamed(
     peername: ['name', text],
     /** Addition: true if the IPFS node keeps nothing private, as a Kubo does. Otherwise missing. */
     serves_everybody: optional(z.boolean()),
+    /** Addition: why the IPFS node cannot store content. Missing if it can. */
+    write_error: optional(text),
     /** Addition: the storage of the IPFS node. */
     storage: optional(
       renamed({

@@ -111,6 +111,7 @@ describe('metricsText()', () => {
     health: async () => ({ identity: null, error: 'no answer' }) as const,
     storage: null,
     damagedBlocks: 0,
+    writeError: undefined,
   }
   const read = async (consensus: SoloConsensus): Promise<Record<string, number>> => {
     const allocator = { unplacedCopies: 0 }

@@ -11,6 +11,7 @@ interface NodeState {
   /** The id of its IPFS node, if it is known. */
   readonly ipfsPeerId: string | undefined
   readonly ipfsError: string
+  readonly writeError?: string | undefined
   readonly pins: Pick<PinCounts, 'damaged' | 'missing'>
 }
 
@@ -57,14 +58,16 @@ export class Alerts {
   }
 }
 
-/** Finds the members that have an IPFS node that does not work, damaged copies, or the node of another member. */
+/** Finds the members that have an IPFS node with a fault, damaged copies, or the node of another member. */
 export function findIpfsProblems(states: readonly NodeState[]): readonly Problem[] {
   const problems: Problem[] = []
   for (const state of states) {
-    const { peerId, ipfsError } = state
+    const { peerId, ipfsError, writeError } = state
     const name = nameOf(state)
     if (ipfsError !== '') {
       problems.push({ peerId, kind: 'ipfs', message: `the IPFS node of ${name} does not work: ${ipfsError}` })
+    } else if (writeError !== undefined) {
+      problems.push({ peerId, kind: 'ipfs', message: `${name} cannot store content: ${writeError}` })
     }
 
     const damage = damageText(state.pins)

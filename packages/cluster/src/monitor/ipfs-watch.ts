@@ -55,6 +55,11 @@ const REFRESH_WAIT_MS = 1_000
 export class IpfsWatch implements Startable {
   /** See `IpfsState.writeError`. */
   writeError: string | undefined
+  /**
+   * See `IpfsStoreHealth.instance`. Undefined unless the node has responded to the last check. Unlike `store`, it stays
+   * while reads hang: such a node may still serve some blocks, so it has to learn which are private.
+   */
+  instance: string | undefined
   /** See `IpfsState.routingError`. */
   routingError: string | undefined
   /** See `IpfsState.isRoutingOff`. */
@@ -220,8 +225,10 @@ export class IpfsWatch implements Startable {
       this.routingError = routingError
       this.isRoutingOff = isRoutingOff
       this.isAlone = isAlone
-      return { identity, error: '' }
+      this.instance = store.instance
+      return state.readError === undefined ? { identity, error: '' } : { identity: null, error: state.readError }
     } catch (error) {
+      this.instance = undefined
       const startError = this.#components.node?.startError
       if (startError !== undefined) return { identity: null, error: `the IPFS node cannot start: ${startError}` }
 

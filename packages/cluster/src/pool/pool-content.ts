@@ -1,4 +1,7 @@
-/** Reads sharded content. Blocks from other members go past the IPFS node of this peer, so it stores none of them. */
+/**
+ * Reads sharded content, and content that the IPFS node of this peer is late with. Blocks from other members go past
+ * this node, so it stores none of them.
+ */
 import { createBlockReader, DagMembers, type GetBlock, writeBlockStream } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -17,17 +20,21 @@ import {
   type Rpc,
 } from '@pinset/interface'
 import { bothVersionsOf, isShard } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 
 import { askStat, hasContent } from '../members/member-copies.ts'
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { CHECK_BLOCKS, MAX_CIDS_PER_REQUEST, splitList } from '../rpc/methods.ts'
 import { READ } from './calls.ts'
+import { type FailoverInit, LATE_MS, readWithFailover, streamUntilLate } from './read-failover.ts'
 
 export interface PoolContentComponents {
   readonly consensus: Pick<Consensus, 'find' | 'hasShards' | 'status'>
   readonly ipfs: Pick<IpfsContent, 'blocks' | 'has' | 'open'>
+  readonly watch: Pick<IpfsWatch, 'error'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly bulk: Pick<BulkRpc, 'download'>
 }
@@ -59,9 +66,11 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
 
   async open(root: CID, options: OpenOptions = {}): Promise<DagReader> {
     const { consensus, ipfs } = this.#components
+    if (options.offline === true) return await ipfs.open(root, options)
+
     const mayBeSpread =
       options.onlyMembers === true || (consensus.hasShards() && (await this.#mayBeSharded(root, options)))
-    if (options.offline === true || !mayBeSpread) return await ipfs.open(root, options)
+    if (!mayBeSpread) return this.#addFailover(await ipfs.open(root, options), this.#waitsForDisk, options.signal)
 
     // The node sees none of these links. It would take a piece whose holders are off for foreign content.
     const onlyMembers = options.onlyMembers === true || (await this.#isPrivate(root, options))
@@ -81,36 +90,20 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   /** Reads only what running members store. For any other block, the reader throws a `NotStoredError` at once. */
   async openStored(root: CID, { signal: outer }: AbortOptions = {}): Promise<DagReader> {
     const own = await this.#components.ipfs.open(root, { offline: true, signal: outer })
-    const closed = new AbortController()
-    let fromOthers: GetBlock | undefined
-
-    return {
-      getBlock: (cid) =>
-        own.getBlock(cid).catch(() => {
-          fromOthers ??= this.#readFromOthers(outer ? AbortSignal.any([outer, closed.signal]) : closed.signal)
-          return fromOthers(cid)
-        }),
-      [Symbol.dispose]() {
-        own[Symbol.dispose]()
-        setTimeout(() => closed.abort(CLOSED), CLOSE_MS).unref()
-      },
-    }
+    const { others, ...reader } = this.#addFailover(own, async () => true, outer)
+    return { ...reader, getBlock: (cid) => reader.getBlock(cid).catch(() => others(cid)) }
   }
 
   async *blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
-    const { consensus, ipfs } = this.#components
-    const { pin = cids[0], within, waitMs, signal } = options
-    if (pin === undefined || !consensus.hasShards() || !(await this.#mayBeSharded(pin, options))) {
-      return yield* ipfs.blocks(cids, options)
-    }
+    const { consensus, ipfs, watch } = this.#components
+    const { pin = cids[0], offline = false, signal } = options
+    if (pin === undefined || offline) return yield* ipfs.blocks(cids, options)
 
-    using reader = await this.open(pin, { waitMs, signal })
-    const read = (cid: CID): Promise<Uint8Array | undefined> =>
-      reader
-        .getBlock(cid)
-        .catch((err: unknown) => (err instanceof IpfsError ? undefined : Promise.reject(err as Error)))
-    const allowed = within === undefined ? read : await this.#members.reader(within, cids, read)
-    yield* writeBlockStream(cids, allowed, { waitMs: MAX_WAIT_MS, signal })
+    const mayBeElsewhere = watch.error !== null || (consensus.hasShards() && (await this.#mayBeSharded(pin, options)))
+    const open = (late: AbortSignal): AsyncIterable<Uint8Array> =>
+      ipfs.blocks(cids, { ...options, signal: signal ? AbortSignal.any([signal, late]) : late })
+    const rest = mayBeElsewhere ? cids : yield* streamUntilLate(cids, open, this.#waitsForDisk)
+    if (rest.length > 0) yield* this.#streamFromAnywhere(pin, rest, options)
   }
 
   async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
@@ -147,6 +140,52 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   listReachable(): readonly PeerId[] {
     const { members, peerId: self } = this.#components.consensus.status()
     return members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? peerId : []))
+  }
+
+  async *#streamFromAnywhere(pin: CID, cids: readonly CID[], options: BlocksOptions): AsyncGenerator<Uint8Array> {
+    const { within, waitMs, signal } = options
+    using reader = await this.open(pin, { waitMs, signal })
+    // A node that is down may have the block, so the caller needs its error.
+    const isMissing = (err: unknown): boolean => err instanceof IpfsError && this.#components.watch.error === null
+    const read = (cid: CID): Promise<Uint8Array | undefined> =>
+      reader.getBlock(cid).catch((err: unknown) => (isMissing(err) ? undefined : Promise.reject(err as Error)))
+
+    const allowed = within === undefined ? read : await this.#members.reader(within, cids, read)
+    yield* writeBlockStream(cids, allowed, { waitMs: MAX_WAIT_MS, signal })
+  }
+
+  /** The result disposes of `own`. Most readers never ask the others, so they prepare nothing for this. */
+  #addFailover(
+    own: DagReader,
+    waitsForDisk: FailoverInit['waitsForDisk'],
+    outer: AbortSignal | undefined,
+  ): DagReader & Pick<FailoverInit, 'others'> {
+    const closed = new AbortController()
+    let fromOthers: GetBlock | undefined
+    let isDisposed = false
+
+    const others: GetBlock = (cid) => {
+      if (isDisposed) return Promise.reject(CLOSED)
+      fromOthers ??= this.#readFromOthers(outer ? AbortSignal.any([outer, closed.signal]) : closed.signal)
+      return fromOthers(cid)
+    }
+    const isNodeDown = (): boolean => this.#components.watch.error !== null
+
+    return {
+      others,
+      getBlock: readWithFailover({ own: own.getBlock, others, waitsForDisk, isNodeDown }),
+      [Symbol.dispose]() {
+        isDisposed = true
+        own[Symbol.dispose]()
+        if (fromOthers !== undefined) setTimeout(() => closed.abort(CLOSED), CLOSE_MS).unref()
+      },
+    }
+  }
+
+  /** True unless the node says in time that it lacks one of these blocks. */
+  readonly #waitsForDisk = async (cids: readonly CID[]): Promise<boolean> => {
+    const asking = this.#components.ipfs.has(cids, { blocks: true }).catch(() => [])
+    return !(await waitBriefly(asking, LATE_MS)) || (await asking).every(Boolean)
   }
 
   /** Yields the CIDs that a member has, and then throws if it has not responded for all. */

@@ -34,7 +34,7 @@ export interface NodeAccessComponents {
     Pick<Consensus & ExtensionHost, 'all' | 'hasShards' | 'isDiverged' | 'isOnHold' | 'ready'>
   readonly ipfs: Pick<IpfsCopies, 'apply'>
   readonly access: Pick<IpfsAccess, 'beginRoots' | 'resume' | 'setDenyRows'>
-  readonly watch: Pick<IpfsWatch, 'check' | 'onCheck' | 'store'>
+  readonly watch: Pick<IpfsWatch, 'check' | 'instance' | 'onCheck'>
   readonly logger: Logger
 }
 
@@ -194,7 +194,7 @@ export class NodeAccess implements Startable {
   }
 
   get #isOpen(): boolean {
-    return this.#session?.phase === 'open' && this.#session.instance === this.#components.watch.store?.instance
+    return this.#session?.phase === 'open' && this.#session.instance === this.#components.watch.instance
   }
 
   /** The node lacks only the new pins. */
@@ -299,7 +299,7 @@ export class NodeAccess implements Startable {
   /** Sends everything that cannot wait, and one page of missed changes. */
   async #update(signal: AbortSignal): Promise<void> {
     const { access, consensus, watch } = this.#components
-    const instance = watch.store?.instance
+    const instance = watch.instance
     if (instance === undefined) return
     if (consensus.isDiverged()) {
       // No pin is certainly public now. The node gets the whole pinset when the difference has ended.

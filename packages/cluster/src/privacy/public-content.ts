@@ -46,7 +46,7 @@ export interface PublicContentComponents extends MemberSearchComponents {
   /** Undefined without `access`. */
   readonly roots?: Pick<NodeAccess, 'flush' | 'hasDenyRules' | 'settle'> | undefined
   readonly content: Pick<IpfsContent, 'open'>
-  readonly watch?: Pick<IpfsWatch, 'check' | 'error'>
+  readonly watch?: Pick<IpfsWatch, 'check' | 'error'> & Partial<Pick<IpfsWatch, 'instance'>>
   /** Remembers a removal across restarts, although the log of this peer may lack it. */
   readonly removal?: { readonly isRemoved: boolean }
 }
@@ -205,8 +205,9 @@ export class PublicContent implements Startable {
     return await Promise.all(cids.map((cid) => this.#searchHere(cid, { signal })))
   }
 
+  /** A node with hanging reads still says what is public, and other members send the blocks. */
   get #isNodeDown(): boolean {
-    return typeof this.#components.watch?.error === 'string'
+    return typeof this.#components.watch?.error === 'string' && this.#components.watch.instance === undefined
   }
 
   /** @throws {OverloadedError} when the IPFS node is still down, so that nobody waits for it. */

@@ -65,6 +65,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     describeStuckMachines(status) ??
     (status.leader === null ? ELECTION : undefined) ??
     describeSilentMachine(status, peers) ??
+    describeWriteError(status, peers) ??
     describeDisconnection(status) ??
     describeDamage(status, peers) ??
     describeFullDisks(status, peers) ??
@@ -180,6 +181,14 @@ function describeSilentMachine({ members }: ClusterStatus, peers: Known['peers']
     if (info.ipfs === null) {
       return { tone: 'warning', title: `The IPFS node of ${name} does not answer`, detail: info.ipfsError }
     }
+  }
+  return undefined
+}
+
+function describeWriteError({ members }: ClusterStatus, peers: Known['peers']): Summary | undefined {
+  for (const member of members) {
+    const error = peers.get(member.peerId)?.writeError
+    if (error !== undefined) return problem(`${nameOf(member)} cannot store files`, fullSentence(error))
   }
   return undefined
 }

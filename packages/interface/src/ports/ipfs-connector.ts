@@ -29,6 +29,8 @@ export interface IpfsState {
   readonly storage: IpfsStorage | undefined
   /** Why the node cannot store blocks although it is below its limit, and what to do. Its copies still count. */
   readonly writeError?: string | undefined
+  /** Set while a read of a stored block has hung for over a minute. The node then counts as not working. */
+  readonly readError?: string | undefined
   /** The reasons, if all routing servers and the DHT have failed lately. A Kubo does not tell. */
   readonly routingError?: string | undefined
   /** The node has neither a routing server nor the DHT. A Kubo does not tell. */

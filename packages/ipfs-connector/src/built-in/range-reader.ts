@@ -16,6 +16,13 @@ interface Read extends FileRange, PromiseWithResolvers<Uint8Array> {
   readonly buffer: Uint8Array
 }
 
+/** When the last system call for a file has begun, by `performance.now`. */
+interface Progress {
+  sinceMs: number
+}
+
+/** A sleeping or busy disk responds within this time. */
+export const HANG_MS = 60_000
 /** Eight usual blocks, with their headers. */
 const MAX_JOINED_BYTES = (2 << 20) + (16 << 10)
 /** One system call fills at most 1,024 buffers, and a read needs two. */
@@ -25,11 +32,17 @@ const GAP = Buffer.allocUnsafeSlow(128 << 10)
 
 export class RangeReader {
   readonly #limit: LimitFunction
+  readonly #running = new Set<Progress>()
   #reads: Read[] = []
 
   /** @param maxThreads - of Node's thread pool. A read from a dying disk may never give its thread back. */
   constructor(maxThreads: number) {
     this.#limit = pLimit(maxThreads)
+  }
+
+  /** Whether one system call has taken longer than `HANG_MS`, and has not ended yet. */
+  get isHanging(): boolean {
+    return [...this.#running].some(({ sinceMs }) => performance.now() - sinceMs > HANG_MS)
   }
 
   /**
@@ -50,16 +63,26 @@ export class RangeReader {
     const reads = this.#reads.sort((a, b) => a.start - b.start)
     this.#reads = []
 
-    for (const [path, ofFile] of Map.groupBy(reads, (read) => read.path)) void this.#limit(readFile, path, ofFile)
+    for (const [path, ofFile] of Map.groupBy(reads, (read) => read.path)) {
+      void this.#limit(async () => {
+        const progress = { sinceMs: performance.now() }
+        this.#running.add(progress)
+        await readFile(path, ofFile, progress)
+        this.#running.delete(progress)
+      })
+    }
   }
 }
 
 /** Settles the reads after the file is closed, because their callers may delete it next. */
-async function readFile(path: string, reads: readonly Read[]): Promise<void> {
+async function readFile(path: string, reads: readonly Read[], progress: Progress): Promise<void> {
   const results: (Uint8Array | Error)[] = []
   try {
     await using file = await open(path)
-    for (const joined of joinReads(reads)) results.push(...(await readJoined(file, joined)))
+    for (const joined of joinReads(reads)) {
+      progress.sinceMs = performance.now()
+      results.push(...(await readJoined(file, joined)))
+    }
   } catch (err) {
     for (const { reject } of reads) reject(err)
     return

@@ -50,6 +50,7 @@ import { AdoptedPins } from './adopted-pins.ts'
 import { KuboBlockChecks } from './kubo-block-checks.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
+import { KuboDisk } from './kubo-disk.ts'
 import { importFromGateways, readAnywhere } from './kubo-gateways.ts'
 import { KuboLeases } from './kubo-leases.ts'
 import { findOverlap } from './kubo-overlap.ts'
@@ -102,6 +103,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   readonly #adopted: AdoptedPins
   readonly #copies: KuboCopies
   readonly #checks: KuboBlockChecks
+  readonly #disk: KuboDisk
   readonly #swarm: KuboSwarm
   readonly #onDamage: KuboConnectorInit['onDamage']
   readonly #limit = new StorageLimit(() => this.#storage())
@@ -133,6 +135,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     this.#parts = { rpc, blocks, pins, leases, verified, logger, stallMs }
     this.#copies = new KuboCopies(this.#parts)
     this.#checks = new KuboBlockChecks(blocks, this.#copies)
+    this.#disk = new KuboDisk(rpc)
     this.#swarm = new KuboSwarm(rpc, this.gateways)
     this.#onDamage = init.onDamage
   }
@@ -173,14 +176,15 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const identity = await this.id(options)
     if (!this.#isStrategyChecked) await this.#checkStrategy(options)
     const store = await this.#copies.storeHealth(options)
+    const faults = await this.#disk.check()
 
     this.#measuring ??= this.#storage().catch(() => undefined)
     const measuring = this.#measuring
     const storage = await Promise.race([measuring, delay(MEASURE_MS, 'late' as const, { ref: false })])
-    if (storage === 'late') return { identity, store, storage: undefined }
+    if (storage === 'late') return { identity, store, storage: undefined, ...faults }
 
     if (this.#measuring === measuring) this.#measuring = undefined
-    return { identity, store, storage }
+    return { identity, store, storage, ...faults }
   }
 
   readonly resolveName: IpfsConnector['resolveName'] = (path, options) => this.#names.resolve(path, options)

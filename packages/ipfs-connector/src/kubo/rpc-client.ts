@@ -41,6 +41,13 @@ export interface RpcCall {
   readonly signal?: AbortSignal | undefined
 }
 
+export interface FailedCall extends Required<Pick<RpcCall, 'query'>> {
+  readonly command: string
+  /** Undefined if this peer has ended the call. */
+  readonly error: unknown
+  readonly elapsedMs: number
+}
+
 /** Kubo has responded with an error. The message has Kubo's own words, which only this adapter may look at. */
 export class KuboError extends IpfsError {}
 
@@ -60,6 +67,8 @@ type RunningCall = AbortController & Disposable
 export class RpcClient {
   /** The address, for messages. */
   readonly api: string
+  /** Not called for forwarded requests. */
+  onFailure: ((call: FailedCall) => void) | undefined
   /** Undefined for a Unix socket. */
   readonly #url: URL | undefined
   readonly #idleTimeoutMs: number
@@ -128,6 +137,7 @@ export class RpcClient {
   async *bytes(command: string, call: RpcCall): AsyncGenerator<Buffer> {
     const { query = {}, body, idleTimeoutMs = this.#idleTimeoutMs, worksSilently = false, idleHint, signal } = call
     using running = this.#begin(signal)
+    const startMs = performance.now()
     const giveUp = (): void => running.abort(silence(this.#name(command), idleTimeoutMs, idleHint))
     const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () => {
       if (!worksSilently || idleTimeout.isSending) giveUp()
@@ -148,6 +158,8 @@ export class RpcClient {
       const error = singleValues(response.trailers)['x-stream-error']
       if (error !== undefined) throw toError(Buffer.from(error, 'latin1').toString())
     } catch (err) {
+      const error = running.signal.aborted ? undefined : err
+      this.onFailure?.({ command, query, error, elapsedMs: performance.now() - startMs })
       throw this.#explain(err, running)
     } finally {
       idleTimeout.end()

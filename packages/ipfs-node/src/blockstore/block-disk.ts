@@ -57,6 +57,12 @@ export class BlockDisk {
     await this.#oneAtATime(() => this.#closePack()).catch(() => {}) // the next start scans this pack
   }
 
+  /** See `IpfsState.readError`. */
+  get readError(): string | undefined {
+    if (!this.#files.isHanging) return undefined
+    return `reads from the disk of ${this.#directory} hang; check the disk, and restart the peer`
+  }
+
   /** Does not check the hash. See `PackFiles.read`. */
   read(location: Location, into?: Uint8Array): Promise<Uint8Array> {
     return this.#files.read(location, into)

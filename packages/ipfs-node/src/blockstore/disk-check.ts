@@ -6,7 +6,7 @@
  * an I/O error, and once a day, the check also writes and syncs the file, and reads it past the cache of the system.
  */
 import { isErrno } from '@pinset/interface'
-import { TEST_WRITE_BYTES, WriteCheck } from '@pinset/ipfs-connector'
+import { HANG_MS, TEST_WRITE_BYTES, WriteCheck } from '@pinset/ipfs-connector'
 import { waitBriefly } from '@pinset/resources'
 import { randomBytes } from 'node:crypto'
 import { constants } from 'node:fs'
@@ -23,8 +23,6 @@ const TEST_EVERY_MS = 24 * 3_600_000
 const TEST_BYTES = 4096
 /** A check waits this long for the disk. A later check reports the result. */
 const WAIT_MS = 1_000
-/** A sleeping or busy disk responds within this time. */
-const HANG_MS = 60_000
 /** These errors say nothing against the disk. EINVAL: the file system cannot read past its cache. */
 const HARMLESS = new Set('ENOSPC EDQUOT EROFS EACCES EPERM ENOENT EINVAL EMFILE ENFILE ENOMEM'.split(' '))
 /** Blocks leave much more space free. So other files have filled a disk that has less. */

@@ -52,6 +52,11 @@ export class PackFiles {
     return this.#open
   }
 
+  /** See `RangeReader.isHanging`. */
+  get isHanging(): boolean {
+    return this.#reader.isHanging
+  }
+
   /** Returns the ids of all packs in the directory. */
   async list(): Promise<number[]> {
     const ids = (await readdir(this.#directory)).flatMap((name) => PACK_NAME.exec(name)?.slice(1).map(Number) ?? [])

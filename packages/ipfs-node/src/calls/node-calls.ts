@@ -48,7 +48,7 @@ export function createStoreHandlers(
       await store.check()
       if (lastIndexAtStart !== undefined) checkPeerStart(store.db, lastIndexAtStart)
 
-      const writeError = await store.diskCheck.findWriteError()
+      const faults = { writeError: await store.diskCheck.findWriteError(), readError: store.disk.readError }
       const storage = await store.space.reportStorage()
       const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => parseCid(text))
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
@@ -56,7 +56,7 @@ export function createStoreHandlers(
       const health = { instance, damagedPins, damagedBlocks, pinChanges: { indexId, atStart, now: count } }
       const isRoutingOff = !routing.hasSources
       const isAlone = isRoutingOff && libp2p.getPeers().every((peer) => access.isMember(peer.toString()))
-      return { identity: id(), store: health, storage, writeError, routingError: routing.error, isRoutingOff, isAlone }
+      return { identity: id(), store: health, storage, ...faults, routingError: routing.error, isRoutingOff, isAlone }
     },
     reconciled(request) {
       if (request.instance !== instance) throw new IpfsError('The IPFS node has restarted; reconcile it again.')

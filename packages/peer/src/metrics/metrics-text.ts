@@ -28,7 +28,7 @@ export interface MetricsComponents {
   readonly connections: ConnectionSource
   readonly tracker: Pick<PinTracker, 'counts' | 'oldestCheckMs'>
   readonly allocator: Pick<Allocator, 'unplacedCopies'>
-  readonly watch: Pick<IpfsWatch, 'health' | 'storage' | 'damagedBlocks'>
+  readonly watch: Pick<IpfsWatch, 'health' | 'storage' | 'damagedBlocks' | 'writeError'>
   readonly ipfsConnections: Pick<IpfsConnections, 'own'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
@@ -134,6 +134,10 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     ({ pins }) => pins?.here.arrivingBytes,
   ],
   pinset_ipfs_up: ['1 if the IPFS node of this peer answers.', ({ health }) => health.error === ''],
+  pinset_ipfs_writable: [
+    '0 while the disk of the IPFS node refuses writes.',
+    ({ watch }) => watch.writeError === undefined,
+  ],
   pinset_ipfs_disconnected: [
     '1 if the IPFS nodes of this peer and of the member both run, but cannot connect. `pinset cluster status` names the ports.',
     ({ init, status, ipfsConnections: { own } }) =>

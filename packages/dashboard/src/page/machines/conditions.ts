@@ -58,6 +58,7 @@ function describeRunning(member: MemberStatus, { status, peers }: Machines): Sta
   if (info === undefined) return fine('unknown', 'Running')
   if (info.pins === null) return fine('arriving', 'Starting')
   if (info.ipfs === null) return failed('Its IPFS node does not answer', sentence(info.ipfsError))
+  if (info.writeError !== undefined) return failed('Cannot store files', sentence(info.writeError))
 
   const damage = damageText(info.pins)
   if (damage !== '') return failed(damage, 'It repairs them from other machines. Check its disk.')
