@@ -1,5 +1,6 @@
 import { clock as consensusClock } from '../../packages/replica/src/start/open-directory.ts'
 import { SYSTEM_CLOCK as workerClock } from '../../packages/resources/src/worker.ts'
+import { ConnectionManager } from '../../packages/transport/src/connections/connection-manager.ts'
 
 interface Pause {
   readonly endMs: number
@@ -26,6 +27,7 @@ export class TestClock {
     performance.now = () => realMs() + this.#skippedMs
     Object.assign(consensusClock, { nowMs: () => realMs() + this.#consensusSkippedMs })
     workerClock.setTimer = (delayMs, callback) => this.#beginPause(delayMs, callback)
+    measureSilenceWith(() => consensusClock.nowMs())
   }
 
   /** Skips a wait for background work. Raft does not notice this, so no member seems silent. */
@@ -63,5 +65,22 @@ export class TestClock {
     const timer = setTimeout(end, delayMs).unref()
     this.#pauses.add(pause)
     return cancel
+  }
+}
+
+/** Gives another clock to the two methods that decide whether a member is reachable. */
+function measureSilenceWith(nowMs: () => number): void {
+  const usualMs = Reflect.get(performance, 'now')
+
+  for (const name of ['heard', 'sinceHeardMs'] as const) {
+    const method = Reflect.get(ConnectionManager.prototype, name)
+    Reflect.set(ConnectionManager.prototype, name, function (this: ConnectionManager, ...given: unknown[]): unknown {
+      performance.now = nowMs
+      try {
+        return Reflect.apply(method, this, given)
+      } finally {
+        performance.now = usualMs
+      }
+    })
   }
 }

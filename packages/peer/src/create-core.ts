@@ -6,7 +6,7 @@ import { createPinsetMachine, PinsetConsensus } from '@pinset/consensus/internal
 import { advise } from '@pinset/endpoints'
 import type { AbortOptions, Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
-import { type Clock, openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
+import { openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
 import { waitBriefly } from '@pinset/resources'
 import type { LevelEnvironment } from '@pinset/storage'
 import { createTransport, type Transport, type UploadLimit } from '@pinset/transport'
@@ -39,7 +39,6 @@ export interface Core {
   /** Calls other members, and handles their calls. A follower also forwards its writes with it. */
   readonly rpc: Rpc
   readonly storage: OpenedDirectory['storage']
-  readonly clock: Clock
   /** Listens, and takes part in the cluster. Waits for a leader only if the state is lost. */
   start(options: AbortOptions): Promise<void>
 }
@@ -138,5 +137,5 @@ export async function createCore(
     await consensus.leadAlone()
   }
 
-  return { transport, consensus, rpc, storage, clock, start }
+  return { transport, consensus, rpc, storage, start }
 }

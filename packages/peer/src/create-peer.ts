@@ -17,6 +17,7 @@ import type { Cluster, IpfsRpc, LeaderTask, PeerId, Startable } from '@pinset/in
 import { KuboConnector } from '@pinset/ipfs-connector'
 import { parseDuration } from '@pinset/model'
 import type { Owned } from '@pinset/replica/internal'
+import { SYSTEM_CLOCK } from '@pinset/resources'
 import { Features } from '@pinset/sharing'
 import { LevelEnvironment } from '@pinset/storage'
 import { UploadLimit } from '@pinset/transport'
@@ -94,7 +95,9 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
     options,
     owned,
   )
-  const { transport, consensus, rpc, storage, clock } = core
+  const { transport, consensus, rpc, storage } = core
+  // Work for content shares the clock of the workers, so that tests can skip its pauses without disturbing Raft.
+  const clock = { ...SYSTEM_CLOCK, wallMs: () => Date.now() }
 
   // A leader allocates pins from its first moment, and the start already causes events.
   const reports = new MemberReports({ consensus, rpc, clock })
