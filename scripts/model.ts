@@ -10,13 +10,15 @@ const STEPS_FOR_ALL_KINDS = 5_000
 const MAX_USUAL_JOBS = 2 * availableParallelism()
 const STEPS_PER_USUAL_JOB = 2_000
 
-const USAGE = `model [--steps N] [--seed N] [--last-seed N] [--jobs N] [--no-shrink]
+const USAGE = `model [--pools] [--steps N] [--seed N] [--last-seed N] [--jobs N] [--no-shrink] [--keep-going]
 
+  --pools       run pools of three to six almost full peers
   --steps N     run whole seeds until they have made so many steps (default ${STEPS_FOR_ALL_KINDS})
   --seed N      the first seed (default 1)
   --last-seed N run up to this seed, instead of --steps
   --jobs N      processes (default: up to two for each core)
   --no-shrink   after a failure, do not look for a shorter list of steps
+  --keep-going  after a failure, go on with the next seeds
 
 Exit code: 0 when all promises hold, 1 when one is broken, 2 when the arguments are wrong.`
 
@@ -33,8 +35,16 @@ const campaign = await runCampaign({
   steps,
   jobs: values.jobs === undefined ? usualJobs : parseCount(values.jobs),
   shrinks: !values['no-shrink'],
-  onSeed: ({ seed }, sum) => console.log(`seed ${seed}: ${sum} steps in ${process.uptime().toFixed(0)} s`),
+  isPool: values.pools,
+  keepsGoing: values['keep-going'],
+  onSeed({ seed, failure }, sum) {
+    console.log(`seed ${seed}: ${sum} steps in ${process.uptime().toFixed(0)} s${failure ? `; ${failure}` : ''}`)
+  },
 })
+
+if (values.pools) {
+  console.log(`The wanted copies filled ${((100 * campaign.fullShares) / campaign.steps).toFixed(0)} % on average.`)
+}
 
 const problems = campaign.failures.map(describeFailure)
 if (campaign.steps >= STEPS_FOR_ALL_KINDS) {
@@ -52,6 +62,8 @@ function readArguments() {
     seed: { type: 'string', default: '1' },
     'last-seed': { type: 'string' },
     jobs: { type: 'string' },
+    pools: { type: 'boolean', default: false },
+    'keep-going': { type: 'boolean', default: false },
     'no-shrink': { type: 'boolean', default: false },
   } as const
 

@@ -22,26 +22,28 @@ export function packFiles(directory: string): string[] {
 
 /** All blocks, in the order of writing. Includes deleted blocks whose pack was not compacted. */
 export function packedBlocks(directory: string): PackedBlock[] {
-  return packFiles(directory).flatMap((file) => {
-    const car = readFileSync(file)
-    const blocks: PackedBlock[] = []
-    try {
-      for (let at = 0, isHeader = true; at < car.length; isHeader = false) {
-        const [length, lengthBytes] = varint.decode(car, at)
-        const start = at + lengthBytes
-        at = start + length
-        const section = car.subarray(start, at)
-        if (isHeader || at > car.length) continue
-        const [cid, { length: size }] = CID.decodeFirst(section)
-        const bytes = section.subarray(length - size)
-        const isSound = cid.multihash.code !== 0x12 || hash('sha256', bytes, 'buffer').equals(cid.multihash.digest)
-        blocks.push({ cid, bytes, isSound, file, start: at - size })
-      }
-    } catch {
-      // A crash has cut the last block.
+  return packFiles(directory).flatMap(blocksOfPack)
+}
+
+export function blocksOfPack(file: string): PackedBlock[] {
+  const car = readFileSync(file)
+  const blocks: PackedBlock[] = []
+  try {
+    for (let at = 0, isHeader = true; at < car.length; isHeader = false) {
+      const [length, lengthBytes] = varint.decode(car, at)
+      const start = at + lengthBytes
+      at = start + length
+      const section = car.subarray(start, at)
+      if (isHeader || at > car.length) continue
+      const [cid, { length: size }] = CID.decodeFirst(section)
+      const bytes = section.subarray(length - size)
+      const isSound = cid.multihash.code !== 0x12 || hash('sha256', bytes, 'buffer').equals(cid.multihash.digest)
+      blocks.push({ cid, bytes, isSound, file, start: at - size })
     }
-    return blocks
-  })
+  } catch {
+    // A crash has cut the last block.
+  }
+  return blocks
 }
 
 /** Flips one bit in the middle of a block. A second call with the same block changes nothing more. */

@@ -6,8 +6,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
+import { POOL_KINDS } from './pool/steps.ts'
 import type { Job, SeedResult } from './seed-process.ts'
-import { ALL_KINDS, type Kind } from './steps.ts'
+import { ALL_KINDS } from './steps.ts'
 
 const COMPILE_CACHE = join(import.meta.dirname, '..', '..', 'node_modules', '.cache', 'pinset-tests')
 const MEMORY_DISK = '/dev/shm'
@@ -20,29 +21,40 @@ export interface CampaignOptions {
   readonly steps: number
   readonly jobs: number
   readonly shrinks: boolean
+  /** The seeds are those of the pools. */
+  readonly isPool?: boolean
+  /** Further seeds begin after a failure. */
+  readonly keepsGoing?: boolean
   readonly onSeed?: (result: SeedResult, steps: number) => void
 }
 
 export interface Campaign {
-  readonly counts: Record<Kind, { accepted: number; refused: number; failed: number }>
+  readonly counts: Record<string, { accepted: number; refused: number; failed: number }>
   readonly failures: SeedResult[]
   steps: number
   /** The steps after which a pin was sharded. */
   shardedSteps: number
+  /** The sum of `Taken.fullShare`. */
+  fullShares: number
 }
 
-/** No further seed begins after a failure. */
-export async function runCampaign({ seeds, steps, jobs, shrinks, onSeed }: CampaignOptions): Promise<Campaign> {
-  const counts = Object.fromEntries(ALL_KINDS.map((kind) => [kind, { accepted: 0, refused: 0, failed: 0 }]))
-  const campaign: Campaign = { counts: counts as Campaign['counts'], failures: [], steps: 0, shardedSteps: 0 }
+export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
+  const { seeds, steps, jobs, shrinks, isPool = false, keepsGoing = false, onSeed } = options
+  const kinds = isPool ? POOL_KINDS : ALL_KINDS
+  const counts = Object.fromEntries(kinds.map((kind) => [kind, { accepted: 0, refused: 0, failed: 0 }]))
+  const campaign: Campaign = { counts, failures: [], steps: 0, shardedSteps: 0, fullShares: 0 }
 
   const work = async (): Promise<void> => {
     await using seedProcess = await startSeedProcess()
     for (const seed of seeds) {
-      if (campaign.steps >= steps || campaign.failures.length > 0) return
+      if (campaign.steps >= steps || (campaign.failures.length > 0 && !keepsGoing)) return
 
-      const result = await seedProcess.run({ seed, shrinks })
-      for (const { step, outcome } of result.taken) campaign.counts[step.kind][outcome] += 1
+      const result = await seedProcess.run({ seed, isPool, shrinks })
+      for (const { step, outcome, fullShare = 0 } of result.taken) {
+        const count = counts[step.kind]
+        if (count !== undefined) count[outcome] += 1
+        campaign.fullShares += fullShare
+      }
       campaign.steps += result.taken.length
       campaign.shardedSteps += result.taken.filter(({ hasShards }) => hasShards).length
       if (result.failure !== undefined) campaign.failures.push(result)
@@ -58,22 +70,23 @@ export async function runCampaign({ seeds, steps, jobs, shrinks, onSeed }: Campa
 }
 
 /** A kind of step that never succeeds tests nothing. */
-export function findUntestedKinds({ counts }: Campaign): readonly Kind[] {
-  return ALL_KINDS.filter((kind) => counts[kind].accepted === 0)
+export function findUntestedKinds({ counts }: Campaign): readonly string[] {
+  return Object.keys(counts).filter((kind) => counts[kind]?.accepted === 0)
 }
 
 export function describeFailure(result: SeedResult): string {
-  const { taken, failure, pins = [] } = result.shortest ?? result
+  const { taken, failure, pins = [], disks } = result.shortest ?? result
   const steps = taken.map(({ step: { kind, ...choices }, outcome }, at) => {
-    const options = Object.entries(choices).map(([name, value]) => `${name}=${value}`)
+    const options = Object.entries(choices).map(([name, value]) => `${name}=${String(value)}`)
     return `${String(at + 1).padStart(4)}. ${[kind, ...options].join(' ')}${outcome === 'refused' ? ' (refused)' : ''}`
   })
 
   return [
     ...steps,
     `Pins, the newest version first: ${pins.join(', ')}`,
+    ...(disks === undefined ? [] : [`Disks: ${disks.join(', ')}`]),
     `Seed ${result.seed} fails after ${result.taken.length} steps (peers: ${result.peers}): ${failure}`,
-    `Repeat it with: npm run model -- --seed ${result.seed} --steps 1`,
+    `Repeat it with: npm run model -- ${result.isPool ? '--pools ' : ''}--seed ${result.seed} --steps 1`,
   ].join('\n')
 }
 

@@ -25,6 +25,8 @@ import { STRANGER } from './stranger.ts'
 /** The model does not know the content of the public list, or that of the stranger. */
 const OTHER_OWNERS = new Set(['pinset:internal', `follow:${STRANGER}`])
 
+export const SETTINGS = { 'api.maxRequestsPerSecond': 1_000_000, 'backups.keep': 0 }
+
 interface Request extends RawRequest {
   readonly api?: ApiName
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>
@@ -72,8 +74,7 @@ export class RealCluster implements AsyncDisposable {
   }
 
   static async start(peers: number | readonly Settings[]): Promise<RealCluster> {
-    const settings = { 'api.maxRequestsPerSecond': 1_000_000, 'backups.keep': 0 }
-    return new RealCluster(await startCluster(peers, { settings }))
+    return new RealCluster(await startCluster(peers, { settings: SETTINGS }))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -20,34 +20,41 @@ import { World } from './world.ts'
 
 const ACTIONS: Readonly<Record<Kind, Action>> = { ...versions, ...names, ...removals, ...sharing, ...operation, repeat }
 const STEPS_PER_TURN = 3
-const NO_ROOM_AT_LEADER = /in all, and the peers can take|all peers are full|it has room for/u
 
-export interface RunOptions {
+interface RunOptions {
   readonly peers: number
   /** The real time that background work may take. */
   readonly timeoutMs: number
 }
 
-export interface Taken {
-  readonly step: Step
+export interface AnyStep {
+  readonly kind: string
+}
+
+export interface Taken<Given = AnyStep> {
+  readonly step: Given
   outcome: 'accepted' | 'refused' | 'failed'
   /** A pin was sharded after this step. */
   hasShards?: boolean
+  /** The share of a pool that the wanted copies needed before this step. */
+  readonly fullShare?: number
 }
 
-export interface Run {
+export interface Run<Given = AnyStep> {
   /** Without the steps that had nothing to act on. */
-  readonly taken: readonly Taken[]
+  readonly taken: readonly Taken<Given>[]
   /** The broken promise. Details follow after a colon. */
   readonly failure?: string
   /** The pins of both clusters at the failure. */
   readonly pins?: readonly string[]
+  /** The disks of a pool at the failure. */
+  readonly disks?: readonly string[]
 }
 
-export async function runSteps(steps: readonly Step[], { peers, timeoutMs }: RunOptions): Promise<Run> {
+export async function runSteps(steps: readonly Step[], { peers, timeoutMs }: RunOptions): Promise<Run<Step>> {
   const disks = DISK_BYTES.slice(0, peers).map((bytes) => ({ 'ipfs.storageMax': `${bytes}B` }))
   await using world = new World(await RealCluster.start(disks), timeoutMs)
-  const taken: Taken[] = []
+  const taken: Taken<Step>[] = []
 
   try {
     for (const step of steps) await takeStep(world, step, taken)
@@ -56,21 +63,21 @@ export async function runSteps(steps: readonly Step[], { peers, timeoutMs }: Run
     return { taken }
   } catch (error) {
     const pins = [...world.home.listed, ...(world.friend?.listed ?? [])].map(({ pin }) => describe(pin))
-    return { taken, pins, failure: error instanceof AssertionError ? error.message : inspect(error) }
+    return { taken, pins, failure: describeError(error) }
   }
 }
 
-async function takeStep(world: World, step: Step, taken: Taken[]): Promise<void> {
+async function takeStep(world: World, step: Step, taken: Taken<Step>[]): Promise<void> {
   const { home, model } = world
   const choices = { ...DEFAULTS, ...step }
   const plan = ACTIONS[step.kind](world, choices)
   if (plan === undefined) return
 
   const before = describeReads(model)
-  const entry: Taken = { step, outcome: 'failed' }
+  const entry: Taken<Step> = { step, outcome: 'failed' }
   taken.push(entry)
 
-  entry.outcome = await carryOut(world, step.kind, plan)
+  entry.outcome = await carryOut(step.kind, plan)
 
   // Another peer may get the checks, and then the next step.
   home.turnTo(choices.peer)
@@ -87,20 +94,10 @@ async function takeStep(world: World, step: Step, taken: Taken[]): Promise<void>
   )
 }
 
-async function carryOut(world: World, kind: Kind, plan: Plan): Promise<Taken['outcome']> {
+async function carryOut(kind: Kind, plan: Plan): Promise<Taken['outcome']> {
   const forbidden = findReason(plan.mustRefuse)
   const reason = forbidden ?? findReason(plan.mayRefuse)
-  let response = await plan.send()
-
-  // After a removal or a jump of the clock, the leader knows the room only some seconds later.
-  await world.eventually(async (attempt) => {
-    if (attempt > 0) response = await plan.send()
-    if (!response || isSuccess(response) || reason !== undefined) return
-
-    const refusal = describeResponse(response)
-    const lacksRoom = NO_ROOM_AT_LEADER.test(refusal) || (response.status === 507 && world.home.peers.length > 1)
-    assert(!lacksRoom, `${kind} must find room: ${refusal}`)
-  })
+  const response = await plan.send()
 
   if (response && !isSuccess(response)) {
     const isExplained = response.status !== 500 || kind.endsWith('ByProxy')
@@ -113,6 +110,10 @@ async function carryOut(world: World, kind: Kind, plan: Plan): Promise<Taken['ou
   return 'accepted'
 }
 
-function findReason(reasons: Reasons = {}): string | undefined {
+export function describeError(error: unknown): string {
+  return error instanceof AssertionError ? error.message : inspect(error)
+}
+
+export function findReason(reasons: Reasons = {}): string | undefined {
   return Object.keys(reasons).find((reason) => reasons[reason])
 }

@@ -1,16 +1,19 @@
 /** Each attempt starts new peers. So this search removes whole ranges of steps first. */
-import { type Run, type RunOptions, runSteps } from './run.ts'
-import type { Step } from './steps.ts'
+import type { AnyStep, Run } from './run.ts'
 
 /** Removes steps and choices while the same promise breaks, until nothing more can go or the signal is aborted. */
-export async function shrink(failed: Run, options: RunOptions, signal: AbortSignal): Promise<Run> {
+export async function shrink<Step extends AnyStep>(
+  failed: Run<Step>,
+  runSteps: (steps: readonly Step[]) => Promise<Run<Step>>,
+  signal: AbortSignal,
+): Promise<Run> {
   let best = failed
   const steps = (): Step[] => best.taken.map(({ step }) => step)
 
   const attempt = async (shorter: readonly Step[]): Promise<boolean> => {
     if (signal.aborted) return false
 
-    const run = await runSteps(shorter, options)
+    const run = await runSteps(shorter)
     if (promiseOf(run) === promiseOf(failed)) best = run
     return best === run
   }
@@ -39,6 +42,6 @@ function promiseOf({ failure }: Run): string | undefined {
   return failure?.split(':')[0]
 }
 
-function omit(step: Step, choice: string): Step {
+function omit<Step extends AnyStep>(step: Step, choice: string): Step {
   return Object.fromEntries(Object.entries(step).filter(([key]) => key !== choice)) as Step
 }

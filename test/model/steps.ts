@@ -269,7 +269,7 @@ function createChoices(mainUser: User): {
 }
 
 /** One of the values in one of so many cases. Otherwise undefined. */
-function oneIn<const Values extends unknown[]>(
+export function oneIn<const Values extends unknown[]>(
   cases: number,
   ...values: Values
 ): fc.Arbitrary<Values[number] | undefined> {

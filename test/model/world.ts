@@ -12,6 +12,8 @@ export const DOMAIN = 'site.example'
 const HURRY_MS = 500
 const MAX_PAUSE_MS = 200
 
+type Check = (attempt: number) => Promise<void> | void
+
 export const clock = new TestClock()
 
 /** The clusters of one run, and their models. */
@@ -41,23 +43,27 @@ export class World implements AsyncDisposable {
     clock.rewind()
   }
 
-  /**
-   * Repeats a check of background work until it passes.
-   *
-   * @throws {AssertionError} when it still fails after the timeout.
-   */
-  async eventually(check: (attempt: number) => Promise<void> | void): Promise<void> {
-    for (let attempt = 0, waitedMs = 0; ; attempt++) {
-      try {
-        return await check(attempt)
-      } catch (error) {
-        if (!(error instanceof AssertionError) || waitedMs > this.#timeoutMs) throw error
-      }
+  eventually(check: Check): Promise<void> {
+    return eventually(this.#timeoutMs, check)
+  }
+}
 
-      const pauseMs = Math.min(2 * 1.5 ** attempt, MAX_PAUSE_MS)
-      clock.hurry(HURRY_MS)
-      await delay(pauseMs)
-      waitedMs += pauseMs
+/**
+ * Repeats a check of background work until it passes.
+ *
+ * @throws {AssertionError} when it still fails after the timeout.
+ */
+export async function eventually(timeoutMs: number, check: Check): Promise<void> {
+  for (let attempt = 0, waitedMs = 0; ; attempt++) {
+    try {
+      return await check(attempt)
+    } catch (error) {
+      if (!(error instanceof AssertionError) || waitedMs > timeoutMs) throw error
     }
+
+    const pauseMs = Math.min(2 * 1.5 ** attempt, MAX_PAUSE_MS)
+    clock.hurry(HURRY_MS)
+    await delay(pauseMs)
+    waitedMs += pauseMs
   }
 }

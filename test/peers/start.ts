@@ -42,6 +42,8 @@ export const OTHER_PEER_IDS = [
 ] as const
 
 export interface PeerOptions {
+  /** Default: `p` and the number of members so far. */
+  readonly name?: string
   readonly settings?: Settings
   readonly logger?: Logger
   /** A member of the cluster to join. Without it, the peer creates a new cluster. */
@@ -111,7 +113,7 @@ export async function startCluster(
 
 async function createDirectory({ directory, configure }: TestPeer, options: PeerOptions): Promise<void> {
   const { settings, joins, localToken, acceptsId = () => true } = options
-  const name = `p${joins?.cluster.clusterStatus().members.length ?? 0}`
+  const name = options.name ?? `p${joins?.cluster.clusterStatus().members.length ?? 0}`
   const mode = await chooseMode(name, options)
 
   do {
