@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { json, multipart, type RawResponse } from '../../peers/index.ts'
 import type { Reasons } from '../actions/action.ts'
 import { describeResponse, isSuccess } from '../real-cluster.ts'
-import { clock } from '../world.ts'
 import { checkUsedBytes } from './checks.ts'
 import { buildFolder, bytesOf, FILE_BYTES, pathOf } from './folders.ts'
 import { describe, hasPartOf, type Version } from './model.ts'
@@ -19,7 +18,6 @@ const MIN_FILES = 8
 const MAX_GROWTH = 8
 /** A prime, so that the rewritten files are in different folders. */
 const CHANGE_DISTANCE = 997
-const HURRY = { everyMs: 100, byMs: 1_000 }
 
 /** The message of a refusal. Nothing: the request has succeeded. */
 type Refusal = string | void
@@ -165,7 +163,7 @@ const removePeer: Action = (pool, { member }) => {
   const others = disks.filter((disk) => disk !== leaving)
   const send = async (): Promise<Refusal> => {
     await pool.untilPromoted()
-    const refusal = findRefusal(await hurry(pool.ask(member + 1, `DELETE /peers/${leaving.peer.peerId}`)))
+    const refusal = findRefusal(await pool.hurry(pool.ask(member + 1, `DELETE /peers/${leaving.peer.peerId}`)))
     if (refusal !== undefined) return refusal
 
     pool.dead = undefined
@@ -275,10 +273,4 @@ function lacksRoom({ model, disks }: Pool, added: readonly Version[]): Reasons {
 
 function findRefusal(response: RawResponse): string | undefined {
   return isSuccess(response) ? undefined : describeResponse(response)
-}
-
-/** Shortens the pauses of the background work for which this request waits. */
-async function hurry(response: Promise<RawResponse>): Promise<RawResponse> {
-  using _ = setInterval(() => clock.hurry(HURRY.byMs), HURRY.everyMs)
-  return await response
 }

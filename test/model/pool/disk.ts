@@ -3,7 +3,6 @@ import type { CID } from 'multiformats/cid'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 
-import { PackFiles } from '../../../packages/ipfs-node/src/blockstore/pack-files.ts'
 import { blocksOfPack, packFiles } from '../../pack-files.ts'
 import type { TestPeer } from '../../peers/index.ts'
 import { hashOf } from './folders.ts'
@@ -15,18 +14,6 @@ interface Pack {
   readonly blocks: readonly { readonly cid: CID; readonly hash: string; readonly bytes: number }[]
 }
 
-/** Data directories. Permissions would stop neither root nor a write to an open file. */
-const readOnly = new Set<string>()
-
-const append = Reflect.get(PackFiles.prototype, 'append')
-PackFiles.prototype.append = async function (blocks) {
-  const { path } = this.fileRange({ pack: 0, start: 0, length: 0 })
-  if (readOnly.values().some((directory) => path.startsWith(directory))) {
-    throw Object.assign(new Error('EROFS: read-only file system, write'), { code: 'EROFS', syscall: 'write' })
-  }
-  return await append.call(this, blocks)
-}
-
 export class Disk implements Store {
   readonly name: string
   readonly peer: TestPeer
@@ -34,6 +21,7 @@ export class Disk implements Store {
   /** The result of the last `read`. */
   blocks: Blocks = new Map()
   #packs = new Map<string, Pack>()
+  #isWritable = true
 
   constructor(name: string, peer: TestPeer, limitBytes: number) {
     this.name = name
@@ -42,12 +30,13 @@ export class Disk implements Store {
   }
 
   get isWritable(): boolean {
-    return !readOnly.has(this.peer.directory)
+    return this.#isWritable
   }
 
   set isWritable(isWritable: boolean) {
-    if (isWritable) readOnly.delete(this.peer.directory)
-    else readOnly.add(this.peer.directory)
+    this.#isWritable = isWritable
+    if (isWritable) this.peer.healWrites()
+    else this.peer.breakWrites()
   }
 
   /** The size of all packs at the last `read`. */

@@ -17,6 +17,7 @@ const REPORT_MS = 11_000
 const QUIET = { lookMs: 4, maxBusyShare: 0.5, maxLooks: 100 }
 /** A check that has failed so often probably waits for a retry. */
 const QUICK_ATTEMPTS = 14
+const HURRY = { everyMs: 200, byMs: 1_000 }
 
 const POOL_SETTINGS = {
   ...SETTINGS,
@@ -41,7 +42,7 @@ export class Pool implements AsyncDisposable {
   readonly model = new PoolModel()
   readonly folders = new Folders()
   readonly layout: Layout
-  /** The real time that a request, or the background work after it, may take. */
+  /** The real time that background work may take. */
   readonly timeoutMs: number
   /** Of the running members. */
   disks: readonly Disk[] = []
@@ -124,6 +125,15 @@ export class Pool implements AsyncDisposable {
     for (let passedMs = 0; passedMs < ms; passedMs += REPORT_MS) {
       clock.hurry(REPORT_MS)
       await untilQuiet()
+    }
+  }
+
+  /** Shortens the pauses of the background work for which this request waits. */
+  async hurry(response: Promise<RawResponse>): Promise<RawResponse> {
+    for (;;) {
+      const ended = await Promise.race([response, delay(HURRY.everyMs).then(untilQuiet)])
+      if (ended) return ended
+      clock.hurry(HURRY.byMs)
     }
   }
 

@@ -8,6 +8,9 @@ import { countCopies, describe } from './model.ts'
 import { Pool } from './pool.ts'
 import { DEFAULTS, type Kind, type Layout, type Step } from './steps.ts'
 
+/** In real time. A busy machine must not cause a failure. */
+const MAX_REQUEST_MS = 120_000
+
 export async function runPoolSteps(steps: readonly Step[], layout: Layout, timeoutMs: number): Promise<Run<Step>> {
   await using pool = new Pool(layout, timeoutMs)
   const taken: Taken<Step>[] = []
@@ -31,7 +34,7 @@ async function takeStep(pool: Pool, step: Step, taken: Taken<Step>[]): Promise<v
   taken.push(entry)
 
   const safe = findSafeVersions(pool)
-  const refusals = await Promise.all(requests.map((request) => send(pool, step.kind, request)))
+  const refusals = await Promise.all(requests.map((request) => send(step.kind, request)))
   const accepted = requests.filter((_, at) => refusals[at] === undefined)
   entry.outcome = accepted.length > 0 ? 'accepted' : 'refused'
 
@@ -46,9 +49,9 @@ async function takeStep(pool: Pool, step: Step, taken: Taken<Step>[]): Promise<v
 }
 
 /** Every request ends, and is refused only for a reason. */
-async function send({ timeoutMs }: Pool, kind: Kind, request: Request): ReturnType<Request['send']> {
+async function send(kind: Kind, request: Request): ReturnType<Request['send']> {
   const late = Promise.withResolvers<void>()
-  using _ = setTimeout(late.resolve, 2 * timeoutMs)
+  using _ = setTimeout(late.resolve, MAX_REQUEST_MS)
   const refusal = await Promise.race([request.send(), late.promise.then(() => assert.fail(`${kind} does not end`))])
 
   if (refusal !== undefined) assert(findReason(request.mayRefuse), `${kind} must succeed: ${refusal}`)

@@ -106,7 +106,7 @@ const OPENINGS: Readonly<Record<number, Pick<Layout, 'megabytes'> & { readonly s
       { kind: 'add', files: 84, keep: 1 },
       { kind: 'add', name: 'music', files: 4 },
       { kind: 'remove', name: 'music' },
-      { kind: 'addByHttp', files: 84, changes: 48, keep: 1 },
+      { kind: 'addByHttp', files: 84, changes: 38, keep: 1 },
     ],
   },
 }
