@@ -53,7 +53,7 @@ export function findSafeVersions({ model, disks, isSettled }: Pool): readonly Ve
   const roomy = disks.filter(({ usedBytes, limitBytes }) => usedBytes < ALMOST_FULL_SHARE * limitBytes)
   const isWanted = (hash: string): boolean => model.versions.some(({ blocks }) => blocks.has(hash))
   const isSafe = (hash: string): boolean => isWanted(hash) || roomy.some(({ blocks }) => blocks.has(hash))
-  return isSettled ? model.removed.filter(({ blocks }) => blocks.keys().every(isSafe)) : []
+  return isSettled ? model.removed.filter(({ blocks }) => [...blocks.keys()].every(isSafe)) : []
 }
 
 /** Call this after a collection. */

@@ -49,7 +49,7 @@ export class Disk implements Store {
     const { directory, node } = this.peer
     this.#packs = new Map(packFiles(join(directory, 'ipfs')).map((file) => [file, this.#readPack(file)]))
 
-    const packed = this.#packs.values().flatMap(({ blocks }) => blocks)
+    const packed = [...this.#packs.values()].flatMap(({ blocks }) => blocks)
     const stored = packed.filter(({ cid }) => node.store.size(cid) !== undefined)
     this.blocks = new Map(stored.map(({ hash, bytes }) => [hash, bytes]))
   }

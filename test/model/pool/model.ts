@@ -99,11 +99,11 @@ export class PoolModel {
 
 /** The number of disks that have the rarest block of this version. */
 export function countCopies({ blocks }: Version, stores: readonly Store[]): number {
-  return Math.min(...blocks.keys().map((hash) => stores.filter((store) => store.blocks.has(hash)).length))
+  return Math.min(...[...blocks.keys()].map((hash) => stores.filter((store) => store.blocks.has(hash)).length))
 }
 
 export function hasPartOf({ blocks }: Version, store: Store): boolean {
-  return blocks.keys().some((hash) => store.blocks.has(hash))
+  return [...blocks.keys()].some((hash) => store.blocks.has(hash))
 }
 
 export function describe({ name, cid, files, copies }: Version): string {
@@ -111,7 +111,7 @@ export function describe({ name, cid, files, copies }: Version): string {
 }
 
 export function sum<Item>(items: Iterable<Item>, valueOf: (item: Item) => number): number {
-  return Iterator.from(items).reduce((total, item) => total + valueOf(item), 0)
+  return [...items].reduce((total, item) => total + valueOf(item), 0)
 }
 
 /** Only versions with the same rules share blocks. */
