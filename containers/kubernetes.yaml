@@ -18,7 +18,7 @@ spec:
     - name: cluster
       port: 9096
 ---
-# The HTTP API and the web page, on the peers that are ready.
+# The HTTP API and the web page, on the peers that can serve. They need no quorum for this.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,6 +33,7 @@ spec:
     - name: gateway
       port: 9098
 ---
+# The guard counts as a pod of this budget. So Kubernetes evicts no peer while the guard is not ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -40,8 +41,10 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels:
-      app.kubernetes.io/name: pinset
+    matchExpressions:
+      - key: app.kubernetes.io/name
+        operator: In
+        values: [pinset, pinset-guard]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -80,7 +83,7 @@ spec:
               app.kubernetes.io/name: pinset
       containers:
         - name: pinset
-          # Build the image from containers/Containerfile, push it to your registry, and write its name here.
+          # Build the image from containers/Containerfile, push it to your registry, and write its name here and in the guard.
           image: pinset
           command: [pinset, start]
           env:
@@ -126,8 +129,10 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet:
-              path: /ready
+              path: /serving
               port: api
+            # The guard needs up to 15 seconds to notice an eviction. Until then, the new pod must not count.
+            initialDelaySeconds: 20
             periodSeconds: 5
             timeoutSeconds: 3
           resources:
@@ -149,3 +154,55 @@ spec:
         resources:
           requests:
             storage: 20Gi
+---
+# A pod has only one readiness, and the peers need theirs for the traffic. So this pod is ready while any one peer may
+# go with its volume. Keep it at one replica.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: pinset-guard
+spec:
+  replicas: 1
+  # During an update, a second ready guard would allow a second eviction.
+  strategy:
+    rollingUpdate:
+      maxSurge: 0
+      maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: pinset-guard
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: pinset-guard
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 5
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: guard
+          image: pinset
+          command: [sleep, infinity]
+          readinessProbe:
+            exec:
+              command:
+                - node
+                - --eval
+                - "fetch('http://pinset-api:9094/may-go?any=true').then(({ ok }) => process.exit(ok ? 0 : 1))"
+            periodSeconds: 5
+            timeoutSeconds: 10
+            failureThreshold: 1
+          resources:
+            requests:
+              cpu: 50m
+              memory: 64Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]

@@ -14,6 +14,7 @@ tests:
       - { series: 'pinset_is_leader{job="pinset", instance="alice"}', values: '1x420' }
       - { series: 'pinset_has_halted{job="pinset", instance="alice"}', values: '0x420' }
       - { series: 'pinset_unplaced_copies{job="pinset", instance="alice"}', values: '0x97 5x4 0x319' }
+      - { series: 'pinset_has_unreachable_pins{job="pinset", instance="alice"}', values: '0x97 1x3 0x320' }
       - { series: 'pinset_voters{job="pinset", instance="alice"}', values: '3x420' }
       - { series: 'pinset_voters_reachable{job="pinset", instance="alice"}', values: '3x97 2x4 3x319' }
       - { series: 'pinset_quorum_size{job="pinset", instance="alice"}', values: '2x420' }
@@ -60,6 +61,7 @@ tests:
       # Alice leads. Bob is off, and Carol is slow.
       - { series: 'pinset_is_leader{job="pinset", instance="alice"}', values: '1x420' }
       - { series: 'pinset_unplaced_copies{job="pinset", instance="alice"}', values: '5x420' }
+      - { series: 'pinset_has_unreachable_pins{job="pinset", instance="alice"}', values: '1x420' }
       - { series: 'pinset_voters{job="pinset", instance="alice"}', values: '3x420' }
       - { series: 'pinset_voters_reachable{job="pinset", instance="alice"}', values: '2x420' }
       - { series: 'pinset_quorum_size{job="pinset", instance="alice"}', values: '2x420' }
@@ -163,6 +165,7 @@ tests:
           - { labels: '{alertname="PinsetPeerNotMember", instance="erin"}', value: 1 }
           - { labels: '{alertname="PinsetPinErrors", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetPinsBelowMinimum", instance="alice"}', value: 1 }
+          - { labels: '{alertname="PinsetPinsUnreachable", instance="alice"}', value: 1 }
           - { labels: '{alertname="PinsetSlowDisk", instance="carol"}', value: 1 }
           - { labels: '{alertname="PinsetWritesFail", instance="dave"}', value: 1 }
 

@@ -262,6 +262,16 @@ groups:
             {{ $labels.instance }} cannot get the content of {{ $value }} pins. `pinset status --filter error` shows the reasons. When they are gone, run
             `pinset recover`.
 
+      - alert: PinsetPinsUnreachable
+        expr: avg_over_time(pinset_has_unreachable_pins[5m]) > 0.5
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Some pins in the cluster of {{ $labels.instance }} have no reachable copy. `pinset status` shows which. Start the missing peers, and keep their
+            disks. If the disks are lost, add the same files again.
+
       - alert: PinsetPinsBelowMinimum
         expr: pinset_unplaced_copies > 0
         for: 5m

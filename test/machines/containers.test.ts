@@ -3,12 +3,13 @@
  * directory differs. No container runtime takes part.
  */
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 
-import { bytesOf, type TestPeer, until } from '../end-to-end/harness.ts'
+import { bytesOf, cidOf, type TestPeer, until } from '../end-to-end/harness.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
 
 type Variables = Record<string, string>
@@ -40,30 +41,84 @@ async function loseVolume(peer: TestPeer): Promise<void> {
 const logs = (peer: TestPeer, text: RegExp, from = 0): Promise<boolean> =>
   until(`${peer.name} logs ${text.source}`, async () => text.test(peer.log.slice(from)))
 
+const [headless, , budget, statefulSet, guard] = parseAllDocuments(read('kubernetes.yaml')).map((each) => each.toJS())
+const [container] = statefulSet.spec.template.spec.containers as [Container]
+
+/** The pods of the StatefulSet. `publish` writes their addresses into the DNS. */
+function createPods(cluster: MachineCluster, variables: Variables = {}) {
+  const pods = [0, 1, 2].map((ordinal) => cluster.addMachine(`${statefulSet.metadata.name}-${ordinal}`))
+  const publish = (): void =>
+    cluster.setNames({
+      ...Object.fromEntries(pods.map((pod) => [`${pod.name}.${headless.metadata.name}`, cluster.addressOf(pod)])),
+      'pinset-api': cluster.addressOf(pods[1] as TestPeer),
+    })
+
+  const secret = newSecret()
+  const start = (pod: TestPeer): Promise<void> => {
+    const env = { ...variables }
+    for (const { name, value, valueFrom } of container.env) {
+      const expanded = value?.replaceAll(/\$\((\w+)\)/gu, (_, other: string) => env[other] ?? '')
+      env[name] = expanded ?? (valueFrom?.secretKeyRef === undefined ? pod.name : secret)
+    }
+    return pod.start(env, container.command.slice(1))
+  }
+  return { pods: pods as [TestPeer, TestPeer, TestPeer], publish, start }
+}
+
+async function isGuardReady({ host }: TestPeer): Promise<boolean> {
+  const [, ...args] = guard.spec.template.spec.containers[0].readinessProbe.exec.command as string[]
+  const [code] = await once(host.spawn(process.execPath, args, { stdio: 'ignore' }), 'exit')
+  return code === 0
+}
+
 describe.runIf(canMakeMachines())('containers/', () => {
+  it(
+    'kubernetes.yaml loses no byte if each volume is wiped as soon as the probe allows',
+    { timeout: 900_000 },
+    async () => {
+      const [{ key, values }] = budget.spec.selector.matchExpressions
+      expect([statefulSet, guard].map(({ spec }) => spec.template.metadata.labels[key])).toEqual(values)
+
+      await using cluster = new MachineCluster()
+      const { pods, publish, start } = createPods(cluster, { PINSET_CLUSTER_UPLOAD_BYTES_PER_SECOND: '200000' })
+      const [first] = pods
+      publish()
+      await Promise.all(pods.map(start))
+      const patience = { timeoutMs: 200_000, pauseMs: 5_000 }
+      await until('the guard of a new cluster is ready', () => isGuardReady(first), patience)
+
+      expect((await first.fetch(`/pins/${cidOf('absent')}`, { method: 'POST' })).ok).toBe(true)
+      const contents = new Map<string, string>()
+      for (const [at, copies] of [2, 2, 2, -1].entries()) {
+        const content = randomBytes(copies === 2 ? 200_000 : 2_000_000).toString('hex')
+        const file = join(cluster.directory, `file-${at}`)
+        writeFileSync(file, content)
+        const replication = copies === 2 ? ['--replication', '2'] : []
+        contents.set((await first.must('add', '--quiet', '--no-wait', ...replication, file)).trim(), content)
+      }
+      expect(await isGuardReady(first)).toBe(false)
+
+      for (const pod of pods) {
+        const mayGo = async (): Promise<boolean> => (await pod.fetch('/may-go', { headers: {} })).ok
+        await until(`${pod.name} may go`, mayGo, { timeoutMs: patience.timeoutMs })
+        await loseVolume(pod)
+        await start(pod)
+      }
+
+      await until('the guard is ready again', () => isGuardReady(first), patience)
+      expect(await (await first.fetch('/cluster/copies')).json()).toMatchObject({ total: 5, incomplete: 1 })
+      for (const [cid, content] of contents) expect((await first.must('cat', cid)) === content).toBe(true)
+    },
+  )
+
   it('kubernetes.yaml forms one cluster, and a pod with an empty volume takes its old place', async () => {
-    const [headless, , , statefulSet] = parseAllDocuments(read('kubernetes.yaml')).map((each) => each.toJS())
     // Without these two, pods that are not ready could never find each other.
     expect(headless.spec.publishNotReadyAddresses).toBe(true)
     expect(statefulSet.spec.podManagementPolicy).toBe('Parallel')
-    const [container] = statefulSet.spec.template.spec.containers as [Container]
 
     await using cluster = new MachineCluster()
-    const pods = [0, 1, 2].map((ordinal) => cluster.addMachine(`${statefulSet.metadata.name}-${ordinal}`))
-    const [first, second, third] = pods as [TestPeer, TestPeer, TestPeer]
-    const publish = (): void =>
-      cluster.setNames(
-        Object.fromEntries(pods.map((pod) => [`${pod.name}.${headless.metadata.name}`, cluster.addressOf(pod)])),
-      )
-    const secret = newSecret()
-    const start = (pod: TestPeer): Promise<void> => {
-      const env: Variables = {}
-      for (const { name, value, valueFrom } of container.env) {
-        const expanded = value?.replaceAll(/\$\((\w+)\)/gu, (_, other: string) => env[other] ?? '')
-        env[name] = expanded ?? (valueFrom?.secretKeyRef === undefined ? pod.name : secret)
-      }
-      return pod.start(env, container.command.slice(1))
-    }
+    const { pods, publish, start } = createPods(cluster)
+    const [first, second, third] = pods
     /** From another machine, without a token. */
     const probe = (pod: TestPeer): Promise<number[]> =>
       Promise.all(
@@ -111,6 +166,7 @@ describe.runIf(canMakeMachines())('containers/', () => {
     expect(allocations.sort()).toEqual([first.runFile.peerId, second.runFile.peerId].sort())
     await Promise.all([second.kill(), third.kill()])
     expect(await first.must('cat', cid)).toBe(content)
+    expect(await probe(first)).toEqual([204, 200])
   })
 
   it('compose.yaml forms one cluster, whose prepared secret can be changed', async () => {

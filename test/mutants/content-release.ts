@@ -2,11 +2,44 @@
 import type { Mutant } from './mutant.ts'
 
 const cluster = 'packages/cluster/src'
+const departures = { file: 'packages/cluster/test/departures.test.ts' }
 const handOver = { file: 'packages/cluster/test/hand-over.test.ts' }
 const oldVersions = { file: 'packages/cluster/test/old-versions.test.ts' }
 const removal = { file: 'packages/cluster/test/move-pins-away.test.ts' }
 
 export const releaseMutants: readonly Mutant[] = [
+  {
+    id: 'content-departure-counts-an-uncompared-member',
+    file: `${cluster}/status/copy-survey.ts`,
+    find: 'if (!isCurrent) unconfirmed',
+    replace: 'if (false) unconfirmed',
+    harm: 'The last copy is wiped, because an empty member has not listed its work yet.',
+    test: departures,
+  },
+  {
+    id: 'content-departure-counts-a-former-holder',
+    file: `${cluster}/status/copy-survey.ts`,
+    find: 'else formerHolders.push(peerId)',
+    replace: 'else holders.push(peerId)',
+    harm: 'The only holder is wiped while the former holder deletes its copy.',
+    test: departures,
+  },
+  {
+    id: 'content-departure-ignores-an-upload',
+    file: `${cluster}/status/departure-rules.ts`,
+    find: "has !== 'nothing' && has !== 'never-found'",
+    replace: "has === 'recursive'",
+    harm: 'A machine is wiped with an acknowledged upload that it has not pinned yet.',
+    test: departures,
+  },
+  {
+    id: 'content-departure-ignores-a-move',
+    file: `${cluster}/status/departure-check.ts`,
+    find: ' && !hasMoved',
+    replace: '',
+    harm: 'A member that has given up its download counts as a holder.',
+    test: departures,
+  },
   {
     id: 'content-away-copy-of-a-later-pin',
     file: `${cluster}/members/away-copies.ts`,

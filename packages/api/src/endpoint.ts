@@ -194,3 +194,6 @@ export function endpointsOf<Table extends RouteTable>(table: Table, handlers: Ha
     handle: handlers[name] as unknown as Endpoint['handle'],
   }))
 }
+
+/** The probes that say no with the status 503. */
+export const PROBE_PATHS: ReadonlySet<string | undefined> = new Set(['/ready', '/serving', '/may-go'])

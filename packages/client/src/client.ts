@@ -29,6 +29,7 @@ import type {
   PinStatusOptions,
   PinRecord,
   CopyCounts,
+  Departures,
   PinsetAgreement,
   ReadOptions,
   RebalancePlan,
@@ -118,6 +119,8 @@ export interface ClusterCalls {
   repair(options?: AbortOptions): Promise<boolean>
   /** Counts the pins that lack copies. Only complete copies on reachable members count. */
   copies(options?: AbortOptions): Promise<CopyCounts>
+  /** Asks all members how many machines may fail, and which may go now. */
+  departures(options?: AbortOptions): Promise<Departures>
   /** The leader, the members and the quorum, as this peer sees them. Also works without a quorum. */
   cluster(options?: AbortOptions): Promise<ClusterStatus>
   /**

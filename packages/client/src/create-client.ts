@@ -103,6 +103,7 @@ function clusterCalls(http: Http): ClusterCalls {
     verify: (options) => http.value(REST.verify, options),
     repair: async (options) => (await http.value(REST.repair, options)).repaired,
     copies: (options) => http.value(REST.copies, options),
+    departures: (options) => http.value(REST.departures, options),
     cluster: (options) => http.value(REST.cluster, options),
     setDefaultVisibility: (visibility, options) => http.write(REST.setDefaultVisibility, { ...options, visibility }),
     visibility: async (what, options) => http.value(REST.visibility, await withCid(http, what, options)),

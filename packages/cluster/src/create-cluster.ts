@@ -22,6 +22,7 @@ import {
 import { withConnections } from './monitor/connections.ts'
 import { clusterVisibility } from './privacy/content-visibility.ts'
 import { listRemoved } from './removed/removed-list.ts'
+import { DepartureCheck } from './status/departure-check.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
@@ -32,6 +33,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     components
   const feed = new EventFeed(components)
   const alerts = new Alerts()
+  const departures = new DepartureCheck(components)
 
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
@@ -58,7 +60,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       ends.push(consensus.events.on('status:change', observeProblems))
     },
     async stop() {
-      await feed.stop()
+      await Promise.all([feed.stop(), departures.stop()])
       for (const end of ends.splice(0)) end()
     },
     ...clusterPeers(components, init),
@@ -88,6 +90,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
         ...(ipfsProblems.length > 0 && { ipfsProblems }),
       }
     },
+    departures: (options) => departures.check(options),
+    hasWorkingNode: () => watch.store !== null,
     metrics: components.metrics,
     watch: (options) => feed.watch(options),
     changes: (after, until) => feed.changes(after, until),

@@ -18,6 +18,8 @@ import {
   MAX_CIDS_PER_REQUEST,
   MAX_UNFINISHED,
   OVERLAP,
+  OPEN_COPIES,
+  type OpenCopies,
   type PeerResponse,
   PUBLIC_PARENT,
   PUBLIC_PINS,
@@ -36,6 +38,8 @@ import { countPins } from './status/count-pins.ts'
 import { keptByKubo } from './tracker/node-writer.ts'
 
 const KUBO_WAIT_MS = 2_000
+/** A member that needs longer to reach a revision responds that it is behind. */
+const REVISION_WAIT_MS = 1_000
 /** The time limit for `askBack`. It is short, because the caller waits for its own response meanwhile. */
 const ASK_BACK_MS = 2_000
 
@@ -84,6 +88,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
       return areSound
     }),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
+    rpc.handle(OPEN_COPIES, (request, { signal }) => listOpenCopies(components, request, signal)),
     rpc.handle(RECOVER, async (cid, { signal }) => {
       const [stored = []] = await findStoredCids(consensus, [cid], { signal })
       await Promise.all(stored.map((each) => tracker.recover(each)))
@@ -158,6 +163,21 @@ export async function describePeer(
     hasOtherPins,
     lackingPins: hasOtherPins ? lacking : [],
   }
+}
+
+async function listOpenCopies(
+  { consensus, tracker, watch }: ClusterComponents,
+  { minRevision, after }: { readonly minRevision: number; readonly after: CID | null },
+  signal: AbortSignal,
+): Promise<OpenCopies> {
+  const limit = AbortSignal.any([signal, AbortSignal.timeout(REVISION_WAIT_MS)])
+  const found = await consensus.find([], { minRevision, signal: limit }).catch(() => undefined)
+
+  const { identity } = await watch.health()
+  const knowsCopies = (): boolean => identity !== null && watch.error === null && tracker.isCurrent
+  const wasCurrent = found !== undefined && knowsCopies()
+  const copies = await tracker.openCopies(after, MAX_UNFINISHED)
+  return { ...(identity && { node: identity.id }), isCurrent: wasCurrent && knowsCopies(), copies }
 }
 
 async function findStatuses(

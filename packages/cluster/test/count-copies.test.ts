@@ -2,7 +2,7 @@ import type { PinStatus } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { byBytes, INFO, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { byBytes, INFO, OPEN_COPIES, type OpenCopy, STATUS } from '../src/rpc/methods.ts'
 import { summarizeCopies } from '../src/status/count-copies.ts'
 import { listStatuses } from '../src/status/pin-status.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -59,11 +59,13 @@ async function clusterOf(world: World) {
     const count = (status: PinStatus): number => pins.filter(({ statuses }) => statuses[at] === status).length
     const counters = { byStatus: { pinned: count('pinned'), pin_error: count('pin_error') }, arrivingBytes: 0 }
     rpc.respond(member.peerId, INFO, () => toResponse(state === 'up' ? { pins: counters } : { ipfs: null }))
-    rpc.respond(member.peerId, UNFINISHED, ({ statuses: wantedStatuses }) =>
-      pins
-        .flatMap(({ pin, statuses }) => (wantedStatuses.includes(statuses[at] as PinStatus) ? pin.cid : []))
-        .toSorted(byBytes),
-    )
+    const copies = pins.flatMap(({ pin: { cid }, statuses }): OpenCopy | [] => {
+      const status = statuses[at] ?? 'remote'
+      if (status === 'remote' || status === 'pinned') return []
+      return { cid, status, has: status === 'unpin_queued' ? 'recursive' : 'nothing', hadCopy: false }
+    })
+    copies.sort((a, b) => byBytes(a.cid, b.cid))
+    rpc.respond(member.peerId, OPEN_COPIES, () => ({ node: member.name, isCurrent: true, copies }))
     rpc.respond(member.peerId, STATUS, ({ cids }) =>
       cids.map((cid) => {
         const status = pins.find(({ pin }) => pin.cid.equals(cid))?.statuses[at] ?? 'pin_error'

@@ -4,9 +4,10 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { movePinsAway } from '../src/allocator/move-pins-away.ts'
 import {
   VERIFY_COPIES,
-  type CopyStatus,
   INFO,
   LEAVE,
+  OPEN_COPIES,
+  type OpenCopy,
   type PinInfoResponse,
   STATUS,
   UNFINISHED,
@@ -61,14 +62,20 @@ describe('movePinsAway', () => {
 
   describe('a dead peer', () => {
     let here: PinInfoResponse['status']
-    const neverFound = (): CopyStatus[] => statusOf(here).map((info) => ({ ...info, isNeverFound: true }))
+    let has: OpenCopy['has']
 
     beforeEach(() => {
+      has = 'nothing'
       rpc.respond(leaving.peerId, INFO, () => Promise.reject(new Error('off')))
       rpc.respond(leader.peerId, INFO, () => toResponse(here === 'pin_error' ? { ipfs: null, ipfsError: 'off' } : {}))
-      rpc.respond(leader.peerId, UNFINISHED, () =>
-        here === 'pinning' || here === 'unpin_queued' ? [cidOf('films')] : [],
-      )
+      rpc.respond(leader.peerId, OPEN_COPIES, () => ({
+        ...(here !== 'pin_error' && { node: 'node' }),
+        isCurrent: here !== 'pin_error',
+        copies:
+          here === 'pinning' || here === 'unpin_queued'
+            ? [{ cid: cidOf('films'), status: here, has, hadCopy: false }]
+            : [],
+      }))
       rpc.respond(leader.peerId, STATUS, ({ cids }) => cids.flatMap(() => statusOf(here)))
       // Nobody else can hold the pins of the dead peer.
       rpc.respond(leader.peerId, LEAVE, () => ({ pins: 1, revision: 1, problem: 'there are too few peers' }))
@@ -87,14 +94,14 @@ describe('movePinsAway', () => {
     ])('leaves if nobody ever had the content of a pin that %s', async (_, allocations) => {
       await consensus.put(pinOf('films', { allocations }))
       here = 'pinning'
-      rpc.respond(leader.peerId, STATUS, neverFound)
+      has = 'never-found'
       await expect(move()).resolves.toHaveLength(2)
     })
 
     it('stays if a pin has a size, although another peer has never found its content', async () => {
       await consensus.put(pinOf('films', { bytes: 5 }))
       here = 'pinning'
-      rpc.respond(leader.peerId, STATUS, neverFound)
+      has = 'never-found'
       await expect(move()).rejects.toThrow('only copy')
     })
 
@@ -102,13 +109,14 @@ describe('movePinsAway', () => {
       await consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
       here = 'unpin_queued'
       await expect(move()).rejects.toThrow('only copy')
-      rpc.respond(leader.peerId, STATUS, () => statusOf('unpin_queued', 1))
+      has = 'recursive'
       await expect(move()).resolves.toHaveLength(2)
     })
 
     it.each<readonly [string, PinInfoResponse['status'], readonly PeerId[]]>([
       ['all peers hold', 'pinning', []],
       ['another peer was copying', 'pinning', [leader.peerId]],
+      ['all peers hold, while no other IPFS node works', 'pin_error', []],
       ['only the dead peer held', 'remote', [leaving.peerId]],
       ['a peer without a working IPFS node also held', 'pin_error', [leader.peerId, leaving.peerId]],
     ])(

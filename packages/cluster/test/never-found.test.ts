@@ -17,7 +17,7 @@ import {
 
 useTracker()
 
-describe('CopyStatus.isNeverFound', () => {
+describe('the state never-found of an open copy', () => {
   const pin = pinOf('a')
   const key = pin.cid.toString()
   const isAllocatedHere = ({ placement }: Pin): boolean => placement.kind === 'everywhere'
@@ -37,9 +37,8 @@ describe('CopyStatus.isNeverFound', () => {
   /** The response once the IPFS node searches for the content. */
   async function isNeverFound(): Promise<boolean> {
     await eventually(() => expect(ipfs.fetching.get(key)?.options.signal?.aborted).toBe(false))
-    const [record] = (await consensus.find([pin.cid])).records
-    const [status] = await tracker.recorded([{ cid: pin.cid, record }])
-    return status?.isNeverFound === true
+    const [copy] = await tracker.openCopies(null, 1)
+    return copy?.has === 'never-found'
   }
 
   it('names a new pin for which no data has come, also after a restart and a change of its options', async () => {

@@ -180,6 +180,16 @@ export class SnapshotView implements PinsetView {
     return everywhere.pins > 0 ? [everywhere, ...sums] : sums
   }
 
+  async *allocationSums({ signal }: AbortOptions = {}): ReturnType<PinsetView['allocationSums']> {
+    this.#checkOpen()
+    yield { allocations: [], pins: findSum(this.#totals).pins }
+
+    for await (const rows of this.#snapshot.rows({ table: ALLOCATIONS.name, signal })) {
+      yield* rows.map(({ key, value }) => ALLOCATIONS.decode(value, key))
+      this.#checkOpen()
+    }
+  }
+
   async *usages({ signal }: AbortOptions = {}): AsyncGenerator<OwnerUsage> {
     this.#checkOpen()
     for await (const rows of this.#snapshot.rows({ table: OWNERS.name, signal })) {

@@ -82,7 +82,8 @@ function said(
     isExact: true,
     ...lacking,
   }
-  const { tone, title, detail } = summaryOf({ status, peers: new Map(peers), copies })
+  const tolerates = { votes: status.quorum.tolerates, copies: entries.length - 1 }
+  const { tone, title, detail } = summaryOf({ status, peers: new Map(peers), copies, tolerates })
   return [tone, title, detail]
 }
 
@@ -174,7 +175,7 @@ describe('the sentence at the top', () => {
     expect(said({ nas: { pins }, attic: { pins }, office: { pins } })).toEqual([
       'good',
       'Everything has all of its copies',
-      '12 pins, counting all versions. Some are not on all machines. Open a pin to see where it is.',
+      '12 pins, counting all versions. Some are not on all machines. Open a pin to see where it is. 2 machines may fail without the loss of a file.',
     ])
   })
 

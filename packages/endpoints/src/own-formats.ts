@@ -7,6 +7,8 @@ import {
   type ContentVisibility,
   type CopyCounts,
   type CreatedInvitation,
+  DEPARTURE_VERDICTS,
+  type Departures,
   type Invitation,
   type MemberLog,
   type MemberSettingsChange,
@@ -230,6 +232,13 @@ export const PINSET_AGREEMENT: Json<PinsetAgreement> = message('PinsetAgreement'
       pinset: z.enum(['same', 'different', 'behind', 'unreachable']),
     }),
   ),
+})
+
+/** Which machines may fail or go. */
+export const DEPARTURES: Json<Departures> = message('Departures', {
+  tolerates: z.object({ votes: integer, copies: optional(integer) }),
+  hasUnreachablePins: z.boolean(),
+  members: z.array(message('Departure', { peerId, name: text, verdict: z.enum(DEPARTURE_VERDICTS) }).schema),
 })
 
 /** How many pins lack copies. */

@@ -113,6 +113,31 @@ export interface CopyCounts {
   readonly isExact: boolean
 }
 
+/**
+ * Whether a machine may go with its disk, or why it must stay.
+ *
+ * - `votes`: the others could not write.
+ * - `last-copy`: it may have the only copy of a pin.
+ * - `few-copies`: a pin that should have three or more copies would keep only one.
+ * - `unknown`: the copies could not be counted.
+ */
+export const DEPARTURE_VERDICTS = ['may-go', 'votes', 'last-copy', 'few-copies', 'unknown'] as const
+/** One of `DEPARTURE_VERDICTS`. */
+export type DepartureVerdict = (typeof DEPARTURE_VERDICTS)[number]
+
+/** What the loss of machines would cost now. */
+export interface Departures {
+  /**
+   * How many machines may fail, whichever they are: before writes stop, and before content is lost. `copies` is missing
+   * if there is no content, or if the copies could not be counted.
+   */
+  readonly tolerates: { readonly votes: number; readonly copies?: number | undefined }
+  /** The cluster has had the content of some pins, and no member that responds has it now. */
+  readonly hasUnreachablePins: boolean
+  /** Each verdict assumes that all other members stay. */
+  readonly members: readonly { readonly peerId: PeerId; readonly name: string; readonly verdict: DepartureVerdict }[]
+}
+
 /** The codes in `PinInfo.errorCode`. */
 export const PIN_ERROR_CODES = [
   'ERR_NOT_ARRIVED',

@@ -196,11 +196,8 @@ async function createClusterParts(
   )
 
   const metrics: Cluster['metrics'] = (options) => {
-    return metricsText(
-      { consensus, connections: transport, tracker, allocator, watch, ipfsConnections, counters, backups, features },
-      { ...self, directory: directory.path },
-      options,
-    )
+    const parts = { consensus, cluster, tracker, allocator, watch, ipfsConnections, counters, backups, features }
+    return metricsText({ ...parts, connections: transport }, { ...self, directory: directory.path }, options)
   }
   const gate = new VisibilityGate({ consensus, ipfs: poolContent, rpc, privateContent, tracker })
   const { bulk } = transport

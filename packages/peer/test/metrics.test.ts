@@ -125,6 +125,7 @@ describe('metricsText()', () => {
       allocator,
       watch,
       ipfsConnections: { own: [] },
+      cluster: { departures: () => Promise.reject(new Error('no response')) },
       counters: new Counters(),
       backups: { status: undefined },
     }

@@ -27,7 +27,7 @@ const DECISIONS: Decisions<Decision> = {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover retry recoverAll
       usage exportRequests requests names changeRequest rmRequest removed undelete prune rename rollback domains file signedFile link list blocks
-      id version peers memberLogs cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
+      id version peers memberLogs cluster verify copies departures events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'follows publications metrics',
   },

@@ -56,7 +56,7 @@ const WHEN_BEHIND: Decisions<'warns' | 'local'> = {
       users invitations denyRules domains publications follows backup recover retry verifyContent`,
     local: `
       memberLogs id version peers identify cluster copies metrics events health description graph alerts bandwidth
-      monitorNames monitorMetric page pageFile me token has recoverAll collectGarbage verify addPeer`,
+      monitorNames monitorMetric page pageFile me token has recoverAll collectGarbage verify addPeer departures serving`,
   },
   pinningService: { warns: 'requests', local: 'token' },
   ipfsProxy: { local: 'id version repo/stat repo/gc' },

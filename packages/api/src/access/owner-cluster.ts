@@ -63,6 +63,9 @@ export function createOwnerCluster(cluster: Cluster, user: Caller): Cluster {
     traffic: () => cluster.traffic(),
     catchUp: (options) => cluster.catchUp(options),
     ready: (options) => cluster.ready(options),
+    // The probes tell the verdicts to everybody. But the lost pins may belong to other owners.
+    departures: async (options) => ({ ...(await cluster.departures(options)), hasUnreachablePins: false }),
+    hasWorkingNode: () => cluster.hasWorkingNode(),
     clusterStatus() {
       const { problems: _problems, ...status } = cluster.clusterStatus()
       return { ...status, members: withoutCounts(status.members) }

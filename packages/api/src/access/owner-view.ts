@@ -88,6 +88,9 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
       await view.settings(names.map((each) => ({ name: each.name, owner: checkOwner(owned, each.owner) }))),
     usage: async (asked) => await view.usage(checkOwner(owned, asked)),
     allocations: async (asked) => await view.allocations(checkOwner(owned, asked)),
+    allocationSums() {
+      throw needsAllPins()
+    },
     async *usages() {
       yield await view.usage(owner)
     },

@@ -6,7 +6,7 @@ import type { ApiSettings } from '../api-init.ts'
 import { Shares } from '../limits/shares.ts'
 
 /** These paths have no limit, because a load balancer must get their responses even while the peer is busy. */
-const PROBES = new Set(['/health', '/ready'])
+const PROBES = new Set(['/health', '/ready', '/serving'])
 
 /**
  * Limits the requests that run at the same time, and each kind of stream. A request above the share of `request.caller`

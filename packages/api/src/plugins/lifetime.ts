@@ -1,14 +1,15 @@
+import { StoppedError } from '@pinset/interface'
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import { fastifyPlugin } from 'fastify-plugin'
+
+import type { ApiSettings } from '../api-init.ts'
 /**
  * Gives each request its abort signal, and aborts it when the client disconnects, the deadline passes or the API stops.
  *
  * Fastify's `handlerTimeout` would respond at once. Here the handler responds, because only it knows whether a write
  * has taken effect.
  */
-import { StoppedError } from '@pinset/interface'
-import type { FastifyReply, FastifyRequest } from 'fastify'
-import { fastifyPlugin } from 'fastify-plugin'
-
-import type { ApiSettings } from '../api-init.ts'
+import { PROBE_PATHS } from '../endpoint.ts'
 import { ContentTimeoutError } from '../failure.ts'
 
 declare module 'fastify' {
@@ -52,7 +53,7 @@ export const lifetime = fastifyPlugin<ApiSettings>(async (app, settings) => {
 
   app.addHook('preHandler', (request, reply, done) => {
     const { route } = request
-    if (isStopping && (route?.scope !== 'open' || route.path === '/ready')) throw new StoppedError(STOPPING)
+    if (isStopping && (route?.scope !== 'open' || PROBE_PATHS.has(route.path))) throw new StoppedError(STOPPING)
     startDeadline(reply, settings)
     done()
   })

@@ -4,7 +4,7 @@ import { InvalidRequestError } from '@pinset/interface'
 
 import { done, type Handlers, json } from '../endpoint.ts'
 import { NotReadyError } from '../failure.ts'
-import { probeReadiness } from './readiness.ts'
+import { probeDeparture, probeReadiness, whyNotServing } from './readiness.ts'
 
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
@@ -21,6 +21,7 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
   verify: async ({ cluster, signal }) => json(await cluster.verify({ signal })),
   repair: async ({ cluster, signal }) => json({ repaired: await cluster.repair({ signal }) }),
   copies: async ({ cluster, signal }) => json(await cluster.copies({ signal })),
+  departures: async ({ cluster, signal }) => json(await cluster.departures({ signal })),
 
   async setReplication({ cluster, query, signal }) {
     const { min = query.max, max = min } = query
@@ -71,6 +72,20 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
       throw new NotReadyError(isAnonymous ? 'this peer is not ready; send a token to see why' : reason)
     }
     return json({ ready: true })
+  },
+
+  serving({ cluster, isAnonymous }) {
+    const reason = whyNotServing(cluster)
+    if (reason !== null) {
+      throw new NotReadyError(isAnonymous ? 'this peer does not serve; send a token to see why' : reason)
+    }
+    return json({ serving: true })
+  },
+
+  async mayGo({ cluster, isAnonymous, query, signal }) {
+    const reason = await probeDeparture(cluster, { isForAny: query.any === true, signal })
+    if (reason !== null) throw new NotReadyError(isAnonymous ? 'not now; send a token to see why' : reason)
+    return json({ mayGo: true })
   },
 
   description({ cluster, routes }) {

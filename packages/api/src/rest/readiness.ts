@@ -1,7 +1,7 @@
-/** Explains why a peer is not ready, and which peers to start. */
+/** The probes: whether a peer can write, whether it can serve, and whether its machine may go. */
 import { advise } from '@pinset/endpoints'
-import { type Cluster, type ClusterStatus } from '@pinset/interface'
-import { absenceText, obstacleTexts, silentNames } from '@pinset/model'
+import { type AbortOptions, type Cluster, type ClusterStatus, messageOf, type PeerId } from '@pinset/interface'
+import { absenceText, mustStayTexts, obstacleTexts, silentNames } from '@pinset/model'
 
 import { NotReadyError } from '../failure.ts'
 
@@ -46,13 +46,49 @@ async function checkReadiness(cluster: Cluster): Promise<string | null> {
   }
 }
 
+/** Returns why a load balancer should avoid this peer, or null. A missing quorum is no reason. */
+export function whyNotServing(cluster: Cluster): string | null {
+  const status = cluster.clusterStatus()
+  const reason = whyNoMember(status)
+  if (reason !== null) return reason
+  if (!cluster.hasWorkingNode()) return 'the IPFS node of this peer does not work; `pinset id` gives the reason'
+
+  // With a quorum, other peers are up to date. A peer with a different state refuses all requests.
+  const { members, peerId, quorum } = status
+  const own = members.filter((member) => member.peerId === peerId)
+  const avoidsObstacle = quorum.reachable >= quorum.size || own[0]?.obstacle?.kind === 'diverged'
+  return avoidsObstacle ? (obstacleTexts(own)[0] ?? null) : null
+}
+
+/** Returns why this machine must stay, or null if it may go. With `isForAny`, it asks the same about each member. */
+export async function probeDeparture(
+  cluster: Cluster,
+  { isForAny, signal }: AbortOptions & { readonly isForAny: boolean },
+): Promise<string | null> {
+  const status = cluster.clusterStatus()
+  const reason = whyNoMember(status)
+  if (reason !== null) return reason
+
+  const isAsked = ({ peerId }: { readonly peerId: PeerId }): boolean => isForAny || peerId === status.peerId
+  const waitsFor = status.members.filter(isAsked).map(({ peerId }) => peerId)
+  try {
+    const asked = (await cluster.departures({ waitsFor, signal })).members.filter(isAsked)
+    return asked.length === 0 ? 'this peer is not a member any more' : mustStayTexts(asked).join('. ') || null
+  } catch (error) {
+    return `the copies cannot be counted: ${messageOf(error)}`
+  }
+}
+
+function whyNoMember(status: ClusterStatus): string | null {
+  const reason = absenceText(status, advise)
+  if (reason !== null || status.relation !== 'joining') return reason
+  return 'this peer is not a member yet. Its log says what it waits for. It needs a valid invitation, or `pinset peers add` on a member'
+}
+
 /** @returns null when the peer is ready. */
 function whyNotReady(status: ClusterStatus): string | null {
-  const reason = absenceText(status, advise)
+  const reason = whyNoMember(status)
   if (reason !== null) return reason
-  if (status.relation === 'joining') {
-    return 'this peer is not a member yet. Its log says what it waits for. It needs a valid invitation, or `pinset peers add` on a member'
-  }
 
   const { leader, members, peerId, quorum } = status
   const [ownObstacle] = obstacleTexts(members.filter((member) => member.peerId === peerId))

@@ -1,8 +1,9 @@
-/** Sends each error in the format of its API, or as a page to a person with a browser. */
 import { InvalidRequestError, type Logger, messageOf, NotFoundError } from '@pinset/interface'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 
 import type { ApiSettings } from '../api-init.ts'
+/** Sends each error in the format of its API, or as a page to a person with a browser. */
+import { PROBE_PATHS } from '../endpoint.ts'
 import type { ApiDefinition } from '../endpoint.ts'
 import { effectOf, hideDetails, MethodNotAllowedError, toFailure, TooLargeError } from '../failure.ts'
 import { errorPage } from '../gateway/pages.ts'
@@ -23,7 +24,7 @@ export function errorHandler(
     const { code, message, modifiedIndex, retryAfterSeconds } = failure
 
     // Probes ask every few seconds, and would fill the log.
-    const isProbe = request.route?.path === '/ready'
+    const isProbe = PROBE_PATHS.has(request.route?.path)
     if (failure.status === 500) {
       logger.error('A request failed', { method, url, err: error })
     } else if (failure.status > 500 && !reply.raw.destroyed && !isProbe) {

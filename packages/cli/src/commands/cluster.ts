@@ -7,7 +7,14 @@ import {
   type ReplicationFactors,
   type Visibility,
 } from '@pinset/interface'
-import { absenceText, connectionSentences, obstacleTexts, silentNames } from '@pinset/model'
+import {
+  absenceText,
+  connectionSentences,
+  copyToleranceText,
+  mustStayTexts,
+  obstacleTexts,
+  silentNames,
+} from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 
 import type { Command } from '../command.ts'
@@ -36,7 +43,7 @@ export const CLUSTER: Command = {
     status: {
       summary: 'Show the peers, and how many may fail',
       description:
-        'Show the peers, their connections, which one leads, and how many may fail. INDEX is the last entry in the Raft log of a peer, and LAG counts the committed entries that it has not applied. Its last SNAPSHOT replaces the log up to that index. --json shows only what this peer knows, in detail.',
+        'Show the peers, their connections, which one leads, and how many may fail for writes and for files. INDEX is the last entry in the Raft log of a peer, and LAG counts the committed entries that it has not applied. Its last SNAPSHOT replaces the log up to that index. --json shows only what this peer knows, in detail.',
       examples: ['pinset cluster status', 'pinset cluster status --json'],
       run: showStatus,
     },
@@ -77,14 +84,14 @@ async function showStatus(context: Context): Promise<void> {
   const status = await context.client.cluster()
   if (context.json) return await context.printJson(CLUSTER_STATUS.write(status))
 
-  const logs = await readLogs(context)
-  if (!context.isTerminal) return await context.write(`${clusterText(status, logs)}\n`)
+  const [logs, copyTexts] = await Promise.all([readLogs(context), readCopyTexts(context, status)])
+  if (!context.isTerminal) return await context.write(`${clusterText(status, logs, copyTexts)}\n`)
 
   // Members do not respond to a removed peer, so its table would be wrong.
   if (status.relation === 'member') {
     await context.write(`${memberTableLines(status, logs, context.io.stdout).join('\n')}\n`)
   }
-  for (const sentence of sentencesOf(status)) context.note(sentence)
+  for (const sentence of sentencesOf(status, copyTexts)) context.note(sentence)
 }
 
 /** The rest of the status is most needed when something fails, so a failure here does not end the command. */
@@ -95,6 +102,23 @@ async function readLogs(context: Context): Promise<readonly MemberLog[]> {
     context.signal.throwIfAborted()
     context.note(`warning: the members could not be asked for their logs: ${messageOf(error)}`)
     return []
+  }
+}
+
+/** What the loss of a machine would cost in files. The line about the quorum says the same for writes. */
+async function readCopyTexts(context: Context, { relation }: ClusterStatus): Promise<readonly string[]> {
+  if (relation !== 'member') return []
+
+  try {
+    const { tolerates, hasUnreachablePins, members } = await context.client.departures()
+    return [
+      ...(hasUnreachablePins ? ['some pins have no reachable copy; `pinset status` shows them'] : []),
+      ...(tolerates.copies === undefined ? [] : [copyToleranceText(tolerates.copies)]),
+      ...mustStayTexts(members.filter(({ verdict }) => verdict !== 'votes')),
+    ]
+  } catch (error) {
+    context.signal.throwIfAborted()
+    return [`the copies could not be counted: ${messageOf(error)}`]
   }
 }
 
@@ -145,7 +169,7 @@ function secretText({ secretIsChanging, members }: ClusterStatus): string {
 }
 
 /** Explains the table in sentences. */
-function sentencesOf(status: ClusterStatus): string[] {
+function sentencesOf(status: ClusterStatus, copyTexts: readonly string[]): string[] {
   const { relation, isLeftBehind, quorum, leader, replication } = status
   const absence = absenceText(status, advise)
   if ((relation === 'removed' || isLeftBehind) && absence !== null) return [absence]
@@ -158,6 +182,7 @@ function sentencesOf(status: ClusterStatus): string[] {
     absence,
     // A halted peer may hear nobody, while the others go on.
     (hasQuorum || status.haltedReason === null) && quorumText(status),
+    ...copyTexts,
     ...obstacleTexts(status.members),
     ...connectionSentences(status),
     !hasQuorum &&

@@ -179,7 +179,7 @@ export function withDataOption(message: string, data: string | undefined): strin
 export const PUBLIC_BY_DEFAULT = 'added content is public, unless `pinset add` has --private'
 
 /** Returns the output of `pinset cluster status` for a pipe. The first word of a line is its subject. */
-export function clusterText(status: ClusterStatus, logs: readonly MemberLog[]): string {
+export function clusterText(status: ClusterStatus, logs: readonly MemberLog[], copyTexts: readonly string[]): string {
   const { quorum } = status
   const voters = status.members.filter((member) => member.suffrage === 'voter').length
   const leader = status.members.find((member) => member.peerId === status.leader)
@@ -191,6 +191,7 @@ export function clusterText(status: ClusterStatus, logs: readonly MemberLog[]): 
     `leader  ${status.leader === null ? 'unknown' : `${status.leader}${leader === undefined ? '' : ` | ${leader.name}`}`} | term ${status.term}`,
     `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
     `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${countText(quorum.tolerates, 'failure')} tolerated${pending}`,
+    ...copyTexts.map((text) => `copies  ${text}`),
     ...obstacleTexts(status.members).map((text) => `member  ${text}`),
     ...connectionSentences(status).map((sentence) => `network ${sentence}`),
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),

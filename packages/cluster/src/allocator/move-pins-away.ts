@@ -2,39 +2,38 @@
 import {
   type AbortOptions,
   type Consensus,
-  type GlobalPinInfo,
   type Member,
   NotFoundError,
   type PeerId,
   PeerUnreachableError,
-  type PinRecord,
   RefusedError,
   type RemovalProgress,
 } from '@pinset/interface'
 import {
   cidKey,
   countStatuses,
-  FETCHING_STATUSES,
   hasCopy,
-  inBatches,
+  isAllocatedTo,
   nameOf,
   take,
   UNPINNING_STATUSES,
   visibleCidsOf,
 } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { askStatus } from '../members/member-copies.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { CheckProgress } from '../release/check-progress.ts'
 import { RemovalCheck } from '../release/removal-check.ts'
 import { LEAVE, MAX_CIDS_PER_REQUEST, type PeerResponse } from '../rpc/methods.ts'
+import { type CopyGroup, CopySurvey, lacksCopy } from '../status/copy-survey.ts'
+import { findCreation, mayBeOnlyOnSilent } from '../status/departure-rules.ts'
 import { listStoredStatuses, type StatusComponents } from '../status/pin-status.ts'
 
 const PAUSE_MS = 500
 /** After this many calls in a row without a response, the peer counts as dead. */
 const MAX_FAILURES = 3
+/** A peer that has just started needs a moment before it can list its copies. */
+const MAX_SURVEYS = 20
 /** A message names at most this many pins. */
 const MAX_NAMES = 20
 /** The pause between two searches for a failed copy, and the time limit of each. */
@@ -116,7 +115,15 @@ export async function* movePinsAway(
     await sleep(PAUSE_MS, undefined, { signal })
   }
 
-  await checkCopies(components, member, signal)
+  for (let surveys = 1; !(await checkCopies(components, member, signal)); surveys++) {
+    if (surveys === MAX_SURVEYS) {
+      throw new RefusedError(
+        `${name} was not removed: other peers cannot list their copies yet. See \`pinset cluster status\`, and try again`,
+      )
+    }
+    yield { pins: 0, copies: 0, ...(await progress.measure({ signal })) }
+    await sleep(PAUSE_MS, undefined, { signal })
+  }
 }
 
 /** Why another peer cannot copy a pin of the leaving peer. Looks only at the first failed pins. */
@@ -142,35 +149,34 @@ function waitingCopies({ addedPins, pins }: PeerResponse): number {
   return addedPins + countStatuses(pins, UNPINNING_STATUSES)
 }
 
-/** @throws {RefusedError} if a dead peer may have the only copy of some pins. */
-async function checkCopies(components: StatusComponents, dead: Member, signal?: AbortSignal): Promise<void> {
+/**
+ * @returns false if some copies of the other peers are not known yet.
+ * @throws {RefusedError} if a dead peer may have the only copy of some pins.
+ */
+async function checkCopies(components: StatusComponents, dead: Member, signal?: AbortSignal): Promise<boolean> {
   const { consensus, rpc } = components
-  const { peerId } = dead
   const name = nameOf(dead)
-  let others = consensus.peers().membership.members.filter((member) => member.peerId !== peerId)
-  const lastSeen = await askLastSeen(components, peerId, { signal })
+  const others = consensus.peers().membership.members.filter(({ peerId }) => peerId !== dead.peerId)
+  const lastSeen = await askLastSeen(components, dead.peerId, { signal })
+
+  await using view = await consensus.state({ signal })
+  const survey = new CopySurvey(rpc, view, others, { signal })
+  const expands = (sum: CopyGroup): boolean => isAllocatedTo(sum, dead.peerId) && lacksCopy(sum)
 
   const names: string[] = []
   const roots = new Set<string>()
   let count = 0
-  for await (const cids of inBatches(pinsWithoutOtherCopy(components, peerId, signal), MAX_CIDS_PER_REQUEST)) {
-    const responses = await Promise.all(
-      others.map((member) => askStatus(rpc, member.peerId, cids, { isRecordEnough: true, signal })),
-    )
-    others = others.filter((_, at) => responses[at]?.error === undefined)
-    const neverFound = new Set(
-      cids.filter((_, at) => responses.some(({ results }) => results[at]?.isNeverFound)).map(cidKey),
-    )
+  for await (const group of survey.groups({ expands })) {
+    const stored = group.record
+    if (stored === undefined || !mayBeOnlyOnSilent(group)) continue
+    if (stored.pin.bytes === undefined && lastSeen !== null && findCreation(group) > lastSeen) continue
+    if (group.unconfirmed.length > 0) return false
 
-    const { records } = await consensus.find(cids, { signal })
-    const visible = records.flatMap((record) => (record === undefined ? [] : visibleCidsOf(record)))
-    for (const record of (await consensus.find(visible, { signal })).records) {
+    for (const record of await view.find(visibleCidsOf(stored))) {
       if (record === undefined || roots.has(cidKey(record.pin.cid))) continue
 
-      const { cid, bytes, placement } = record.pin
+      const { cid, placement } = record.pin
       if (placement.kind === 'shards') roots.add(cidKey(cid))
-      // A pin has a size if it was uploaded, or if a peer has had all of it.
-      if (bytes === undefined && (neverFound.has(cidKey(cid)) || isMadeAfter(record, lastSeen))) continue
 
       const labels = new Set(
         record.requests.map(({ name: pinName, owner }) => `${pinName || cid.toString()}${owner && ` of ${owner}`}`),
@@ -179,48 +185,11 @@ async function checkCopies(components: StatusComponents, dead: Member, signal?: 
       names.push(...[...labels].slice(0, MAX_NAMES - names.length))
     }
   }
-  if (count === 0) return
+  if (count === 0) return survey.isComplete
 
   const list = `${names.join(', ')}${count > names.length ? ` and ${count - names.length} more` : ''}`
   throw new RefusedError(
     `${name} was not removed: it does not answer, and it may have the only copy of ${count === 1 ? 'this pin' : `these ${count} pins`}: ${list}. ` +
       `Start ${name} again, so that others can copy the content. If its disk is lost, use \`--force\` (HTTP: \`?force=true\`); the pins stay, and you can add their content again`,
   )
-}
-
-function isMadeAfter({ modifiedIndex, createdIndex = modifiedIndex }: PinRecord, index: number | null): boolean {
-  return index !== null && createdIndex > index
-}
-
-/**
- * Pins that no other peer has. They include pins that are allocated to other peers, because this peer may have uploaded
- * or held them.
- */
-async function* pinsWithoutOtherCopy(
-  components: StatusComponents,
-  peerId: PeerId,
-  signal?: AbortSignal,
-): AsyncGenerator<CID> {
-  const listings = [
-    { infos: listStoredStatuses(components, { statuses: FETCHING_STATUSES, signal }), isAllocated: false },
-  ]
-  // The other peers may not look for the content of pins that this peer has to hold.
-  if (await holdsPins(components.consensus, peerId)) {
-    listings.push({ infos: listStoredStatuses(components, { signal }), isAllocated: true })
-  }
-
-  for (const { infos, isAllocated } of listings) {
-    for await (const info of infos) {
-      if (info.allocations.includes(peerId) === isAllocated && !isOnOther(info, peerId)) yield info.cid
-    }
-  }
-}
-
-async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): Promise<boolean> {
-  await using view = await consensus.state()
-  return view.held(peerId).allocated > 0
-}
-
-function isOnOther({ peers }: GlobalPinInfo, peerId: PeerId): boolean {
-  return peers.some((peer) => peer.peerId !== peerId && hasCopy(peer))
 }

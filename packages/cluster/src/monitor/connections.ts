@@ -16,7 +16,20 @@ export function withConnections(status: ClusterStatus, source: ConnectionSource)
   if (status.relation !== 'member' || status.members.length < 2) return status
 
   const connections = connectionsOf(status, source)
-  const live = status.members.filter(({ reachable }) => reachable)
+  const { neighbours, voters } = toGraph({ ...status, connections })
+  const tolerates = toleratedFailures(neighbours, voters, status.quorum.size)
+  return { ...status, connections, quorum: { ...status.quorum, tolerates } }
+}
+
+/** Whether the others can write without this member, which may be a voter or a relay. Needs `withConnections`. */
+export function hasQuorumWithout(status: ClusterStatus, peerId: PeerId): boolean {
+  const { neighbours, voters } = toGraph(status)
+  return findMajority(neighbours, voters, status.quorum.size, [peerId]) !== null
+}
+
+/** The direct connections between reachable members, and the voters that work. */
+function toGraph({ members, connections = [] }: ClusterStatus): { neighbours: Neighbours; voters: readonly PeerId[] } {
+  const live = members.filter(({ reachable }) => reachable)
   const neighbours = new Map(live.map(({ peerId }) => [peerId, new Set<PeerId>()]))
   for (const { peerIds, state } of connections) {
     const [a, b] = peerIds
@@ -26,8 +39,7 @@ export function withConnections(status: ClusterStatus, source: ConnectionSource)
   }
 
   const voters = live.filter((member) => member.suffrage === 'voter' && isWorking(member)).map(({ peerId }) => peerId)
-  const tolerates = toleratedFailures(neighbours, voters, status.quorum.size)
-  return { ...status, connections, quorum: { ...status.quorum, tolerates } }
+  return { neighbours, voters }
 }
 
 function connectionsOf(

@@ -30,6 +30,7 @@ export function withoutShards(view: PinsetView): PinsetView {
     isNumbered: (newest) => view.isNumbered(newest),
     usage: (owner) => view.usage(owner),
     allocations: (owner) => view.allocations(owner),
+    allocationSums: (options) => view.allocationSums(options),
     usages: (options) => withoutShardOwner(view.usages(options)),
     close: () => view.close(),
     [Symbol.asyncDispose]: () => view.close(),

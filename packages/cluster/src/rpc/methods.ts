@@ -171,8 +171,6 @@ const copyStatus = pinInfo.extend({
   isComplete: optional(z.literal(true)),
   /** The work for the pin is unfinished, but the member may have a complete or damaged copy. Its node may be off. */
   keepsCopy: optional(z.literal(true)),
-  /** Nobody ever had the content, as far as the member can tell. */
-  isNeverFound: optional(z.literal(true)),
   /** The member is getting the pin from outside of the cluster. Missing: it has not begun its work for this pin. */
   isAdvancing: optional(z.boolean()),
   /** Only with `withNodePins`: the pin on the IPFS node, whoever has made it. */
@@ -264,6 +262,34 @@ export const UNFINISHED = declareCall(
   z.object({ statuses: list(status, PIN_STATUSES.length), after: cid.nullable() }),
   list(cid, MAX_UNFINISHED),
 )
+
+const openCopy = z.object({
+  cid,
+  status,
+  /**
+   * - `recursive`, `direct`: a complete copy with this mode.
+   * - `unknown`: perhaps an upload, a damaged copy, or content at which the member has not looked yet.
+   * - `nothing`: at most a part of a download.
+   * - `never-found`: also, nobody ever had the content, as far as the member can tell.
+   */
+  has: word(['recursive', 'direct', 'unknown', 'nothing', 'never-found'], 'unknown'),
+  hadCopy: z.boolean(),
+  errorCode: optional(text),
+})
+/** A copy that a member still has to fetch or remove. */
+export type OpenCopy = ValueOf<typeof openCopy>
+
+const openCopies = z.object({
+  /** The id of the IPFS node. Missing if it does not work. */
+  node: optional(text),
+  /** The member has a complete copy of each pin that is allocated to it at `minRevision`, unless it lists the pin. */
+  isCurrent: z.boolean(),
+  copies: list(openCopy, MAX_UNFINISHED),
+})
+export type OpenCopies = ValueOf<typeof openCopies>
+
+/** Like `UNFINISHED`, with what the member has of each pin. It does not ask the IPFS node. See `CopySurvey`. */
+export const OPEN_COPIES = declareCall('copy.open', z.object({ minRevision: count, after: cid.nullable() }), openCopies)
 
 /** The last index of the member's log when it last heard from this peer. */
 export const LAST_SEEN = declareCall('peer.last-seen', z.object({ peerId }), count)

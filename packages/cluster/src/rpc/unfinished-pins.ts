@@ -1,4 +1,5 @@
 /** The CIDs that one member still has to pin or unpin, read in pages and in the order of the pinset. */
+import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { byBytes, MAX_UNFINISHED } from './methods.ts'
@@ -43,5 +44,16 @@ export class UnfinishedPins {
     this.#held = [...this.#held, ...page]
     this.#lastRead = page.at(-1) ?? this.#lastRead
     this.#isWhole = page.length < MAX_UNFINISHED
+  }
+}
+
+/** Yields the CIDs of several members in pages: in order, and each once. */
+export async function* mergeUnfinished(lists: readonly UnfinishedPins[]): AsyncGenerator<readonly CID[]> {
+  for (let isLast = false; !isLast;) {
+    const ends = await Promise.all(lists.map((list) => list.known()))
+    const end = ends.filter((each) => each !== null).toSorted(byBytes)[0] ?? null
+    const unique = new Map(lists.flatMap((list) => list.take(end)).map((cid) => [cidKey(cid), cid]))
+    yield [...unique.values()].toSorted(byBytes)
+    isLast = end === null
   }
 }

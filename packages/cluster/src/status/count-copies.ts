@@ -1,15 +1,8 @@
-/**
- * Counts the pins that lack copies, for summaries. While every pin is complete, and every allocated peer responds with
- * a node of its own, it reads no pin.
- *
- * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated
- * peers responds.
- */
-import type { AbortOptions, CopyCounts, GlobalPinInfo, Member, PeerId, Pin, PinsetView } from '@pinset/interface'
+/** Counts the pins that lack copies, for summaries. */
+import type { AbortOptions, CopyCounts, Member, PeerId, PinRecord, PinsetView } from '@pinset/interface'
 import {
   allocationsOf,
   cidKey,
-  countCopies,
   countNodes,
   FETCHING_STATUSES,
   isAllocatedTo,
@@ -20,7 +13,8 @@ import {
 } from '@pinset/model'
 
 import type { PeerResponse } from '../rpc/methods.ts'
-import { listStoredStatuses, type StatusComponents } from './pin-status.ts'
+import { type CopyGroup, CopySurvey, lacksCopy } from './copy-survey.ts'
+import type { StatusComponents } from './pin-status.ts'
 
 /**
  * The web page asks about once a second while something changes. These limits keep one response below half a second of
@@ -30,11 +24,10 @@ const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
 
 const PROBLEMS = ['incomplete', 'unfinished', 'failed', 'withoutCopy', 'unreachable'] as const
 type Problem = (typeof PROBLEMS)[number]
+const NO_PROBLEMS = { incomplete: 0, unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0 }
 
-/** What the members have responded. */
-interface Survey {
-  /** The unfinished pins, by `cidKey`. */
-  readonly infos: ReadonlyMap<string, GlobalPinInfo>
+/** The members that have not responded, or whose IPFS nodes do not work. */
+interface Silence {
   readonly isSilent: (peerId: PeerId) => boolean
   /** Whether a member is silent that may not be away. */
   readonly isOneMissing: boolean
@@ -58,43 +51,28 @@ export async function summarizeCopies(
   const isOneMissing = members.some(({ peerId, mayBeAway }) => isSilent(peerId) && !mayBeAway)
 
   await using view = await consensus.state({ signal })
-  const counts = await countOnSilent(view, members, isSilent, maxScannedPins, signal)
+  const heldBy = ({ peerId, mayBeAway }: Member): number =>
+    view.held(peerId).allocated + (mayBeAway ? 0 : view.held(peerId).everywhere)
+  const silentPeers = members.flatMap((member) => (isSilent(member.peerId) && heldBy(member) > 0 ? member.peerId : []))
+  const counts: Counts = { ...NO_PROBLEMS, total: view.count, silentPeers, isExact: true }
 
   const responding = members.filter(({ peerId }) => !isSilent(peerId))
-  const unfinished = listStoredStatuses(
-    components,
-    { statuses: [...FETCHING_STATUSES, 'unpin_queued'], signal },
-    responding,
-  )
+  const survey = new CopySurvey(components.rpc, view, responding, { signal })
+  const expands = (sum: CopyGroup): boolean => allocationsOf(sum).some(isSilent)
+  const unfinished = new Map<string, readonly Problem[]>()
+  for await (const group of survey.groups({ maxUnfinishedPins, expands, maxScannedPins })) {
+    // Beyond the limit of the scan, a sum may count a pin twice.
+    if (group.record === undefined && expands(group)) continue
 
-  const uncopied = new Set<string>()
-  const infos = new Map<string, GlobalPinInfo>()
-  let seen = 0
-  for await (const info of unfinished) {
-    const { peers, allocations } = info
-    const { isReachable } = countCopies(info)
-    if (seen === maxUnfinishedPins) {
-      counts.isExact = false
-      break
-    }
-    seen += 1
-
-    if (view.shardCount > 0) infos.set(cidKey(info.cid), info)
-    if (peers.some(({ status }) => FETCHING_STATUSES.includes(status))) {
-      counts.unfinished += 1
-      const isCounted = allocations.length === 0 ? isOneMissing : allocations.some(isSilent)
-      if (!isCounted) counts.incomplete += 1
-      if (peers.some(({ status }) => status === 'pin_error')) counts.failed += 1
-      if (!isReachable) uncopied.add(cidKey(info.cid))
-      if (!isReachable && peers.some(lacksRoom)) counts.lacksRoom = true
-    } else if (allocations.length > 0 && allocations.every(isSilent) && isReachable) {
-      // The pin has moved to silent peers, and a former peer still has its copy.
-      if (counts.unreachable === 0) continue
-      counts.unreachable -= 1
-      counts.withoutCopy -= 1
-    }
+    const problems = listProblems(group, { isSilent, isOneMissing })
+    for (const problem of problems) counts[problem] += group.pins
+    if (problems.includes('withoutCopy') && [...group.work.values()].some(lacksRoom)) counts.lacksRoom = true
+    if (group.record !== undefined && group.work.size > 0) unfinished.set(cidKey(group.record.pin.cid), problems)
   }
-  counts.withoutCopy += uncopied.size
+  counts.isExact = survey.isComplete && survey.respondents.size === responding.length
+
+  const problemsOf = (record: PinRecord): readonly Problem[] =>
+    unfinished.get(cidKey(record.pin.cid)) ?? listProblems(survey.describe(record), { isSilent, isOneMissing })
 
   const nodes = countNodes([...reports].map(([peerId, { ipfs }]) => ({ peerId, ipfsPeerId: ipfs?.id })))
   const dependsOnOneDisk = nodes === 1 && members.length > 1 && !isOneMissing
@@ -104,7 +82,7 @@ export async function summarizeCopies(
     for await (const record of view.pins({ signal })) {
       const isHere = responding.some(({ peerId }) => isAllocatedTo(record.pin, peerId))
       const isAway = away.some((describe) => describe(record).seenWithCopyMs !== undefined)
-      if (isHere && !isAway && !uncopied.has(cidKey(record.pin.cid))) {
+      if (isHere && !isAway && !problemsOf(record).includes('withoutCopy')) {
         for (const cid of visibleCidsOf(record)) onOneDisk.add(cidKey(cid))
       }
     }
@@ -113,14 +91,14 @@ export async function summarizeCopies(
 
   const stored = withCounters(counts, view, reports)
   if (view.shardCount === 0) return stored
-  return await countRoots(stored, view, { infos, isSilent, isOneMissing }, { limit: maxScannedPins, signal })
+  return await countRoots(stored, view, problemsOf, { limit: maxScannedPins, signal })
 }
 
 /** Replaces the shards in these counts with their roots. A root has each problem of any of its shards. */
 async function countRoots(
   stored: CopyCounts,
   view: PinsetView,
-  survey: Survey,
+  problemsOf: (record: PinRecord) => readonly Problem[],
   { limit, signal }: AbortOptions & { readonly limit: number },
 ): Promise<CopyCounts> {
   const counts = { ...stored, total: view.count - view.shardCount }
@@ -136,7 +114,7 @@ async function countRoots(
     const ofRoot = new Set<Problem>()
     for (const [at, shard] of (await view.find(shardsOf(root) ?? [])).entries()) {
       if (shard === undefined) continue
-      const problems = listProblems(shard.pin, survey)
+      const problems = problemsOf(shard)
       for (const problem of problems) {
         if (isShard(shard) && !seen.has(cidKey(shard.pin.cid))) counts[problem] -= 1
         // As in the status, a silent peer does not matter for the top.
@@ -151,60 +129,25 @@ async function countRoots(
   return counts
 }
 
-function listProblems(pin: Pin, { infos, isSilent, isOneMissing }: Survey): readonly Problem[] {
-  const { cid } = pin
-  const allocations = allocationsOf(pin)
-  const info = infos.get(cidKey(cid))
-  const statuses = info?.peers.map(({ status }) => status) ?? []
-  const isReachable = info !== undefined && countCopies(info).isReachable
+function listProblems(group: CopyGroup, { isSilent, isOneMissing }: Silence): readonly Problem[] {
+  const { placement } = group
+  if (placement.kind === 'shards') return []
+
+  const statuses = Array.from(group.work.values(), ({ status }) => status)
   const unfinished = statuses.some((status) => FETCHING_STATUSES.includes(status))
-  const unreachable = allocations.length > 0 && allocations.every(isSilent) && !isReachable
+  // An allocated member that removes its copy knows a later change of the pin.
+  const hasChanged = !unfinished && [...group.work.keys()].some((peerId) => isAllocatedTo(group, peerId))
+  const withoutCopy = lacksCopy(group) && group.unconfirmed.length === 0 && !hasChanged
 
   const has = {
-    incomplete: unfinished || (allocations.length === 0 ? isOneMissing : allocations.some(isSilent)),
+    incomplete:
+      unfinished || withoutCopy || (placement.kind === 'peers' ? placement.peers.some(isSilent) : isOneMissing),
     unfinished,
     failed: statuses.includes('pin_error'),
-    withoutCopy: unreachable || (unfinished && !isReachable),
-    unreachable,
+    withoutCopy,
+    unreachable: withoutCopy && !unfinished,
   }
   return PROBLEMS.filter((problem) => has[problem])
-}
-
-/**
- * The pinset has no index by allocation, so this reads it until it has seen every pin that is allocated to a silent
- * peer.
- */
-async function countOnSilent(
-  view: PinsetView,
-  members: readonly Member[],
-  isSilent: (peerId: PeerId) => boolean,
-  limit: number,
-  signal: AbortSignal | undefined,
-): Promise<Counts> {
-  const silent = members.filter(({ peerId }) => isSilent(peerId))
-  const heldBy = ({ peerId, mayBeAway }: Member): number =>
-    view.held(peerId).allocated + (mayBeAway ? 0 : view.held(peerId).everywhere)
-  const silentPeers = silent.flatMap((member) => (heldBy(member) > 0 ? member.peerId : []))
-  const counts = { total: view.count, silentPeers, unfinished: 0, failed: 0, isExact: true }
-  if (silent.length === members.length) {
-    return { ...counts, incomplete: view.count, withoutCopy: view.count, unreachable: view.count }
-  }
-
-  const allocated = view.allocatedPeers.filter(isSilent).map((peerId) => view.held(peerId).allocated)
-  let unseen = allocated.reduce((sum, count) => sum + count, 0)
-  let affected = 0
-  let unreachable = 0
-  for await (const { pin } of unseen === 0 ? [] : view.pins({ limit, signal })) {
-    const { length } = allocationsOf(pin).filter(isSilent)
-    if (length > 0) affected += 1
-    if (length > 0 && length === allocationsOf(pin).length) unreachable += 1
-    unseen -= length
-    if (unseen === 0) break
-  }
-
-  const missing = silent.find(({ mayBeAway }) => !mayBeAway)
-  const incomplete = Math.max(affected, ...allocated) + (missing ? view.held(missing.peerId).everywhere : 0)
-  return { ...counts, incomplete, withoutCopy: unreachable, unreachable, isExact: unseen === 0 }
 }
 
 /**
@@ -212,6 +155,9 @@ async function countOnSilent(
  * IPFS node yet.
  */
 function withCounters(counts: Counts, view: PinsetView, reports: ReadonlyMap<PeerId, PeerResponse>): CopyCounts {
+  const onSilent = view.allocatedPeers.flatMap((peerId) => (reports.has(peerId) ? [] : view.held(peerId).allocated))
+  counts.incomplete = Math.max(counts.incomplete, ...onSilent)
+
   for (const [peerId, { pins, revision }] of reports) {
     const { allocated, everywhere } = view.held(peerId)
     const { pinned = 0, pin_error: failed = 0 } = pins.byStatus

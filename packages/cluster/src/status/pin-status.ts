@@ -38,15 +38,8 @@ import type { AwayCopies } from '../members/away-copies.ts'
 import { askStatus } from '../members/member-copies.ts'
 import type { MemberReports } from '../members/member-reports.ts'
 import { askMember, failureText } from '../rpc/ask-members.ts'
-import {
-  byBytes,
-  MAX_CIDS_PER_REQUEST,
-  type PeerResponse,
-  type PinInfoResponse,
-  splitList,
-  UNFINISHED,
-} from '../rpc/methods.ts'
-import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
+import { MAX_CIDS_PER_REQUEST, type PeerResponse, type PinInfoResponse, splitList, UNFINISHED } from '../rpc/methods.ts'
+import { mergeUnfinished, UnfinishedPins } from '../rpc/unfinished-pins.ts'
 import { withAdvice } from './pin-advice.ts'
 import { withWeakestShard } from './shard-status.ts'
 
@@ -227,12 +220,9 @@ class Listing {
 
     const lists = this.#members.map(({ peerId }) => this.#unfinishedOn(peerId, statuses))
     let pageSize = MAX_CIDS_PER_REQUEST
-    for (let isLast = false; !isLast; pageSize = MAX_PAGE) {
-      const ends = await Promise.all(lists.map((list) => list.known()))
-      const end = ends.filter((each) => each !== null).toSorted(byBytes)[0] ?? null
-      const unique = new Map(lists.flatMap((list) => list.take(end)).map((cid) => [cidKey(cid), cid]))
-      yield* this.#lookUp([...unique.values()].toSorted(byBytes), pageSize)
-      isLast = end === null
+    for await (const cids of mergeUnfinished(lists)) {
+      yield* this.#lookUp(cids, pageSize)
+      pageSize = MAX_PAGE
     }
   }
 
@@ -333,9 +323,7 @@ class Listing {
     const options = { timeoutMs: this.#timeoutMs, signal: this.#filter.signal }
     const { results, error } = await askStatus(this.#components.rpc, peerId, cids, options)
     if (error !== undefined) this.#fail(peerId, failureText(error, member))
-    return results.map(
-      ({ isComplete: _complete, keepsCopy: _kept, isNeverFound: _found, isAdvancing: _advancing, ...info }) => info,
-    )
+    return results.map(({ isComplete: _complete, keepsCopy: _kept, isAdvancing: _advancing, ...info }) => info)
   }
 
   #findResponsive(peerId: PeerId): Member | undefined {

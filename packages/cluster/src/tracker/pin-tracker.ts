@@ -11,16 +11,16 @@ import {
   type Startable,
   type WantedRoots,
 } from '@pinset/interface'
-import { checkNotOnHold, shardsOf } from '@pinset/model'
+import { checkNotOnHold, shardsOf, UNFINISHED_STATUSES } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { WritePace } from '../monitor/write-pace.ts'
-import type { Changes, CopyStatus, CheckRequest } from '../rpc/methods.ts'
+import type { Changes, CopyStatus, CheckRequest, OpenCopy } from '../rpc/methods.ts'
 import { Attempts } from './attempts.ts'
 import { ChangedPins } from './changed-pins.ts'
 import { type PinTrackerComponents, type PinTrackerInit, TRACKER_DEFAULTS } from './context.ts'
-import { desiredOf, hadCopy, isComplete, type KnownCopy } from './copy-row.ts'
+import { desiredOf, hadCopy, isComplete, isKeptWhole, type KnownCopy, type Row, statusOf } from './copy-row.ts'
 import { CopyStore } from './copy-store.ts'
 import { countQueuedBytes, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
@@ -314,6 +314,38 @@ export class PinTracker implements Startable {
     return (await this.#parts.store.list(statuses, after, limit)).map(({ cid }) => cid)
   }
 
+  /** All unfinished copies, in order, beginning after `after`. */
+  async openCopies(after: CID | null, limit: number): Promise<readonly OpenCopy[]> {
+    const { consensus, store } = this.#parts
+    const rows = await store.list(new Set(UNFINISHED_STATUSES), after, limit)
+    const cids = rows.map(({ cid }) => cid)
+    const { records } = await consensus.find(cids, { signal: this.#stopped.signal })
+
+    return rows.map(({ cid, row }, at) => ({
+      cid,
+      status: statusOf(row),
+      has: this.#findStored({ cid, record: records[at] }, row),
+      hadCopy: hadCopy(row),
+      ...(row.failure && { errorCode: row.failure.code }),
+    }))
+  }
+
+  #findStored({ cid, record }: Subject, row: Row): OpenCopy['has'] {
+    const { attempts, cursor, watch } = this.#parts
+    if (desiredOf(row) !== 'pin') {
+      return isKeptWhole(row) && row.damage === 'none' ? (row.mode ?? 'recursive') : 'unknown'
+    }
+    if (row.mode !== undefined) return row.mode
+
+    const isUnchecked = row.stage.state === 'fetching' && row.stage.source.kind !== 'single'
+    if (isUnchecked || mayHideCopy(row, attempts.find(cid))) return 'unknown'
+    if (row.damage === 'damaged' || this.uploads.has(cid)) return 'unknown'
+
+    // A change that the tracker has missed may be an upload.
+    if (record !== undefined && cursor.isNew(record)) return 'unknown'
+    return row.absence === 'not-found' && watch.error === null ? 'never-found' : 'nothing'
+  }
+
   /** Pins whose status has changed. See `ChangedPins.since`. */
   changesSince(number: number): Changes {
     return this.#parts.changed.since(number)
@@ -492,8 +524,6 @@ export class PinTracker implements Startable {
         // Nobody can read the copies of a node that does not work.
         ...(watch.error === null && row?.mode === 'recursive' && { isComplete: true }),
         ...(record && (keepsCopy(row, record.pin) || mayHaveCopy) && { keepsCopy: true }),
-        // A change that the tracker has missed may be an upload.
-        ...(watch.error === null && !isNew && row?.absence === 'not-found' && { isNeverFound: true }),
         ...(row && { isAdvancing: attempts.isAdvancing(cid, row) }),
       }
     })

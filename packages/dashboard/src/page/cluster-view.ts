@@ -1,6 +1,6 @@
 /** What this page knows about the cluster and its machines. */
 import { watchCluster } from '@pinset/client'
-import type { ClusterEvent, ClusterStatus, CopyCounts, PeerId, PeerInfo } from '@pinset/interface'
+import type { ClusterEvent, ClusterStatus, CopyCounts, Departures, PeerId, PeerInfo } from '@pinset/interface'
 import { computed, signal } from '@preact/signals'
 
 import { client } from './session.ts'
@@ -16,6 +16,7 @@ export class ClusterView {
   readonly peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
   /** Undefined: not known yet. */
   readonly copies = signal<CopyCounts>()
+  readonly tolerates = signal<Departures['tolerates']>()
   /** `lost`: the peer behind this page does not respond. */
   readonly contact = signal<'connecting' | 'live' | 'lost'>('connecting')
   readonly members = computed(() => this.status.value?.members ?? [])
@@ -47,6 +48,7 @@ export class ClusterView {
     this.status.value = undefined
     this.peers.value = new Map()
     this.copies.value = undefined
+    this.tolerates.value = undefined
   }
 
   async readStatus(signal: AbortSignal): Promise<void> {
@@ -57,7 +59,11 @@ export class ClusterView {
     await this.readStatus(signal)
 
     const readCopies = async (): Promise<void> => {
-      this.copies.value = await client.copies({ signal })
+      const copies = await client.copies({ signal })
+      // While copies are missing, the page says that instead.
+      const isSettled = copies.total > 0 && copies.incomplete === 0
+      this.tolerates.value = isSettled ? (await client.departures({ signal })).tolerates : undefined
+      this.copies.value = copies
     }
     await Promise.all([readCopies(), this.#readInfos(signal)])
   }

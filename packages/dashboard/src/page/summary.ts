@@ -3,6 +3,7 @@ import { advise } from '@pinset/endpoints'
 import type {
   ClusterStatus,
   CopyCounts,
+  Departures,
   FeatureProblem,
   IpfsStorage,
   MemberStatus,
@@ -12,6 +13,7 @@ import type {
 import {
   absenceText,
   bytesText,
+  copyToleranceText,
   countNodes,
   countProgress,
   countText,
@@ -48,10 +50,11 @@ export interface Known {
   readonly peers: ReadonlyMap<PeerId, PeerInfo>
   /** Undefined: not known yet. */
   readonly copies: CopyCounts | undefined
+  readonly tolerates: Departures['tolerates'] | undefined
 }
 
 /** Describes only the most urgent state. Each `describe…` function returns undefined if its state does not apply. */
-export function summaryOf({ status: { members, ...rest }, peers, copies }: Known): Summary {
+export function summaryOf({ status: { members, ...rest }, peers, copies, tolerates }: Known): Summary {
   const status = { ...rest, members: byName(members.filter((member) => member.reachable || !isSpare(member))) }
   const off = status.members.filter(({ reachable }) => !reachable)
   const reported = countHeldPins(status, peers)
@@ -73,7 +76,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     (findHold(status) === undefined ? undefined : ON_HOLD) ??
     describeSharedNode(held) ??
     describeOnlyMachine(members, held, copies) ??
-    describeCompletePins(status, held)
+    describeCompletePins(status, held, tolerates)
   )
 }
 
@@ -399,8 +402,12 @@ function describeOnlyMachine(
 
 const INVITE = 'To survive a broken disk, add two more machines: `pinset invite`'
 
-function describeCompletePins(status: ClusterStatus, { count, isSpread }: HeldPins): Summary {
-  const { members, quorum } = status
+function describeCompletePins(
+  status: ClusterStatus,
+  { count, isSpread }: HeldPins,
+  tolerates: Known['tolerates'],
+): Summary {
+  const { members } = status
   const relayed = relayWarning(status)
   const machines = members.length
   if (count === 0) {
@@ -412,20 +419,25 @@ function describeCompletePins(status: ClusterStatus, { count, isSpread }: HeldPi
   const pins = countText(count, 'pin', 'pins, counting all versions')
   if (machines === 1) return good('Everything is on this machine', `${pins}. ${INVITE}`)
 
-  // Some pins may have only one copy.
-  const spread = `${pins}. Some are not on all machines. Open a pin to see where it is.${relayed}`
+  const { votes = 0, copies } = tolerates ?? {}
+  const forFiles = copies === undefined ? '' : ` ${fullSentence(copyToleranceText(copies))}`
+  const spread = `${pins}. Some are not on all machines. Open a pin to see where it is.${forFiles}${relayed}`
   if (isSpread) return good('Everything has all of its copies', spread)
 
+  const title = `Everything is on ${machines} of ${machines} machines`
+  if (copies === undefined || copies === 0) return good(title, `${pins}.${forFiles}${relayed}`)
+
+  const spare = Math.min(votes, copies)
   const remedy =
     relayed ||
     (machines === 2
       ? ' With a third machine, you could also go on adding then.'
       : ' But adding can stop then. `pinset cluster status` says why.')
   const advice =
-    quorum.tolerates === 0
+    spare === 0
       ? `You can lose any machine without losing a file.${remedy}`
-      : `You can lose any ${quorum.tolerates === 1 ? 'machine' : `${quorum.tolerates} machines`} and go on working.`
-  return good(`Everything is on ${machines} of ${machines} machines`, `${pins}. ${advice}`)
+      : `You can lose any ${spare === 1 ? 'machine' : `${spare} machines`} and go on working.`
+  return good(title, `${pins}. ${advice}`)
 }
 
 /** Begins with a space. Empty unless adding depends on a relay. */

@@ -11,6 +11,7 @@ import {
   CLUSTER_STATUS,
   COPY_COUNTS,
   CREATED_INVITATION,
+  DEPARTURES,
   EVENT,
   INVITATION,
   NEW_INVITATION,
@@ -122,6 +123,12 @@ export const CLUSTER = {
     deadline: 'none',
     response: json(COPY_COUNTS),
   }),
+  departures: get('/cluster/departures', {
+    summary: 'How many machines may fail for writes and for files, and which may go now',
+    scope: 'list',
+    deadline: 'none',
+    response: json(DEPARTURES),
+  }),
   setReplication: post('/cluster/replication', {
     summary: 'Set how many peers hold new pins that have no replication factors of their own',
     scope: 'admin',
@@ -176,6 +183,17 @@ export const CLUSTER = {
       'The peer is a member, has a leader and has applied what was committed. The reason for a 503 needs a token',
     scope: 'open',
     response: json(format(z.object({ ready: z.boolean() }))),
+  }),
+  serving: get('/serving', {
+    summary: 'The peer can serve content, with or without a quorum. The reason for a 503 needs a token',
+    scope: 'open',
+    response: json(format(z.object({ serving: z.boolean() }))),
+  }),
+  mayGo: get('/may-go', {
+    summary: 'The others can write and keep all content without this machine. The reason for a 503 needs a token',
+    scope: 'open',
+    query: { any: about('For `GET /may-go`: ask whether any one machine may go, whichever it is', FLAG) },
+    response: json(format(z.object({ mayGo: z.boolean() }))),
   }),
   description: get('/openapi.json', {
     summary: 'A description of all endpoints in OpenAPI 3.1',

@@ -10,7 +10,7 @@ import type { ClusterDenylist } from '../pins/denylist.ts'
 import type { NameSettings } from '../pins/name.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
-import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
+import type { CopyCounts, Departures, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { Users } from '../user.ts'
 import type { ClusterVisibility, Visibility } from '../visibility.ts'
 import type { AddSource } from './add-source.ts'
@@ -492,6 +492,13 @@ export interface Cluster
    * @returns undefined if this peer does not know all these changes any more, or if `until` is before `after`.
    */
   changes(after: number, until: number): readonly PinsetChange[] | undefined
+  /**
+   * Asks all members which machines may go now. The verdicts cover every write that was acknowledged before the call.
+   * They reserve nothing, so take one machine at a time.
+   */
+  departures(options?: DepartureOptions): Promise<Departures>
+  /** Whether the IPFS node of this peer has passed its last check. */
+  hasWorkingNode(): boolean
   /** Resolves when the peer has a leader and has applied all committed entries. */
   ready(options?: AbortOptions): Promise<void>
   /**
@@ -501,4 +508,10 @@ export interface Cluster
    * @returns false if it has given up. Then a missing pin may exist.
    */
   catchUp(options?: AbortOptions): Promise<boolean>
+}
+
+/** The options of `Cluster.departures`. */
+export interface DepartureOptions extends AbortOptions {
+  /** If copies keep one of these members, waits up to three seconds for them. */
+  readonly waitsFor?: readonly PeerId[]
 }

@@ -153,6 +153,11 @@ export interface PinsetView extends AsyncDisposable {
   usage(owner: string): Promise<OwnerUsage>
   /** The pins of this owner, summed by their allocations, in no particular order. Reads only counters. */
   allocations(owner: string): Promise<readonly AllocationSum[]>
+  /**
+   * The number of stored pins, by their allocations. Reads only counters. The pins for all peers have one sum. The
+   * others have a sum for each owner, so a pin with two owners counts twice.
+   */
+  allocationSums(options?: AbortOptions): AsyncIterable<Pick<AllocationSum, 'allocations' | 'pins'>>
   /** All owners that have requests or a quota, sorted by name. */
   usages(options?: AbortOptions): AsyncIterable<OwnerUsage>
   /** Releases the view. `await using` calls this, too. */

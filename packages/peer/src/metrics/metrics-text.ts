@@ -12,7 +12,7 @@ import {
   type PinTracker,
   withConnections,
 } from '@pinset/cluster'
-import type { Cluster, ClusterStatus, Consensus, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import type { Cluster, ClusterStatus, Consensus, Departures, PeerId, PinCounts, PinStatus } from '@pinset/interface'
 import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
 import type { Features } from '@pinset/sharing'
 import type { StatsFs } from 'node:fs'
@@ -30,6 +30,7 @@ export interface MetricsComponents {
   readonly allocator: Pick<Allocator, 'unplacedCopies'>
   readonly watch: Pick<IpfsWatch, 'health' | 'storage' | 'damagedBlocks' | 'writeError'>
   readonly ipfsConnections: Pick<IpfsConnections, 'own'>
+  readonly cluster: Pick<Cluster, 'departures'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
   readonly features?: Pick<Features, 'problems' | 'gauges'>
@@ -50,6 +51,7 @@ interface Reading extends MetricsComponents {
   readonly health: { readonly error: string }
   readonly disk: StatsFs | null
   readonly names: Value
+  readonly departures: Departures | null
 }
 
 type Options = Parameters<Cluster['metrics']>[0]
@@ -61,6 +63,8 @@ type Value = number | boolean | null | undefined | readonly (readonly [Labels, n
 const LOCAL_STATUSES: readonly PinStatus[] = ['pinned', 'remote', ...UNFINISHED_STATUSES]
 
 const MAX_PARTIAL_VERSIONS = 100
+/** A slow member must not cost the other metrics. */
+const DEPARTURES_MS = 3_000
 
 const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Reading) => Value]>> = {
   pinset_peer_info: [
@@ -92,6 +96,14 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   pinset_failures_tolerated: [
     'Number of members that may fail before nothing can be pinned. Members that relay for others count too.',
     ({ status }) => status.quorum.tolerates,
+  ],
+  pinset_disk_failures_tolerated: [
+    'Number of machines that may fail without the loss of content. Only the leader counts this.',
+    ({ departures }) => departures?.tolerates.copies,
+  ],
+  pinset_has_unreachable_pins: [
+    '1 if the cluster has had the content of a pin, and no member that responds has it now. Only the leader counts this.',
+    ({ departures }) => departures?.hasUnreachablePins,
   ],
   pinset_member_connection: [
     '1 for the state of the connection between this peer and the member: direct, relayed or down.',
@@ -183,15 +195,17 @@ export async function metricsText(
   init: MetricsInit,
   options?: Options,
 ): Promise<string> {
-  const [pins, health, disk, names] = await Promise.all([
+  const isLeader = components.consensus.status().role === 'leader'
+  const [pins, health, disk, names, departures] = await Promise.all([
     countPins(components, init.peerId, options).catch(() => null),
     components.watch.health(),
     statfs(init.directory).catch(() => null),
     readRevisions(components, options).catch(() => null),
+    isLeader ? components.cluster.departures({ signal: AbortSignal.timeout(DEPARTURES_MS) }).catch(() => null) : null,
   ])
 
   const status = withConnections(components.consensus.status(), components.connections)
-  const gauges = gaugesText({ ...components, init, status, pins, health, disk, names })
+  const gauges = gaugesText({ ...components, init, status, pins, health, disk, names, departures })
   return (await Promise.all([gauges, components.counters.text(), processRegistry().metrics()])).join('\n')
 }
 

@@ -145,7 +145,12 @@ function summarize(): Summary {
     }
   }
   if (status === undefined) return CONNECTING
-  return summaryOf({ status, peers: cluster.peers.value, copies: cluster.copies.value })
+  return summaryOf({
+    status,
+    peers: cluster.peers.value,
+    copies: cluster.copies.value,
+    tolerates: cluster.tolerates.value,
+  })
 }
 
 function DropArea(): JSX.Element | null {

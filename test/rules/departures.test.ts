@@ -1,0 +1,82 @@
+/** The probes, the status and the metrics agree on which machine may go. */
+import { describe, expect, it } from 'vitest'
+
+import { cidOf, send, startCluster, type TestPeer, until } from '../peers/index.ts'
+import { randomFiles, startPool } from '../peers/pool.ts'
+
+const probe = async (peer: TestPeer, path: string): Promise<number> => (await send(`${peer.urls.api}${path}`)).status
+const untilYes = (peer: TestPeer, path: string): Promise<void> => until(async () => (await probe(peer, path)) === 200)
+
+describe('a departure @long', { timeout: 180_000 }, () => {
+  it('is allowed in a new cluster, and under steady uploads with an absent pin', async () => {
+    await using cluster = await startCluster(3)
+    const [peer] = cluster.peers
+    await untilYes(peer, '/may-go?any=true')
+    await peer.ask('root', `POST /pins/${cidOf('absent').toString()}?replication=1`)
+
+    const done = new AbortController()
+    let count = 0
+    const write = async (): Promise<void> => {
+      while (!done.signal.aborted) await peer.add('root', '', { file: String((count += 1)) })
+    }
+    const writers = Promise.all([write(), write()])
+    await until(() => count > 10)
+    await untilYes(peer, '/may-go?any=true').finally(() => done.abort())
+    await writers
+
+    await until(async () => (await peer.must(['cluster', 'status'])).includes('copies  2 machines may fail without'))
+    expect(await peer.admin.departures()).toMatchObject({ hasUnreachablePins: false, tolerates: { votes: 1 } })
+  })
+
+  it('is refused for the only copy of an upload, and not for its remains after the loss', async () => {
+    const slow = { 'cluster.uploadBytesPerSecond': 100_000, 'api.requireLogin': true }
+    await using cluster = await startCluster([{}, {}, {}, slow])
+    const [first, , , last] = cluster.peers as [TestPeer, TestPeer, TestPeer, TestPeer]
+    await last.add('root', 'name=photos', randomFiles(100, 50_000))
+
+    const [stranger, operator] = await Promise.all([send(`${last.urls.api}/may-go`), last.ask('root', 'GET /may-go')])
+    expect([stranger.status, stranger.text.includes('p3')]).toEqual([503, false])
+    expect(operator.text).toContain('p3 must stay: some pins may have no other copy')
+    expect(await probe(first, '/may-go?any=true')).toBe(503)
+    await untilYes(first, '/may-go')
+
+    await last.shutDown()
+    await expect(first.must(['peers', 'rm', 'p3'])).rejects.toThrow('only copy of this pin: photos')
+    await first.must(['peers', 'rm', '--force', 'p3'])
+    await untilYes(first, '/may-go?any=true')
+    await until(async () => (await first.must(['cluster', 'status'])).includes('some pins have no reachable copy'))
+    await until(async () => {
+      const texts = await Promise.all(cluster.peers.slice(0, 3).map((peer) => peer.cluster.metrics()))
+      return texts.join().includes('\npinset_has_unreachable_pins 1')
+    })
+  })
+
+  it('is refused for the only copy of a shard', async () => {
+    await using pool = await startPool([11, 11, 11])
+    const [peer] = pool.peers
+    await peer.must(['add', '--replication', '1', '--wait', await peer.writeFiles(randomFiles(12, 1e6))])
+    await until(async () => (await peer.admin.copies()).incomplete === 0)
+
+    const { members, tolerates } = await peer.admin.departures()
+    expect(tolerates.copies).toBe(0)
+    for (const { peerId, allocatedPins } of peer.cluster.clusterStatus().members) {
+      if (allocatedPins > 0) expect(members).toContainEqual(expect.objectContaining({ peerId, verdict: 'last-copy' }))
+    }
+  })
+
+  it('is refused if it would end the quorum, and a peer serves without a quorum', async () => {
+    await using cluster = await startCluster(3)
+    const [first, second, third] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const { '': site } = await first.add('root', 'visibility=public', { 'index.html': 'home' })
+    await first.untilPinned(site)
+
+    await third.shutDown()
+    expect((await first.ask('root', 'GET /may-go')).text).toContain('p0 must stay: the other voters would be too few')
+
+    await second.shutDown()
+    await until(() => first.cluster.clusterStatus().leader === null)
+    const statuses = await Promise.all(['/ready', '/may-go', '/serving'].map((path) => probe(first, path)))
+    expect(statuses).toEqual([503, 503, 200])
+    expect((await first.visit(`/ipfs/${site}/`)).text).toBe('home')
+  })
+})
