@@ -13,10 +13,9 @@ import type { PeerId, Pin } from '@pinset/interface'
 import { allocationsOf, toPlacement } from '@pinset/model'
 import { parseArgs } from 'node:util'
 
-import { allocate, type Candidate } from '../packages/cluster/src/allocator/allocate.ts'
+import { allocate, type Candidate, hashToFraction } from '../packages/cluster/src/allocator/allocate.ts'
 import { Rebalancer } from '../packages/cluster/src/allocator/rebalance.ts'
 import { pinOf } from '../packages/cluster/test/fakes/samples.ts'
-import { hashToFraction } from '../packages/dag/src/index.ts'
 import { printTable } from './support/script.ts'
 
 const TB = 1e12

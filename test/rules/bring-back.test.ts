@@ -72,12 +72,7 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
       'pin add': ({ name, root }) => peer.must(['pin', 'add', root, '--name', name, ...flags]),
       'a plain pin': ({ root }) => peer.must(['pin', 'add', root, '--replication', String(layout.copies)]),
       add: ({ name, folder }) => pool.add(name, folder),
-      // The leader refuses this for some seconds, until it has new reports of the space.
-      'POST /add': ({ name, files }) =>
-        vi.waitFor(() => peer.add('root', `name=${name}&replication=${layout.copies}`, files), {
-          timeout: 60_000,
-          interval: 1000,
-        }),
+      'POST /add': ({ name, files }) => peer.add('root', `name=${name}&replication=${layout.copies}`, files),
     }
 
     for (const [way, bringBack] of Object.entries(ways)) {

@@ -357,7 +357,10 @@ export interface ContentCalls {
    */
   addCar(
     car: Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-    options?: Pick<ClientAddOptions, 'allowEmpty' | 'expectedBytes' | 'pin' | 'noPin' | 'signal' | 'uploadId'>,
+    options?: Pick<
+      ClientAddOptions,
+      'allowEmpty' | 'expectedBytes' | 'isCounted' | 'pin' | 'noPin' | 'signal' | 'uploadId'
+    >,
   ): Operation<AddedRoot>
   /**
    * For each CID, in order: whether the IPFS node of this peer stores its whole DAG, without known damage. Use it to

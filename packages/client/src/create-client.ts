@@ -331,13 +331,14 @@ function pinInput(options: ClientPinOptions = {}): Input<string, typeof REST.pin
 }
 
 function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add.query> {
-  const { pin, format, allowEmpty, expectedBytes, noPin, uploadId, signal } = options
+  const { pin, format, allowEmpty, expectedBytes, isCounted, noPin, uploadId, signal } = options
   return {
     ...pinInput(pin),
     ...chosenUnixfsOptions(options),
     format,
     allowEmpty,
     expectedBytes,
+    counted: isCounted,
     noPin,
     uploadId,
     signal,

@@ -173,6 +173,8 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
   readonly noPin?: boolean
   /** A random UUID, the same for all CAR files of one upload. They then go to the same peers. */
   readonly uploadId?: string
+  /** `expectedBytes` is no estimate: the upload has no more new bytes. Then it may replace removed content at once. */
+  readonly isCounted?: boolean
 }
 
 /** The options for reading content. */

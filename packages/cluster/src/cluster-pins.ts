@@ -222,7 +222,7 @@ function createWrites(
   }
 }
 
-/** Writes a request. If its further copies fit only as shards, this cuts the stored content and writes again. */
+/** Writes a request. If its copies fit only as shards, this cuts the stored content and writes again. */
 async function logWholeOrSharded(
   { gate, pool }: ClusterComponents,
   request: PinRequest,
@@ -232,7 +232,10 @@ async function logWholeOrSharded(
     return await gate.logPin(request, options, pool.storedPins)
   } catch (refusal) {
     if (!(refusal instanceof RefusedError) || options.shards !== undefined) throw refusal
-    if (!(await pool.needsShards(request, options).catch(() => false))) throw refusal
+
+    const plan = await pool.planAgain(request, options).catch(() => undefined)
+    if (plan === undefined) throw refusal
+    if (plan === 'placed') return await gate.logPin(request, options, pool.storedPins)
 
     const write = ({ shards, ...placed }: StoredContent): ReturnType<Consensus['logPin']> =>
       gate.logPin({ ...request, ...placed }, { ...options, holder: undefined, shards })

@@ -1,5 +1,4 @@
 /** Answers the requests of other members. */
-import { sampleDag } from '@pinset/dag'
 import { type AbortOptions, IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
 import { FETCHING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -26,7 +25,6 @@ import {
   REBALANCE,
   RECOVER,
   RETRY,
-  SAMPLE,
   STAT,
   STATUS,
   type StatusRequest,
@@ -48,7 +46,8 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
   const { allocator, consensus, ipfs, publicContent, reports, rpc, tracker, watch } = components
   return [
     handleAdoption(components),
-    rpc.handle(INFO, async ({ withConnections, askBack }, { from, signal }) => {
+    rpc.handle(INFO, async ({ withConnections, askBack, measuresSpace }, { from, signal }) => {
+      if (measuresSpace) await watch.refreshStorage()
       if (askBack) await reports.ask({ peerId: from, name: '' }, { timeoutMs: ASK_BACK_MS, signal })
       return await describePeer(components, init, { withConnections, signal })
     }),
@@ -104,10 +103,6 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     }),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
-    rpc.handle(SAMPLE, async (cid, { signal }) => {
-      using reader = await ipfs.open(cid, { offline: true, signal })
-      return await sampleDag(cid, reader.getBlock).catch(() => null)
-    }),
     rpc.handle(LOG_POSITION, async () => {
       const { role, term, commitIndex, appliedIndex } = consensus.status()
       const [lastIndex, snapshotIndex] = [consensus.lastIndex(), consensus.snapshotIndex()]

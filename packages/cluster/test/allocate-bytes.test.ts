@@ -5,9 +5,10 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { override, recordCalls } from '../../../test/peers/overrides.ts'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
+import type { Unit } from '../src/allocator/allocate.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
 import { findRemovalRefusal } from '../src/allocator/removal-trial.ts'
-import { INFO, SAMPLE, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { INFO, OVERLAP, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { startConsensus } from './solo-consensus.ts'
@@ -28,7 +29,8 @@ interface Disk {
 
 async function leaderOf(disks: Readonly<Record<string, Disk>>) {
   const [clock, consensus, rpc] = [new VirtualClock(), await startConsensus(), new FakeRpc()]
-  const samples = new Map<string, number[]>()
+  /** The sizes of the blocks of each pin, by their labels. */
+  const blocks = new Map<string, Record<string, number>>()
   for (const [name, disk] of Object.entries(disks)) {
     consensus.members.push(memberOf(name))
     rpc.respond(idOf(name), INFO, () => {
@@ -36,7 +38,13 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
       const storage = { usedBytes: used * GB, freeBytes: free * GB, reclaimableBytes: reclaimable * GB }
       return toResponse({ storage, queuedBytes: queued * GB, tags })
     })
-    rpc.respond(idOf(name), SAMPLE, (cid) => samples.get(cid.toString()) ?? null)
+    rpc.respond(idOf(name), OVERLAP, (cids) => {
+      const pins = cids.map((cid) => blocks.get(cid.toString()) ?? {})
+      return Array.from(new Map(pins.flatMap((pin) => Object.entries(pin))), ([label, bytes]) => ({
+        bytes,
+        roots: pins.flatMap((pin, at) => (label in pin ? at : [])),
+      }))
+    })
   }
   const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
     repinAfterMs: 60_000,
@@ -49,7 +57,13 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
   })
   await turn()
   let count = 0
+  const admit = (unit: Partial<Unit> = {}, uploadId?: string) =>
+    allocator.uploads.admit(
+      { kind: 'whole', unit: { cid: cidOf('x'), min: 1, max: 1, userAllocations: [], present: [], ...unit } },
+      { uploadId, signal },
+    )
   return {
+    admit,
     allocator,
     clock,
     consensus,
@@ -71,7 +85,8 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
     ): Promise<void> {
       for (let n = 0; n < pins; n++) {
         const pin = pinOf(`${count++}`, { ...factors, name, bytes: size * GB, allocations: on.split(',').map(idOf) })
-        samples.set(pin.cid.toString(), [areAlike ? 0 : count, ...Array<number>(newBlocks).fill(count)])
+        const sharedBytes = areAlike ? (size * GB) / (1 + newBlocks) : 0
+        blocks.set(pin.cid.toString(), { shared: sharedBytes, [count]: size * GB - sharedBytes })
         await consensus.put(pin)
       }
     },
@@ -86,15 +101,15 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
       return await moving
     },
     /** Resolves with the reason for a refusal. */
-    tryRemoval(name: string): Promise<string | undefined> {
-      const { candidates } = allocator.plan({ cid: cidOf(''), min: 1, max: 1, userAllocations: [], present: [] })
+    async tryRemoval(name: string): Promise<string | undefined> {
+      const { candidates } = await admit()
       const leaving = candidates.map((each) =>
         each.name === name ? { ...each, problem: 'leaves', isLost: true } : each,
       )
-      return findRemovalRefusal({ consensus, clock }, idOf(name), leaving, signal)
+      return await findRemovalRefusal({ consensus, clock }, idOf(name), leaving, signal)
     },
-    freeOf(name: string): number {
-      const { candidates } = allocator.plan({ cid: cidOf(''), min: 1, max: 1, userAllocations: [], present: [] })
+    async freeOf(name: string): Promise<number> {
+      const { candidates } = await admit()
       return (candidates.find((each) => each.name === name)?.freeBytes ?? NaN) / GB
     },
     async pass(seconds: number): Promise<void> {
@@ -131,27 +146,34 @@ describe('Allocator: pins of known size', () => {
   })
 
   it('needs no room on the peer that has received an upload, but does not prefer it', async () => {
-    const { allocator } = await leaderOf({ kubo: { free: 40, used: 60 }, b: { free: 100 } })
+    const { admit } = await leaderOf({ kubo: { free: 40, used: 60 }, b: { free: 100 } })
     const upload = { cid: cidOf('x'), userAllocations: [], present: [], bytes: 60 * GB, holder: idOf('kubo') }
-    expect(allocator.plan({ ...upload, min: 2, max: 2 }).holders).toHaveLength(2)
-    expect(allocator.plan({ ...upload, min: 1, max: 1 }).holders).toEqual([idOf('b')])
+    expect((await admit({ ...upload, min: 2, max: 2 })).decision.kind).toBe('placed')
+    expect((await admit(upload)).decision).toMatchObject({ peers: [[idOf('b')]] })
   })
 
   it('reserves nothing for the shards of a refused pin', async () => {
     const leader = await leaderOf({ a: { free: 80, used: 20 }, b: { free: 15 } })
-    const root = { cid: cidOf('root'), bytes: 20 * GB }
+    const root = { cid: cidOf('root'), bytes: 20 * GB, shards: [] as Unit[] }
     const shard = { root, needsRoom: true, min: 2, max: 2, userAllocations: [], present: [idOf('a')], bytes: 10 * GB }
-    leader.allocator.allocate({ ...shard, cid: cidOf('first') })
-    expect(() => leader.allocator.allocate({ ...shard, cid: cidOf('second') })).toThrow('b has room for 15')
-    expect(leader.freeOf('b')).toBe(15)
+    root.shards.push({ ...shard, cid: cidOf('first') }, { ...shard, cid: cidOf('second') })
+    expect(() => leader.allocator.allocate(root.shards[0] as Unit)).toThrow('b has room for 15')
+    expect(await leader.freeOf('b')).toBe(15)
   })
 
-  it('plans without reserving', async () => {
+  it('reserves room only for an upload, until its sender is silent', async () => {
     const leader = await leaderOf({ a: { free: 100 } })
-    const request = { cid: cidOf('x'), min: 1, max: 1, userAllocations: [], present: [] }
-    expect(leader.allocator.plan({ ...request, bytes: 100 * GB }).holders).toEqual([idOf('a')])
-    expect(leader.allocator.plan({ ...request, bytes: 101 * GB }).holders).toBeUndefined()
-    expect(leader.freeOf('a')).toBe(100)
+    await leader.admit({ bytes: 100 * GB })
+    expect(await leader.freeOf('a')).toBe(100)
+
+    for (const size of [70, 60]) await leader.admit({ bytes: size * GB }, 'upload')
+    await leader.pass(6)
+    leader.allocator.uploads.renew('upload', new Map())
+    await leader.pass(6)
+    expect(await leader.freeOf('a')).toBe(40)
+
+    await leader.pass(3)
+    expect(await leader.freeOf('a')).toBe(100)
   })
 
   it.each([10, 0.25])('fills unequal disks to the same share with pins of %d GB, and ignores garbage', async (size) => {
@@ -163,7 +185,7 @@ describe('Allocator: pins of known size', () => {
     })
     for (let n = 0; n < 210 / size; n++) leader.place(size, { min: 2, max: 2 })
     for (const [name, capacity] of Object.entries({ a: 400, b: 300, c: 200, d: 100 })) {
-      expect(Math.abs(leader.freeOf(name) / capacity - 0.5)).toBeLessThan(0.02)
+      expect(Math.abs((await leader.freeOf(name)) / capacity - 0.5)).toBeLessThan(0.02)
     }
   })
 
@@ -176,7 +198,7 @@ describe('Allocator: pins of known size', () => {
     for (const report of [{ queued: 30 }, { queued: 10, used: 30, free: 70 }, { queued: 0, used: 40, free: 60 }]) {
       Object.assign(a, report)
       await leader.pass(4)
-      expect(leader.freeOf('a')).toBe(60)
+      expect(await leader.freeOf('a')).toBe(60)
     }
   })
 
@@ -194,7 +216,7 @@ describe('Allocator: pins of known size', () => {
         bytes: GB,
       })
     }
-    for (const [name, capacity] of sizes) expect(leader.freeOf(name) / capacity).toBeCloseTo(0.15, 1)
+    for (const [name, capacity] of sizes) expect((await leader.freeOf(name)) / capacity).toBeCloseTo(0.15, 1)
   })
 
   it('spreads a burst by size, before any peer has reported it', async () => {
@@ -385,20 +407,20 @@ describe('Allocator: moves', () => {
     expect(await leader.placements()).toMatchObject({ full: 1, b: 1 })
   })
 
-  it('repairs while the samples do not come', async () => {
+  it('repairs while a member does not compare the versions', async () => {
     const leader = await leaderOf({ a: { free: 100 } })
-    leader.rpc.respond(idOf('a'), SAMPLE, () => new Promise<null>(() => {}))
+    leader.rpc.respond(idOf('a'), OVERLAP, () => new Promise<never>(() => {}))
     await leader.put(3, 10, 'removed', { name: 'site' })
-    await leader.pass(4)
+    await leader.pass(34)
     expect(await leader.placements()).toEqual({ a: 3 })
   })
 
-  it('asks for no samples of pins that no peer can take', async () => {
+  it('compares no versions that no peer can take', async () => {
     const leader = await leaderOf({ a: { free: 100 } })
     await leader.put(3, 10, 'a,removed', { name: 'site' })
     await leader.pass(3)
     expect(leader.allocator.unplacedCopies).toBe(3)
-    expect(leader.rpc.calls.join()).not.toContain(SAMPLE.name)
+    expect(leader.rpc.calls.join()).not.toContain(OVERLAP.name)
   })
 
   it('gives all versions of a name to the same peer in a repair, and reserves their blocks once', async () => {
@@ -407,6 +429,6 @@ describe('Allocator: moves', () => {
     for (const name of names) await leader.put(5, 10, 'a,removed', { name })
     await leader.pass(3)
     for (const name of names) expect(Object.values(await leader.placements(name))).toEqual([5])
-    expect([leader.freeOf('b'), leader.freeOf('c')]).toEqual([5, 5])
+    expect([await leader.freeOf('b'), await leader.freeOf('c')]).toEqual([5, 5])
   })
 })

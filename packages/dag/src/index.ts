@@ -30,7 +30,6 @@ export {
 } from './hashes.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, declaredSizes, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
-export { hashToFraction, SAMPLE_BLOCKS, sampleDag } from './sample-dag.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'
 export { type DagPart, measureOverlap } from './overlap.ts'
 export { findSharedDags, type ListLinks } from './shared-dags.ts'

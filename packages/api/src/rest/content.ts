@@ -52,6 +52,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         ...addOptions,
         isOneVersion,
         expectedBytes: query.expectedBytes,
+        isCounted: query.counted,
         uploadId: query.uploadId,
         versionOf: pinOptions,
         pin: noPin && query.uploadId === undefined ? undefined : pinOptions,

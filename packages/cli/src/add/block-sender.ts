@@ -28,6 +28,9 @@ export interface BlockSenderInit {
   readonly estimateBytes: () => number
   /** For each CID: whether the peer has this block, without damage. */
   readonly hasBlocks: (cids: readonly CID[], signal: AbortSignal) => Promise<readonly boolean[]>
+  readonly onMissing?: ((block: Block) => void) | undefined
+  /** Only find the missing blocks, and send nothing. */
+  readonly isDryRun?: boolean
   /** A request ends after the batch with which it reaches this size. */
   readonly partBytes: number
   readonly signal: AbortSignal
@@ -66,7 +69,7 @@ export class BlockSender {
   async finish(root: CID, options: ClientAddOptions): Promise<AddedRoot> {
     await this.#sending
     // On a full disk, a second request could push out the blocks of the first one.
-    if (this.#request !== undefined) await this.#flush().then(() => this.#sending)
+    if (this.#request !== undefined) await this.drain()
     this.signal.throwIfAborted()
 
     const rest = await this.#missing(this.#takeBatch())
@@ -74,6 +77,13 @@ export class BlockSender {
     this.signal.throwIfAborted()
 
     return await pinRoots(this.#init.client, [root], { ...options, signal: this.signal }, rest)
+  }
+
+  /** Waits until all given blocks are handled. */
+  async drain(): Promise<void> {
+    await this.#flush()
+    await this.#sending
+    this.signal.throwIfAborted()
   }
 
   /** Ends the request if it still runs. */
@@ -103,15 +113,16 @@ export class BlockSender {
       blocks.map(({ cid }) => cid),
       this.signal,
     )
-    for (const [at, { bytes }] of blocks.entries()) {
-      if (has[at] === true) release(bytes)
+    for (const [at, block] of blocks.entries()) {
+      if (has[at] === true) release(block.bytes)
+      else this.#init.onMissing?.(block)
     }
     return joinSmall(blocks.filter((_, at) => has[at] !== true).flatMap(carSection))
   }
 
   async #send(blocks: readonly Block[]): Promise<void> {
     const pieces = await this.#missing(blocks)
-    if (pieces.length === 0) return
+    if (pieces.length === 0 || this.#init.isDryRun === true) return
     this.signal.throwIfAborted()
 
     const body = this.#request?.body ?? this.#begin()

@@ -1,9 +1,9 @@
-/** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
 import { type AddedRoot, ApiError, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
 import {
   type AddedEntry,
   type HasOptions,
   IncompleteDagError,
+  NoSpaceError,
   NotStoredError,
   type UnixfsOptions,
 } from '@pinset/interface'
@@ -21,6 +21,8 @@ import { AddedSymlinks } from './added-symlinks.ts'
 import { BlockSender } from './block-sender.ts'
 import { CidList } from './cid-list.ts'
 import type { Originals } from './copy-check.ts'
+/** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
+import { NewBytes } from './new-bytes.ts'
 import {
   estimateDataBytes,
   findPaths,
@@ -97,6 +99,9 @@ interface Upload {
   readonly blocks: CidList
   /** Send all blocks without asking, so that one request protects all of them from garbage collection. */
   sendsAll: boolean
+  readonly newBytes: NewBytes
+  /** After a refusal for its estimated size, one attempt sends nothing, and only counts the new bytes. */
+  size: 'estimated' | 'counting' | 'counted'
 }
 
 export class Uploader {
@@ -163,6 +168,8 @@ export class Uploader {
       print: this.#init.print,
       blocks: new CidList(),
       sendsAll: false,
+      newBytes: new NewBytes(),
+      size: 'estimated',
     }
 
     try {
@@ -201,7 +208,9 @@ export class Uploader {
 
     for (let incomplete = 0; ;) {
       try {
-        return await this.#attempt(upload)
+        const sent = await this.#attempt(upload)
+        if (upload.size !== 'counting') return sent
+        upload.size = 'counted'
       } catch (error) {
         signal.throwIfAborted()
 
@@ -216,6 +225,9 @@ export class Uploader {
 
           this.#note('lost the connection to the peer; trying again')
           await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
+        } else if (error instanceof NoSpaceError && upload.isPooled && upload.size === 'estimated') {
+          upload.size = 'counting'
+          this.#note('the files may not fit; counting the bytes that the cluster lacks')
         } else if ((error instanceof IncompleteDagError || error instanceof NotStoredError) && !upload.sendsAll) {
           incomplete += 1
           upload.sendsAll = incomplete > 1
@@ -243,8 +255,12 @@ export class Uploader {
     let estimatedBytes: number | undefined
     const sender = new BlockSender({
       client: this.#context.client,
-      options: { ...optionsOf(counts), uploadId },
+      options: { ...optionsOf(counts), uploadId, ...(upload.size === 'counted' && { isCounted: true }) },
+      isDryRun: upload.size === 'counting',
+      onMissing: upload.isPooled && upload.size !== 'counted' ? (block) => upload.newBytes.add(block) : undefined,
       estimateBytes: () => {
+        if (upload.size === 'counted') return upload.newBytes.bytes
+
         estimatedBytes ??= this.#estimateBytes(upload)
         return Math.max(0, estimatedBytes - upload.storedBytes)
       },
@@ -275,7 +291,8 @@ export class Uploader {
       if (skipped > MAX_NAMED) this.#note(`left out ${skipped - MAX_NAMED} more sockets, pipes or devices`)
       if (vanished > MAX_NAMED) this.#note(`left out ${vanished - MAX_NAMED} more files that were deleted meanwhile`)
       symlinks.leaving.warnOfMissingContent(this.#context)
-      if (built === undefined) return { ...counts, roots: [] }
+      if (upload.size === 'counting') await sender.drain()
+      if (built === undefined || upload.size === 'counting') return { ...counts, roots: [] }
 
       const added = await sender.finish(built.cid, { ...optionsOf(counts), uploadId })
       await print?.([...files.takeAll(), ...directories.values()])

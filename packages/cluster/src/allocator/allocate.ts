@@ -1,12 +1,26 @@
 /**
- * The one placement function, for new pins, repairs, removals and other factors. The result depends only on the
- * arguments, and not on their order.
+ * The ranking of the planner: chooses the peers for one pin. The result depends only on the arguments, and not on their
+ * order.
  */
 import type { AllocationRequest } from '@pinset/consensus'
-import { hashToFraction } from '@pinset/dag'
 import { type PeerId, RefusedError } from '@pinset/interface'
 import { allocationsOf, bytesText, countNodes, countText, nameOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+
+/** How much of a unit one member has. */
+export interface Part {
+  readonly peerId: PeerId
+  /** The bytes that its other pins contain. With a number, the member is preferred. */
+  readonly pinnedBytes?: number | undefined
+  /** The bytes on its disk, with or without a pin. */
+  readonly storedBytes?: number | undefined
+}
+
+/** What is placed as a whole: a pin, a shard, or versions that share blocks. */
+export interface Unit extends AllocationRequest {
+  /** Other members have nothing of it. Missing: nobody has measured this, so a related peer needs no room. */
+  readonly parts?: readonly Part[] | undefined
+}
 
 /** A member of the cluster. */
 export interface Candidate {
@@ -30,6 +44,8 @@ export interface Candidate {
   readonly servesEverybody?: boolean | undefined
   /** `problem` says only that the peer has no space left. */
   readonly isFull?: boolean | undefined
+  /** The writes of its IPFS node fail, so it cannot even pin blocks that it has. */
+  readonly isUnwritable?: boolean | undefined
   /** Why this peer cannot get new pins now, for people, such as `no response for 3 min`. Null: it can. */
   readonly problem: string | null
   /**
@@ -46,7 +62,7 @@ const SHARE_STEP = 0.005
 const WOULD_PUBLISH = 'its Kubo would give this private pin to everybody; to allow this, name it in --allocations'
 
 /**
- * Returns `min` to `max` peers, sorted by peer id. 1 ≤ `min` ≤ `max`.
+ * Returns `min` to `max` peers, sorted by peer id. With a `min` of 0, it only drops peers.
  *
  * Peers are added only if the current allocations have fewer than `min` copies, or if the user has named them. A
  * current allocation is dropped only if there are more than `max`. `preferences` says which peers are chosen.
@@ -56,7 +72,7 @@ const WOULD_PUBLISH = 'its Kubo would give this private pin to everybody; to all
  *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
  */
-export function allocate(request: AllocationRequest, members: readonly Candidate[]): readonly PeerId[] {
+export function allocate(request: Unit, members: readonly Candidate[]): readonly PeerId[] {
   const { min, max, userAllocations, present } = request
   const excluded = findExcludedPeers(request.privacy, members)
   const candidates = members.map((each) =>
@@ -81,7 +97,7 @@ export function allocate(request: AllocationRequest, members: readonly Candidate
  * A user may have named peers to keep private content away from a Kubo. So such a pin gets no copy on a Kubo, unless a
  * Kubo is named, or has the pin already.
  */
-export function findExcludedPeers(pin: AllocationRequest['privacy'], members: readonly Candidate[]): readonly PeerId[] {
+export function findExcludedPeers(pin: Unit['privacy'], members: readonly Candidate[]): readonly PeerId[] {
   if (pin === undefined || pin.userAllocations.length === 0 || visibilityOf(pin) === 'public') return []
 
   const kubos = members.flatMap(({ peerId, servesEverybody }) => (servesEverybody === true ? peerId : []))
@@ -89,9 +105,31 @@ export function findExcludedPeers(pin: AllocationRequest['privacy'], members: re
   return hasKubo ? [] : kubos
 }
 
-/** Whether the pin fits into the free space. True if either size is unknown. */
-export function hasRoom({ freeBytes }: Pick<Candidate, 'freeBytes'>, pin: Pick<AllocationRequest, 'bytes'>): boolean {
-  return (pin.bytes ?? 0) <= (freeBytes ?? Infinity)
+/**
+ * The room that this member needs for the unit. Stored blocks without a pin are a part of its room, unless it is a
+ * Kubo.
+ */
+export function countLackingBytes(candidate: Candidate, { bytes = 0, parts }: Unit): number {
+  const { pinnedBytes = 0, storedBytes = 0 } = parts?.find(({ peerId }) => peerId === candidate.peerId) ?? {}
+  const unpinnedBytes = Math.max(0, storedBytes - pinnedBytes)
+  return Math.max(0, bytes - pinnedBytes - unpinnedBytes + Math.min(unpinnedBytes, countReclaimableBytes(candidate)))
+}
+
+/** The stored bytes that no pin needs. */
+export function countReclaimableBytes({ roomBytes = 0, unusedBytes = 0 }: Candidate): number {
+  return Math.max(0, roomBytes - unusedBytes)
+}
+
+/** Whether the unit fits into the free space. True if either size is unknown. */
+export function hasRoom(candidate: Candidate, unit: Unit): boolean {
+  return countLackingBytes(candidate, unit) <= (candidate.freeBytes ?? Infinity)
+}
+
+/** The candidate without its queue and its reservations. They count each version in full, and may end soon. */
+export function withoutQueue(candidate: Candidate): Candidate {
+  const { capacityBytes, roomBytes } = candidate
+  if (capacityBytes === undefined || roomBytes === undefined) return candidate
+  return { ...candidate, loadBytes: capacityBytes - roomBytes, freeBytes: roomBytes }
 }
 
 /** The candidate after it has got these bytes. Negative: after it has given them up. */
@@ -108,7 +146,7 @@ export function averageOf(values: readonly (number | null | undefined)[]): numbe
 }
 
 /** Why this peer cannot get a new copy of the pin. Null: it can. */
-function problemOf(candidate: Candidate, request: AllocationRequest): string | null {
+function problemOf(candidate: Candidate, request: Unit): string | null {
   const { problem, freeBytes, roomBytes = 0, loadBytes = 0, capacityBytes = Infinity } = candidate
   const { bytes = 0, present, needsRoom = present.length === 0 } = request
   if (problem !== null) return problem
@@ -116,12 +154,13 @@ function problemOf(candidate: Candidate, request: AllocationRequest): string | n
   if (!needsRoom || mayFit(candidate, request)) return null
 
   // Each version that a peer still fetches counts in full. So a load above the capacity proves no lack of room.
-  const leftBytes = loadBytes > capacityBytes && present.length === 0 ? roomBytes : (freeBytes ?? 0)
+  const isEstimate = present.length === 0 && request.parts === undefined
+  const leftBytes = loadBytes > capacityBytes && isEstimate ? roomBytes : (freeBytes ?? 0)
   return bytes <= leftBytes ? null : `it has room for ${bytesText(leftBytes)}, and the pin has ${bytesText(bytes)}`
 }
 
 /** @throws {RefusedError} when too many of the named members are lost, or lack room. */
-function checkNamedPeers(request: AllocationRequest, candidates: readonly Candidate[]): void {
+function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void {
   const named = candidates.filter(({ peerId }) => request.userAllocations.includes(peerId))
   const problems = named.flatMap((each) => {
     const problem = problemOf(mayStay(each) ? { ...each, problem: null } : each, request)
@@ -134,18 +173,19 @@ function checkNamedPeers(request: AllocationRequest, candidates: readonly Candid
   )
 }
 
-function mayStay({ problem, isLost }: Candidate): boolean {
+/** Whether the copies of this member count. */
+export function mayStay({ problem, isLost }: Candidate): boolean {
   return problem === null || !isLost
 }
 
 /** A related peer needs little space, because it has most blocks. */
-function mayFit(candidate: Candidate, request: AllocationRequest): boolean {
+function mayFit(candidate: Candidate, request: Unit): boolean {
   const { peerId } = candidate
   return hasRoom(candidate, request) || peerId === request.holder || request.related?.includes(peerId) === true
 }
 
 /** Chooses one peer after the other, because each chosen peer counts for the next choice. */
-function choose(request: AllocationRequest, fit: readonly Candidate[], count: number): readonly Candidate[] {
+function choose(request: Unit, fit: readonly Candidate[], count: number): readonly Candidate[] {
   const sorted = fit.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1))
   const rest = score(request, sorted)
 
@@ -163,8 +203,9 @@ function choose(request: AllocationRequest, fit: readonly Candidate[], count: nu
 }
 
 /** The sort keys of a candidate, the most important first. Lower numbers are better. */
-function preferences(candidate: Candidate, chosen: readonly Candidate[], request: AllocationRequest): number[] {
+function preferences(candidate: Candidate, chosen: readonly Candidate[], request: Unit): number[] {
   const { peerId, ipfsPeerId, tags } = candidate
+  const part = request.parts?.find((each) => each.peerId === peerId)
   const isIn = (peers: readonly PeerId[] = []): number => (peers.includes(peerId) ? 0 : 1)
   // A peer without a tag has nothing in common with any other.
   const countSame = (tag: string): number =>
@@ -176,14 +217,16 @@ function preferences(candidate: Candidate, chosen: readonly Candidate[], request
     isIn(request.present),
     Number(!request.present.includes(peerId) && !mayFit(candidate, request)),
     countSame('site'),
+    -(part?.pinnedBytes ?? -1),
     isIn(request.related),
+    -Math.floor((4 * (part?.storedBytes ?? 0)) / (request.bytes || Infinity)), // a few stored blocks do not count
     Number(deletesWithoutNeed(candidate, request)),
     Object.keys(tags).reduce((sum, tag) => sum + countSame(tag), 0),
   ]
 }
 
 /** Whether this peer would delete removed content to take over blocks that could stay on their holder. */
-function deletesWithoutNeed({ peerId, unusedBytes = Infinity }: Candidate, request: AllocationRequest): boolean {
+function deletesWithoutNeed({ peerId, unusedBytes = Infinity }: Candidate, request: Unit): boolean {
   const { holder, bytes = 0 } = request
   return holder !== undefined && holder !== peerId && bytes > unusedBytes
 }
@@ -199,7 +242,7 @@ function isBefore(a: readonly number[], b: readonly number[]): boolean {
  * Small pins are also spread by rendezvous hashing, weighted by capacity, so that all peers share the work of a burst.
  * A pin of unknown size reserves no space, so its chance for a peer is only proportional to the free space.
  */
-function score({ cid, bytes }: AllocationRequest, fit: readonly Candidate[]): Map<Candidate, number> {
+function score({ cid, bytes }: Unit, fit: readonly Candidate[]): Map<Candidate, number> {
   const draw = ({ peerId }: Candidate): number => -Math.log(fractionOf(cid, peerId))
   const usualFree = averageOf(fit.map(({ freeBytes }) => freeBytes)) ?? 1
   const usualCapacity = averageOf(fit.map(({ capacityBytes }) => capacityBytes))
@@ -226,7 +269,14 @@ function fractionOf({ bytes }: CID, peerId: PeerId): number {
   return hashToFraction(hash)
 }
 
-function tooFewPeers(request: AllocationRequest, candidates: readonly Candidate[]): RefusedError {
+/** Mixes the 32 bits of a weak hash with the last step of MurmurHash3. The result is between 0 and 1. */
+export function hashToFraction(weak: number): number {
+  let hash = Math.imul(weak ^ (weak >>> 16), 0x85ebca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+  return (((hash ^ (hash >>> 16)) >>> 0) + 0.5) / 2 ** 32
+}
+
+function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedError {
   const { cid, min, present, root } = request
   const isKept = (each: Candidate): boolean => present.includes(each.peerId) && mayStay(each)
   const working = candidates.filter((each) => each.problem === null || isKept(each))
@@ -245,11 +295,8 @@ function tooFewPeers(request: AllocationRequest, candidates: readonly Candidate[
   })
   const fitCount = candidates.length - problems.length
   const reasons = problems.length === 0 ? '' : ` (${problems.sort().join('; ')})`
-  // With only `min` peers, each of them would need all shards.
-  const shardsMayFit = lacksRoom && working.length > min
   return new RefusedError(
     `not enough peers to allocate ${(root?.cid ?? cid).toString()}: it needs ${min}, but ${fitCount} of ${candidates.length} can hold ${lacksRoom ? 'all of it' : 'pins now'}${reasons}. ` +
-      'Add a peer, or allow fewer copies with --replication' +
-      (shardsMayFit ? '. To spread it over more peers as shards, upload it to POST /add?shard=true' : ''),
+      'Add a peer, or allow fewer copies with --replication',
   )
 }

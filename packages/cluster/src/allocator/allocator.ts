@@ -1,10 +1,3 @@
-/**
- * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
- * This file decides when pins move, and writes the moves. `placer.ts` chooses the peers.
- *
- * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
- * never costs a copy.
- */
 import type { AllocationRequest } from '@pinset/consensus'
 import { pinsetPages } from '@pinset/consensus/internal'
 import {
@@ -25,11 +18,19 @@ import {
 import { allocationsOf, cidKey, countText, nameOf, rootsOfShard } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
+/**
+ * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
+ * This file decides when pins move, and writes the moves. `plan.ts` chooses the peers.
+ *
+ * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
+ * never costs a copy.
+ */
+import { LRUCache } from 'lru-cache'
 
-import type { PinsLeft } from '../rpc/methods.ts'
-import { type Candidate, findExcludedPeers, hasRoom } from './allocate.ts'
+import { CUT, type PinsLeft } from '../rpc/methods.ts'
+import { type Candidate, findExcludedPeers } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
-import { type AllocationPlan, type Move, Placer } from './placer.ts'
+import { isWorthCutting, type Move, Placer } from './placer.ts'
 import { Rebalancer } from './rebalance.ts'
 import { findRemovalRefusal } from './removal-trial.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
@@ -67,6 +68,9 @@ const LEAVING_MS = 30_000
 const TEMPORARY_ERRORS = [OverloadedError, NoLeaderError, CommitOutcomeUnknownError]
 /** The pause while a rebalance waits for the first reports of the members. */
 const READY_CHECK_MS = 100
+/** The pause while a member that cannot write has unfinished pins. */
+const URGENT_SURVEY_MS = 2_000
+const MAX_CUTS = 1_024
 /** Pins that are reallocated at the same time. */
 const PAGE_PINS = 256
 
@@ -116,7 +120,9 @@ export class Allocator {
   /** By lost peer. */
   readonly #attempts = new Map<PeerId, Attempt>()
   #stuck: StuckPins
-  #nextSurveyMs = 0
+  #surveyedMs = -Infinity
+  /** The pins that wait for their cut since the last attempt, by `cidKey`. The next attempt takes any peer. */
+  readonly #cutting = new LRUCache<string, true>({ max: MAX_CUTS })
   /** The signal of the running leader task. */
   #leadership: AbortSignal | null = null
 
@@ -136,9 +142,9 @@ export class Allocator {
     return this.#placer.allocate(asked)
   }
 
-  /** See {@link Placer.plan}. */
-  plan(asked: AllocationRequest): AllocationPlan {
-    return this.#placer.plan(asked)
+  /** Plans content before it has a pin. */
+  get uploads(): Pick<Placer, 'admit' | 'release' | 'renew'> {
+    return this.#placer
   }
 
   /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
@@ -288,9 +294,12 @@ export class Allocator {
 
     for (const peer of lost) await this.#replaceLostPeer(peer, signal)
 
-    if (clock.nowMs() < this.#nextSurveyMs) return
+    const isUrgent = this.#members.peersWith(STUCK_STATUSES).some((peerId) => this.#members.isUnwritable(peerId))
+    const pauseMs = Math.min(isUrgent ? URGENT_SURVEY_MS : SURVEY_MS, this.#repinAfterMs / 3)
+    if (clock.nowMs() < this.#surveyedMs + pauseMs) return
+
     await this.#replaceStuckPeers(signal)
-    this.#nextSurveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
+    this.#surveyedMs = clock.nowMs()
   }
 
   /** Makes an attempt, if one is due. */
@@ -359,20 +368,21 @@ export class Allocator {
 
     const replaceable: StuckPin[] = []
     for (const stuck of stuckPins) {
-      const due = stuck.find(({ stuckMs }) => stuckMs >= this.#repinAfterMs)
+      const due = stuck.find(
+        ({ peerId, stuckMs }) => stuckMs >= this.#repinAfterMs || this.#members.isUnwritable(peerId),
+      )
       if (due === undefined) continue
       const stuckPeers = stuck.map(({ peerId }) => peerId)
-      if (this.#lacksCopies(due.record.pin, stuckPeers) && this.#hasReplacement(due)) replaceable.push(due)
+      if (this.#lacksCopies(due.record.pin, stuckPeers) && this.#hasSpare(due.record.pin, [due])) replaceable.push(due)
     }
 
     const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
     const groupOf = await findGroups(replaceable.map(({ record }) => record))
     let moved = 0
     for (const stuck of replaceable) {
-      // Earlier moves may have taken the room.
-      if (!this.#hasReplacement(stuck)) continue
       const { record, holders } = stuck
-      const move = { avoided: this.#avoided(record.pin, [stuck]), holders, group: groupOf(record) }
+      const needsRoom = rootsOfShard(record).length > 0
+      const move = { needsRoom, avoided: this.#avoided(record.pin, [stuck]), holders, group: groupOf(record) }
       const failure = await this.#move(record, move, signal)
       if (failure === undefined) moved += 1
     }
@@ -381,16 +391,10 @@ export class Allocator {
     if (moved > 0) logger.info('Pins were reallocated, because their peers could not complete them', { pins: moved })
   }
 
-  /** A shard needs room. Any other pin may fit without it, because it may share its blocks with stored pins. */
-  #hasReplacement(stuck: StuckPin): boolean {
-    const { record, holders } = stuck
-    const kubos = findExcludedPeers(record.pin, this.#placer.recentCandidates())
-    const excluded = new Set([...allocationsOf(record.pin), ...kubos, ...this.#avoided(record.pin, [stuck])])
-    const isShard = rootsOfShard(record).length > 0
-    return this.#placer
-      .recentCandidates()
-      .filter(({ peerId, problem }) => problem === null && !excluded.has(peerId))
-      .some((each) => !isShard || holders.includes(each.peerId) || hasRoom(each, record.pin))
+  /** Without such a member, the versions of the pin are not worth a measurement. */
+  #hasSpare(pin: Pin, stuck: readonly StuckPin[]): boolean {
+    const tried = [...allocationsOf(pin), ...this.#avoided(pin, stuck)]
+    return this.#placer.recentCandidates().some(({ peerId, problem }) => problem === null && !tried.includes(peerId))
   }
 
   /** Returns the stuck copies of each pin, by `cidKey`. */
@@ -442,7 +446,7 @@ export class Allocator {
       const failed = (await Promise.all(moves)).filter((failure) => failure !== undefined)
       moved += moves.length - failed.length
       failures += failed.length
-      problem = failed.at(-1) ?? problem
+      problem = failed.findLast(Boolean) ?? problem
 
       // Leave half of the time to the requests of users.
       await delay(clock, clock.nowMs() - sinceMs, signal)
@@ -460,12 +464,32 @@ export class Allocator {
     return this.#members.countCopies(left) < pin.replicationFactorMin
   }
 
-  /** Allocates the pin again. Returns why this failed, or undefined. */
-  async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string | undefined> {
-    const { consensus, clock } = this.#components
+  /** The member that could cut this pin. Undefined: the pin stays whole. */
+  #findCutter(record: PinRecord, { holders = allocationsOf(record.pin), planned }: Move): PeerId | undefined {
+    if (planned !== undefined || !isWorthCutting(record)) return undefined
+    return this.#reachablePeers().find((peerId) => holders.includes(peerId))
+  }
+
+  /** Allocates the pin again. Returns why this failed, or undefined. The reason is empty if the pin waits for its cut. */
+  async #move(record: PinRecord, move: Move, signal: AbortSignal): Promise<string | undefined> {
+    const { consensus, clock, rpc } = this.#components
+    const { pin, modifiedIndex } = record
+    const cutter = this.#findCutter(record, move)
+    const mayCut = cutter !== undefined && !this.#cutting.has(cidKey(pin.cid))
+
     for (;;) {
       try {
-        const { allocations, problem } = this.#placer.choose(pin, move)
+        const choice = this.#placer.choose(pin, { ...move, mayCut })
+        // Without room, only the holder can tell whether the pin shares enough with the shards of other versions.
+        if (cutter !== undefined && (choice.kind === 'cut' || choice.problem !== undefined)) {
+          await rpc.call(cutter, CUT, pin.cid, { signal }).catch(() => {}) // the next attempt asks again
+        }
+        if (choice.kind === 'cut') {
+          this.#cutting.set(cidKey(pin.cid), true)
+          return ''
+        }
+
+        const { allocations, problem } = choice
         if (problem !== undefined && allocations.join() === allocationsOf(pin).join()) return problem
 
         // Somebody may have changed the pin in the meantime. Then that change is right.

@@ -13,13 +13,14 @@ const RETRY_MS = 1_000
 const FIRST_ANSWER_MS = 1_000
 /** After this time, a member has learned of a pin, and has measured its node again. See `IpfsWatch`. */
 const RESERVE_MS = 6_000
+const MEASURE_MS = 3_000
 
 const MIN_FREE_BYTES = 32_000_000
 const MIN_FREE_SHARE = 0.01
 
 export interface CandidatesComponents {
   readonly consensus: Pick<Consensus, 'peers'>
-  readonly reports: Pick<MemberReports, 'get' | 'refresh'>
+  readonly reports: Pick<MemberReports, 'ask' | 'get' | 'refresh'>
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -103,6 +104,28 @@ export class Candidates {
     }
   }
 
+  /**
+   * Lets the working members measure their space now.
+   *
+   * @returns false if one of them is behind this revision, or still removes pins. Then it may get more room soon.
+   */
+  async measure(revision: number, signal: AbortSignal): Promise<boolean> {
+    const { clock, consensus, reports } = this.#components
+    const members = consensus
+      .peers()
+      .membership.members.filter(({ peerId, mayBeAway }) => !mayBeAway && this.goneMs(peerId, clock.nowMs()) === 0)
+    const results = await Promise.all(
+      members.map((member) => reports.ask(member, { measuresSpace: true, timeoutMs: MEASURE_MS, signal })),
+    )
+
+    const isCurrent = results.every(({ response }) => response === null || response.revision >= revision)
+    return isCurrent && this.peersWith(['unpin_queued', 'unpinning']).length === 0
+  }
+
+  isUnwritable(peerId: PeerId): boolean {
+    return this.#components.reports.get(peerId).response?.writeError !== undefined
+  }
+
   /** The number of copies that these members can have together. */
   countCopies(peerIds: readonly PeerId[]): number {
     return countNodes(peerIds.map((peerId) => ({ peerId, ipfsPeerId: this.#components.reports.get(peerId).node?.id })))
@@ -134,6 +157,7 @@ export class Candidates {
         ...this.#space(peerId, report),
         // Otherwise its pins would move each time it is switched off.
         problem: problem ?? (member.mayBeAway ? 'it may be away for long' : lackOfSpace),
+        isUnwritable: this.isUnwritable(peerId),
         isFull: problem === null && !member.mayBeAway && lackOfSpace !== null,
       }
     })
@@ -181,6 +205,7 @@ export class Candidates {
   #problemOf(report: Report, nowMs: number): string | null {
     const { response, respondedMs } = report
     if (this.#isSilent(report, nowMs)) return `no answer for ${ageText(nowMs - respondedMs)}`
+    if (response?.writeError !== undefined) return 'its IPFS node cannot write'
     return response?.ipfs === null ? 'its IPFS node does not answer' : null
   }
 

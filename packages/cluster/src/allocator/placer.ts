@@ -1,26 +1,45 @@
 import type { AllocationRequest } from '@pinset/consensus'
-import { type Consensus, OverloadedError, type PeerId, type Pin, RefusedError } from '@pinset/interface'
-/** Runs on the leader: chooses the peers for new and moving pins, and reserves their space. Works only in memory. */
-import { allocationsOf } from '@pinset/model'
-import type { Clock } from '@pinset/replica/internal'
+import { type Consensus, OverloadedError, type PeerId, type Pin, type PinRecord, RefusedError } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
 
-import { addLoad, allocate, type Candidate, findExcludedPeers, hasRoom } from './allocate.ts'
+import { type Decision, type Demand, MIN_SHARD_BYTES, plan, type Shares } from './plan.ts'
+import { type FinalPlan, RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
+/** Runs on the leader: gives the planner its facts about pins, uploads and moves, and reserves what it decides. */
+import { allocationsOf, canBeSharded, cidKey, rootsOfShard } from '@pinset/model'
+import { type Clock, delay } from '@pinset/replica/internal'
+
+import { type Candidate, mayStay, type Unit, withoutQueue } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
 export interface PlacerComponents {
-  readonly consensus: Pick<Consensus, 'peers'>
+  readonly consensus: Pick<Consensus, 'peers' | 'state'>
   readonly clock: Clock
-  readonly members: Pick<Candidates, 'isReady' | 'reserve'>
+  readonly members: Pick<Candidates, 'isReady' | 'measure' | 'reserve'>
   /** All members, including the lost ones. */
   readonly listCandidates: () => readonly Candidate[]
 }
 
-export interface AllocationPlan {
-  /** Undefined: too few peers can hold the pin. */
-  readonly holders: readonly PeerId[] | undefined
+export interface AdmitOptions {
+  /** Reserves the room under this id. */
+  readonly uploadId?: string | undefined
+  /** The pin of this CID will follow the plan. */
+  readonly root?: CID | undefined
+  /** Members that have failed for this upload. */
+  readonly avoided?: readonly PeerId[] | undefined
+  readonly signal: AbortSignal
+}
+
+export interface Admission {
+  readonly decision: Decision
+  /** The members as the planner has seen them. */
   readonly candidates: readonly Candidate[]
 }
+
+export type Choice =
+  /** With a problem, copies are still missing. */
+  | { readonly kind: 'peers'; readonly allocations: readonly PeerId[]; readonly problem?: string }
+  | { readonly kind: 'cut' }
 
 /** How the next allocation of a pin differs from the usual one. */
 export interface Move {
@@ -28,101 +47,124 @@ export interface Move {
   readonly avoided?: readonly PeerId[]
   /** Peers that have a complete copy, so they need no room. */
   readonly holders?: readonly PeerId[]
+  /** The pin may get shards, if it fits on too few peers. */
+  readonly mayCut?: boolean
+  /** Otherwise, a peer without room is the last resort, because other pins may have the blocks. */
+  readonly needsRoom?: boolean
   /** The allocations that a rebalance has chosen. */
   readonly planned?: readonly PeerId[]
 }
 
 /** How long a list of candidates is reused. */
 const RECENT_MS = 100
+/** Stored reports are enough for a plan that takes at most this part of each member's free space. */
+const SAFE_SHARE = 0.01
+/** How long a plan waits for room that is only reserved or queued. It outlasts the reservation of a dead sender. */
+const SETTLE_MS = RESERVATION_MS + 4_000
+const SETTLE_PAUSE_MS = 500
 const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex: 0, untilMs: 0 }
 
 export class Placer {
   readonly #components: PlacerComponents
-  /** The space that the shards have got so far, by `AllocationRequest.root`. */
-  readonly #reservedByRoot = new WeakMap<object, (readonly [PeerId, number])[]>()
-  /** The space that the shards have given up, by the same key. Other pins get it only after the hand-over. */
-  readonly #releasedByRoot = new WeakMap<object, Map<PeerId, number>>()
+  readonly #uploads: UploadReservations
+  /** The peers of all shards, by `AllocationRequest.root`. */
+  readonly #plannedShards = new WeakMap<object, readonly (readonly PeerId[])[]>()
   #recent = NO_CANDIDATES
 
   constructor(components: PlacerComponents) {
     this.#components = components
+    this.#uploads = new UploadReservations(components.clock)
   }
 
   /**
-   * Returns the peers for a pin, and reserves its space on them. Consensus calls this before it proposes the pin.
+   * Returns the peers for a pin, and reserves its space on them. Consensus calls this before it proposes the pin. It
+   * asks nobody.
    *
-   * @throws {RefusedError} when too few peers can hold the pin. The earlier shards of its root lose their space too.
+   * @throws {RefusedError} when too few peers can hold the pin, or any shard of its root.
    * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
    */
   allocate(asked: AllocationRequest): readonly PeerId[] {
-    const { root, present, bytes } = asked
-    const reserved = (root && this.#reservedByRoot.get(root)) ?? []
-    const released = root && (this.#releasedByRoot.get(root) ?? new Map<PeerId, number>())
-    if (root !== undefined && released !== undefined) {
-      this.#reservedByRoot.set(root, reserved)
-      this.#releasedByRoot.set(root, released)
-    }
+    const { root } = asked
+    if (root === undefined) return this.#place(asked)[0] ?? []
 
-    try {
-      const recent = this.recentCandidates()
-      const candidates = released ? recent.map((each) => addLoad(each, -(released.get(each.peerId) ?? 0))) : recent
-      const peers = allocate(this.#requestOf(asked), candidates)
-
-      for (const peerId of present) {
-        if (!peers.includes(peerId)) released?.set(peerId, (released.get(peerId) ?? 0) + (bytes ?? 0))
-      }
-      for (const peerId of peers) {
-        if (bytes === undefined || present.includes(peerId)) continue
-        this.#reserve(peerId, bytes)
-        reserved.push([peerId, bytes])
-      }
-      return peers
-    } catch (error) {
-      for (const [peerId, reservedBytes] of reserved.splice(0)) this.#reserve(peerId, -reservedBytes)
-      throw error
-    }
+    const peers = this.#plannedShards.get(root) ?? this.#place(asked)
+    this.#plannedShards.set(root, peers)
+    return peers[root.shards.indexOf(asked)] ?? []
   }
 
   /**
-   * Returns what `allocate` would choose now, and from which members. Reserves nothing.
+   * Plans content that has no pin yet. If room is scarce, it uses new measurements, and waits some seconds for room
+   * that may become free.
    *
    * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
    */
-  plan(asked: AllocationRequest): AllocationPlan {
-    const candidates = this.recentCandidates()
-    try {
-      return { holders: allocate(this.#requestOf(asked), candidates), candidates }
-    } catch (error) {
-      if (!(error instanceof RefusedError)) throw error
-      return { holders: undefined, candidates }
+  async admit(demand: Demand, { uploadId, root, avoided = [], signal }: AdmitOptions): Promise<Admission> {
+    const { clock, members } = this.#components
+    const decide = (): Admission => {
+      this.forgetCandidates()
+      const candidates = avoid(this.recentCandidates(uploadId), avoided)
+      return { decision: plan(demand, candidates), candidates }
     }
+
+    let admission = decide()
+    if (!isSafe(admission)) {
+      const revision = await this.#readRevision()
+      const untilMs = clock.nowMs() + SETTLE_MS
+      // A member measures before it reports its state. So its space is final only in the report after a settled one.
+      for (let wasSettled = false; ;) {
+        const isSettled = await members.measure(revision, signal)
+        admission = decide()
+        if (clock.nowMs() >= untilMs || !mayImprove(demand, admission, wasSettled)) break
+
+        if (wasSettled || !isSettled) await delay(clock, SETTLE_PAUSE_MS, signal)
+        wasSettled = isSettled
+      }
+    }
+
+    const { decision, candidates } = admission
+    if (uploadId !== undefined && decision.kind !== 'refused') {
+      this.#uploads.set(uploadId, decision.reserved, candidates, root && toFinalPlan(root, demand, decision))
+    }
+    return admission
   }
 
-  /**
-   * Returns the next allocations of a pin that moves.
-   *
-   * After a restore or a recovery, there may be fewer members than a pin needs. Then each of them takes the place of a
-   * former member. The other former members stay in the allocations, so that the pin is found again when a peer joins.
-   */
-  choose(pin: Pin, move: Move): { readonly allocations: readonly PeerId[]; readonly problem?: string } {
-    const { replicationFactorMax: max } = pin
-    const present = allocationsOf(pin)
-    try {
-      return { allocations: max === -1 ? [] : this.#reallocate(pin, move) }
-    } catch (error) {
-      if (!(error instanceof RefusedError)) throw error
+  /** Keeps the reservation of an upload, or takes it over from an earlier leader. */
+  renew(uploadId: string, shares: Shares): void {
+    if (!this.#uploads.renew(uploadId)) this.#uploads.set(uploadId, shares, this.#components.listCandidates())
+  }
 
-      const members = this.recentCandidates()
-      const unfit = new Set([...present, ...findExcludedPeers(pin, members)])
-      const spare = members.filter((each) => !each.problem && hasRoom(each, pin) && !unfit.has(each.peerId))
-      const stays = (peer: PeerId): boolean => members.some(({ peerId }) => peerId === peer)
-      const allocations = present.map((peer) => (stays(peer) ? peer : (spare.pop()?.peerId ?? peer)))
-      return { allocations, problem: error.message }
+  release(uploadId: string): void {
+    this.#uploads.end(uploadId)
+  }
+
+  /** Decides on a pin that moves. The first version that moves reserves the room for its group, and the others follow. */
+  choose(pin: Pin, move: Move): Choice {
+    const { group, planned, avoided = [], mayCut = false, needsRoom = false } = move
+    if (pin.placement.kind !== 'peers') return { kind: 'peers', allocations: [] }
+
+    const candidates = avoid(this.recentCandidates(), avoided)
+    if (planned !== undefined) return this.#follow(pin, planned, group, candidates)
+
+    const unit = this.#replacePeers(toMovingUnit(pin, move))
+    if (group !== undefined) {
+      const parts = Array.from(group.lacking, ([peerId, bytes]) => ({ peerId, pinnedBytes: group.bytes - bytes }))
+      const together = plan({ kind: 'whole', unit: { ...unit, bytes: group.bytes, parts } }, candidates)
+      if (together.kind === 'placed') return { kind: 'peers', allocations: this.#acceptMove(together, group) }
     }
+
+    let decision = plan({ kind: 'whole', unit }, candidates)
+    if (decision.kind === 'refused') {
+      if (mayCut && plan({ kind: 'any', unit }, candidates.map(withoutQueue)).kind === 'cut') return { kind: 'cut' }
+      if (!needsRoom) decision = plan({ kind: 'whole', unit: { ...unit, needsRoom } }, candidates)
+    }
+    if (decision.kind !== 'refused') return { kind: 'peers', allocations: this.#acceptMove(decision, group) }
+
+    const allocations = this.#addFittingCopies(unit, group, candidates) ?? pin.placement.peers
+    return { kind: 'peers', allocations, problem: decision.reason }
   }
 
   /** The same list for a while, because every write needs it. A removed peer is out of it at once. */
-  recentCandidates(): readonly Candidate[] {
+  recentCandidates(exceptUpload?: string): readonly Candidate[] {
     const { clock, consensus, members, listCandidates } = this.#components
     const nowMs = clock.nowMs()
     const membershipIndex = consensus.peers().index
@@ -130,7 +172,7 @@ export class Placer {
       if (!members.isReady) throw new OverloadedError('the leader does not know yet which peers can hold pins')
       this.#recent = { candidates: listCandidates(), membershipIndex, untilMs: nowMs + RECENT_MS }
     }
-    return this.#recent.candidates
+    return this.#uploads.addTo(this.#recent.candidates, exceptUpload)
   }
 
   /** The next choice uses a new list of candidates. */
@@ -148,53 +190,81 @@ export class Placer {
     return replaced.length === 0 ? peers : [...new Set(peers.map(findSuccessor))]
   }
 
-  /** The first version that moves finds and reserves the room for its group. The other versions follow it. */
-  #reallocate(pin: Pin, { group, avoided = [], holders = [], planned }: Move): readonly PeerId[] {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
-    const present = allocationsOf(pin)
-    const candidates = this.recentCandidates().map((each) =>
-      avoided.includes(each.peerId) ? { ...each, problem: 'it has failed on this pin', isLost: true } : each,
-    )
-    const spare = candidates.filter(({ peerId, problem }) => problem === null && !present.includes(peerId))
-    if (planned?.some((peer) => !present.includes(peer) && !spare.some(({ peerId }) => peerId === peer)) === true) {
-      throw new RefusedError('a peer has failed or become full during the rebalance; run it again')
+  /** The rules are checked again for a planned upload, but its peers come first, and have their room already. */
+  #place(asked: AllocationRequest): readonly (readonly PeerId[])[] {
+    const { root } = asked
+    const final = this.#uploads.take((root ?? asked).cid)
+    if (final !== undefined) this.#reserve(final.shares)
+
+    const toUnit = (request: AllocationRequest): Unit => {
+      const unit = this.#replacePeers(request)
+      const parts = final?.peers.get(cidKey(unit.cid))?.map((peerId) => ({ peerId, pinnedBytes: unit.bytes }))
+      return parts === undefined ? unit : { ...unit, parts }
     }
+    const demand: Demand =
+      root === undefined
+        ? { kind: 'whole', unit: toUnit(asked) }
+        : { kind: 'shards', units: root.shards.map(toUnit), topBytes: 0 }
+    return this.#accept(plan(demand, this.recentCandidates()))
+  }
 
-    // The size of a group is only an estimate, so it must not prevent a repair. Without room, each version moves alone.
-    const kept = candidates.filter(({ peerId, isLost }) => !isLost && present.includes(peerId))
-    const fitting = spare.flatMap((each) => (group !== undefined && fitsGroup(each, group) ? each.peerId : []))
-    const { bytes } = group !== undefined && kept.length + fitting.length >= min ? group : pin
-    const related = [...holders, ...fitting.filter((peerId) => group?.lacking.has(peerId))]
-    const request = this.#requestOf({
-      cid,
-      min,
-      max,
-      userAllocations,
-      present,
-      related,
-      bytes,
-      privacy: pin,
-    })
-    const peers = planned ?? allocate(request, candidates)
-
-    for (const peerId of peers.filter((peer) => !present.includes(peer))) {
-      if (group !== undefined && (planned ?? fitting).includes(peerId)) {
-        this.#reserve(peerId, lackingBytes(group, peerId))
-        group.lacking.set(peerId, 0)
-      } else if (pin.bytes !== undefined) {
-        this.#reserve(peerId, pin.bytes)
+  #follow(pin: Pin, planned: readonly PeerId[], group: Move['group'], candidates: readonly Candidate[]): Choice {
+    const present = allocationsOf(pin)
+    const added = planned.filter((peerId) => !present.includes(peerId))
+    if (!added.every((peer) => candidates.some(({ peerId, problem }) => peerId === peer && problem === null))) {
+      return {
+        kind: 'peers',
+        allocations: present,
+        problem: 'a peer has failed or become full during the rebalance; run it again',
       }
     }
-    return peers
+
+    const reserved = new Map(added.map((peerId) => [peerId, group ? lackingBytes(group, peerId) : (pin.bytes ?? 0)]))
+    return { kind: 'peers', allocations: this.#acceptMove({ kind: 'placed', peers: [planned], reserved }, group) }
   }
 
-  /** The next pin does not get the space that this one needs. */
-  #reserve(peerId: PeerId, bytes: number): void {
-    this.#components.members.reserve(peerId, bytes)
-    this.forgetCandidates()
+  /** Lost peers stay in the place of the other missing copies, so that the pin is found again. Undefined: no copy fits. */
+  #addFittingCopies(unit: Unit, group: Move['group'], candidates: readonly Candidate[]): readonly PeerId[] | undefined {
+    const members = candidates.filter(({ peerId }) => unit.present.includes(peerId))
+    for (let min = unit.min - 1; min > members.filter(mayStay).length; min -= 1) {
+      const decision = plan({ kind: 'whole', unit: { ...unit, min } }, candidates)
+      if (decision.kind !== 'placed') continue
+
+      const peers = [...this.#acceptMove(decision, group), ...members.map(({ peerId }) => peerId), ...unit.present]
+      return [...new Set(peers)].slice(0, Math.max(unit.min, unit.present.length)).sort()
+    }
+    return undefined
   }
 
-  #requestOf(asked: AllocationRequest): AllocationRequest {
+  #acceptMove(decision: Exclude<Decision, { kind: 'refused' }>, group: Move['group']): readonly PeerId[] {
+    for (const [peerId, bytes] of decision.reserved) {
+      group?.lacking.set(peerId, Math.max(0, lackingBytes(group, peerId) - bytes))
+    }
+    return this.#accept(decision)[0] ?? []
+  }
+
+  #accept(decision: Decision): readonly (readonly PeerId[])[] {
+    if (decision.kind === 'refused') throw new RefusedError(decision.reason)
+
+    this.#reserve(decision.reserved)
+    return decision.kind === 'placed' ? decision.peers : []
+  }
+
+  /** The next pin does not get this space. */
+  #reserve(shares: Shares): void {
+    for (const [peerId, bytes] of shares) {
+      if (bytes === 0) continue
+      this.#components.members.reserve(peerId, bytes)
+      this.forgetCandidates()
+    }
+  }
+
+  async #readRevision(): Promise<number> {
+    await using view = await this.#components.consensus.state()
+    return view.revision
+  }
+
+  #replacePeers(asked: Unit): Unit {
     const { present, userAllocations, privacy } = asked
     return {
       ...asked,
@@ -205,7 +275,43 @@ export class Placer {
   }
 }
 
-function fitsGroup(candidate: Candidate, group: VersionGroup): boolean {
-  const { peerId, capacityBytes = Infinity } = candidate
-  return group.bytes <= capacityBytes && hasRoom(candidate, { bytes: lackingBytes(group, peerId) })
+/** Whether shards could help a pin that moves. */
+export function isWorthCutting(record: PinRecord): boolean {
+  return (record.pin.bytes ?? 0) > MIN_SHARD_BYTES && canBeSharded(record.pin) && rootsOfShard(record).length === 0
+}
+
+/** A peer with other versions of the group lacks at most the rest of the group. */
+export function toMovingUnit(pin: Pin, { group, holders = [] }: Move): Unit {
+  const { cid, bytes, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
+  const lacking = [...holders.map((peerId) => [peerId, 0] as const), ...(group?.lacking ?? [])]
+  const parts = lacking.map(([peerId, rest]) => ({ peerId, pinnedBytes: Math.max(0, (bytes ?? 0) - rest) }))
+  return { cid, bytes, min, max, userAllocations, privacy: pin, present: allocationsOf(pin), parts, needsRoom: true }
+}
+
+function avoid(candidates: readonly Candidate[], avoided: readonly PeerId[]): readonly Candidate[] {
+  return candidates.map((each) =>
+    avoided.includes(each.peerId)
+      ? { ...each, problem: each.problem ?? 'it has failed on this pin', isLost: true }
+      : each,
+  )
+}
+
+function isSafe({ decision, candidates }: Admission): boolean {
+  if (decision.kind === 'refused') return false
+  return candidates.every(
+    ({ peerId, freeBytes }) => (decision.reserved.get(peerId) ?? 0) <= SAFE_SHARE * (freeBytes ?? Infinity),
+  )
+}
+
+function mayImprove(demand: Demand, { decision, candidates }: Admission, isSettled: boolean): boolean {
+  if (decision.kind === (demand.kind === 'divided' ? 'cut' : 'placed')) return false
+  if (decision.kind === 'refused' && decision.lacks === 'peers') return false
+  return !isSettled || plan(demand, candidates.map(withoutQueue)).kind !== decision.kind
+}
+
+function toFinalPlan(root: CID, demand: Demand, decision: Decision): FinalPlan | undefined {
+  if (decision.kind !== 'placed') return undefined
+
+  const units = demand.kind === 'shards' ? demand.units : [demand.unit]
+  return { root, peers: new Map(units.map(({ cid }, at) => [cidKey(cid), decision.peers[at] ?? []])) }
 }

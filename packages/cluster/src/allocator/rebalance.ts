@@ -1,14 +1,15 @@
+import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
+import { allocationsOf, cidKey } from '@pinset/model'
+import { pause } from '@pinset/resources'
+
+import { averageOf, type Candidate } from './allocate.ts'
 /**
  * Plans the moves that fill all disks to the same share.
  *
  * The load of a peer is computed from the allocations, and not from its reports. So it is the same before and after the
  * content has moved, and a second plan is empty. Reports only limit what a peer can get.
  */
-import { type PeerId, type Pin, type RebalancePlan, RefusedError } from '@pinset/interface'
-import { allocationsOf, cidKey } from '@pinset/model'
-import { pause } from '@pinset/resources'
-
-import { allocate, averageOf, type Candidate } from './allocate.ts'
+import { plan, works } from './plan.ts'
 import type { VersionGroup } from './version-groups.ts'
 
 /** A move must leave its target emptier than its source was, by this part of the source's share. */
@@ -68,7 +69,7 @@ export class Rebalancer {
   #usualBytes = 1
 
   constructor(candidates: readonly Candidate[]) {
-    const usable = candidates.filter(({ problem, isFull, isLost }) => problem === null || (isFull === true && !isLost))
+    const usable = candidates.filter(works)
     const usualCapacity = averageOf(usable.map(({ capacityBytes }) => capacityBytes)) ?? 1
     this.#disks = usable.map((candidate, position) => ({
       candidate,
@@ -154,18 +155,17 @@ export class Rebalancer {
       .sort((a, b) => lackingShare(origin, a) - lackingShare(origin, b))
     const related = peerIdsOf(mostComplete.slice(0, max))
 
-    try {
-      const chosen = allocate({ cid, min, max, userAllocations, present: [], related, bytes: 0 }, candidates)
-      if (chosen.length < max && chosen.length < countMostCopies(origin, allowed)) return false
+    const asked = { cid, min, max, userAllocations, present: [], related, bytes: 0 }
+    const decision = plan({ kind: 'whole', unit: asked }, candidates)
+    if (decision.kind !== 'placed') return false
 
-      const next = fitting.filter(({ candidate }) => chosen.includes(candidate.peerId))
-      if (chosen.join() !== peerIdsOf(holders).join()) this.#assign(unit, next)
-      else if (fitting.length === allowed.length) this.#correct.add(origin)
-      return true
-    } catch (error) {
-      if (error instanceof RefusedError) return false
-      throw error
-    }
+    const [chosen = []] = decision.peers
+    if (chosen.length < max && chosen.length < countMostCopies(origin, allowed)) return false
+
+    const next = fitting.filter(({ candidate }) => chosen.includes(candidate.peerId))
+    if (chosen.join() !== peerIdsOf(holders).join()) this.#assign(unit, next)
+    else if (fitting.length === allowed.length) this.#correct.add(origin)
+    return true
   }
 
   /**
@@ -256,7 +256,7 @@ export class Rebalancer {
   }
 
   async #recordMoves(units: readonly Unit[], signal: AbortSignal | undefined): Promise<RebalancePlan> {
-    const plan = { pins: 0, copies: 0, bytes: 0, unknownSizes: 0 }
+    const totals = { pins: 0, copies: 0, bytes: 0, unknownSizes: 0 }
     const changes = new Map<PeerId, number>()
     await visit(units, signal, ({ key, origin, bytes, holders }) => {
       const allocations = peerIdsOf(holders)
@@ -265,15 +265,15 @@ export class Rebalancer {
 
       this.#moves.set(key, allocations)
       const copies = allocations.reduce((sum, peerId) => sum + origin.pins - (origin.pinsOn.get(peerId) ?? 0), 0)
-      plan.pins += pins
-      plan.copies += copies
-      if (bytes === undefined) plan.unknownSizes += copies
-      else plan.bytes += Math.round((bytes * copies) / origin.pins)
+      totals.pins += pins
+      totals.copies += copies
+      if (bytes === undefined) totals.unknownSizes += copies
+      else totals.bytes += Math.round((bytes * copies) / origin.pins)
 
       for (const peerId of allocations) addTo(changes, peerId, origin.pins)
       for (const [peerId, held] of origin.pinsOn) addTo(changes, peerId, -held)
     })
-    return { ...plan, changes: [...changes].flatMap(([peerId, pins]) => (pins === 0 ? [] : { peerId, pins })) }
+    return { ...totals, changes: [...changes].flatMap(([peerId, pins]) => (pins === 0 ? [] : { peerId, pins })) }
   }
 }
 

@@ -1,14 +1,17 @@
+import { pinsetPages } from '@pinset/consensus/internal'
+import type { Consensus, OwnedName, PeerId, PinRecord } from '@pinset/interface'
+import { allocationsOf, bytesText, nameOf, take } from '@pinset/model'
+import { type Clock, delay } from '@pinset/replica/internal'
+
+import { addLoad, type Candidate, withoutQueue } from './allocate.ts'
+import { isWorthCutting, toMovingUnit } from './placer.ts'
+import { plan, works } from './plan.ts'
 /**
  * Tries the moves for the removal of a peer in memory, so that a removal that cannot end moves nothing.
  *
  * A new leader repeats the trial in the middle of a removal. So all estimates favour the removal.
  */
-import { pinsetPages } from '@pinset/consensus/internal'
-import { type Consensus, type OwnedName, type PeerId, type Pin, RefusedError } from '@pinset/interface'
-import { allocationsOf, bytesText, nameOf, take } from '@pinset/model'
-import { type Clock, delay } from '@pinset/replica/internal'
-
-import { addLoad, allocate, type Candidate, hasRoom } from './allocate.ts'
+import { sum } from './sum.ts'
 import { isVersion, nameKey } from './version-groups.ts'
 
 /** The trial pauses after this many pins, because it runs on the thread of Raft. */
@@ -21,7 +24,7 @@ const MAX_SIZE_FACTOR = 1.1
 type Pinset = Pick<Consensus, 'state'>
 
 interface Move {
-  readonly pin: Pin
+  readonly record: PinRecord
   /** Peers with a version of the same name. They may need no room. */
   readonly related: readonly PeerId[]
 }
@@ -40,32 +43,32 @@ export async function findRemovalRefusal(
   const { loadBytes = Infinity } = candidates.find((each) => each.peerId === peerId) ?? {}
   const maxBytes = Math.min(loadBytes, await readAllocatedBytes(consensus, peerId))
   const fitsAll = ({ roomBytes = Infinity }: Candidate): boolean => roomBytes >= maxBytes
-  const others = candidates.filter(({ problem, isFull, isLost }) => !isLost && (problem === null || isFull))
+  const others = candidates.filter(works)
   if (others.every(fitsAll)) return undefined
 
-  const loaded = candidates.map(withoutQueue)
+  const roomy = others.filter(fitsAll).map((each) => each.peerId)
+  let loaded = candidates.map(withoutQueue)
   /** Counts each pin once, although it may get several new copies. */
   let leavingBytes = 0
-  let neededBytes = 0
   let unplacedBytes = 0
   let pins = 0
-  try {
-    for await (const move of listMoves(consensus, peerId, signal)) {
-      const { bytes = 0 } = move.pin
-      const targets = chooseTargets(move, loaded)
-      if (targets.length > 0) leavingBytes += bytes
-      for (const target of targets) {
-        neededBytes += bytes
-        if (hasRoom(target, { bytes })) loaded[loaded.indexOf(target)] = addLoad(target, bytes)
-        else if (!fitsAll(target)) unplacedBytes += bytes
-      }
+  for await (const { record, related } of listMoves(consensus, peerId, signal)) {
+    const { bytes = 0 } = record.pin
+    const unit = { ...toMovingUnit(record.pin, { group: undefined, holders: related }), related: roomy }
+    const decision = plan({ kind: isWorthCutting(record) ? 'any' : 'whole', unit }, loaded)
+    if (decision.kind === 'refused') {
+      const lenient = plan({ kind: 'whole', unit: { ...unit, needsRoom: false } }, loaded)
+      if (lenient.kind === 'refused') return lenient.reason
 
-      pins += 1
-      if (pins % PAGE_PINS === 0) await delay(clock, 1, signal)
+      leavingBytes += bytes
+      unplacedBytes += bytes
+    } else {
+      leavingBytes += Math.min(bytes, sum(decision.reserved.values(), Number))
+      loaded = loaded.map((each) => addLoad(each, decision.reserved.get(each.peerId) ?? 0))
     }
-  } catch (error) {
-    if (error instanceof RefusedError) return error.message
-    throw error
+
+    pins += 1
+    if (pins % PAGE_PINS === 0) await delay(clock, 1, signal)
   }
 
   // If the sizes add up to more than the peer stores, the pins share blocks, and their sizes prove nothing.
@@ -73,7 +76,7 @@ export async function findRemovalRefusal(
 
   const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
   return (
-    `${bytesText(neededBytes)} must move, but ${bytesText(unplacedBytes)} of it cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
+    `${bytesText(leavingBytes)} must move, but ${bytesText(unplacedBytes)} of it cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
     'Add a peer, remove pins, or allow fewer copies with --replication'
   )
 }
@@ -83,32 +86,26 @@ async function readAllocatedBytes(consensus: Pinset, peerId: PeerId): Promise<nu
   return view.held(peerId).allocatedBytes
 }
 
-/** The queue of a peer counts each version in full, so it proves no lack of room. */
-function withoutQueue(candidate: Candidate): Candidate {
-  const { capacityBytes, roomBytes } = candidate
-  if (capacityBytes === undefined || roomBytes === undefined) return candidate
-  return { ...candidate, loadBytes: capacityBytes - roomBytes, freeBytes: roomBytes }
-}
-
 /** Yields the shards and unnamed pins of this peer, and then the largest version of each name. */
 async function* listMoves(consensus: Pinset, peerId: PeerId, signal: AbortSignal): AsyncGenerator<Move> {
-  const largest = new Map<string, { readonly pin: Pin; readonly name: OwnedName }>()
+  const largest = new Map<string, { readonly record: PinRecord; readonly name: OwnedName }>()
   const select = { by: 'allocation', peerId } as const
   for await (const { records } of pinsetPages(consensus, { select, pagePins: PAGE_PINS, signal })) {
-    for (const { pin, requests } of records) {
+    for (const record of records) {
+      const { pin, requests } = record
       const name = requests.find(isVersion)
       if (name === undefined) {
-        yield { pin, related: [] }
+        yield { record, related: [] }
         continue
       }
 
-      const known = largest.get(nameKey(name))?.pin
+      const known = largest.get(nameKey(name))?.record.pin
       const isKept = known === undefined ? largest.size < MAX_NAMES : (pin.bytes ?? 0) > (known.bytes ?? 0)
-      if (isKept) largest.set(nameKey(name), { pin, name })
+      if (isKept) largest.set(nameKey(name), { record, name })
     }
   }
 
-  for (const { pin, name } of largest.values()) yield { pin, related: await findHolders(consensus, name) }
+  for (const { record, name } of largest.values()) yield { record, related: await findHolders(consensus, name) }
 }
 
 /** The peers with versions of this name. Reads only one page of versions. */
@@ -117,15 +114,4 @@ async function findHolders(consensus: Pinset, { owner, name }: OwnedName): Promi
   const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }), PAGE_PINS))
   const records = await view.find(versions.map(({ cid }) => cid))
   return [...new Set(records.flatMap((record) => allocationsOf(record?.pin)))]
-}
-
-/** The peers that would get a new copy, and need room for it. */
-function chooseTargets({ pin, related }: Move, candidates: readonly Candidate[]): readonly Candidate[] {
-  const { cid, bytes, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
-  const present = allocationsOf(pin)
-  const request = { cid, min, max, userAllocations, privacy: pin, present, related, bytes }
-  const peers = max === -1 ? [] : allocate(request, candidates)
-  return candidates.filter(
-    ({ peerId }) => peers.includes(peerId) && !present.includes(peerId) && !related.includes(peerId),
-  )
 }

@@ -1,45 +1,42 @@
 /**
- * Runs on the leader: finds the versions of a name that share blocks, and estimates their size together.
+ * Runs on the leader: finds the versions of a name that share blocks, and their size together. For a sharded name,
+ * these are the versions of each shard.
  *
- * A name proves nothing, because it may be a label for unrelated pins. So the members send samples of the content.
+ * A name proves nothing, because it may be a label for unrelated pins. So the members compare the content.
  */
-import { pinsetPages } from '@pinset/consensus/internal'
 import {
   type Consensus,
+  MAX_OVERLAP_ROOTS,
+  MAX_SHARDS,
+  type OverlapGroup,
+  type OwnedName,
   type PeerId,
+  type Pin,
   type PinRecord,
   type Rpc,
-  type StoredRequest,
   SHARD_OWNER,
 } from '@pinset/interface'
-import { allocationsOf, cidKey, take } from '@pinset/model'
+import { allocationsOf, cidKey, rootsOfShard, shardsOf, take } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
-import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
-import { SAMPLE, splitList } from '../rpc/methods.ts'
-import { averageOf } from './allocate.ts'
+import { askOverlap } from '../members/member-copies.ts'
+import { splitList } from '../rpc/methods.ts'
+import { sum } from './sum.ts'
 
-/** Limits the memory. The versions of further names count as single pins. */
+/** Limit the memory. Further pins move alone. */
 const MAX_NAMES = 50_000
-/** Only the newest versions of the largest names are sampled. */
-const SAMPLED_NAMES = 1_000
-const SAMPLED_VERSIONS = 8
-const CONCURRENT_NAMES = 4
-/** Versions with a larger part of new content gain too little from staying together. */
-const MAX_NEW_SHARE = 0.75
-/** Without samples, at most this many numbered versions stay together. They count in full. */
-const MAX_UNSAMPLED_PINS = 100
-/** How long a repair waits for the groups of one page of pins. */
-const PAGE_MS = 2_000
-/** A repair moves a version of up to this size alone, because copying it costs less than finding its group. */
-const MIN_GROUPED_BYTES = 64 << 10
-/** A repair that has waited this long in all asks for no more samples, and groups only large versions. */
-const SAMPLING_MS = 30_000
-const LARGE_VERSION_BYTES = 16 << 20
-/** A repair does not group a name with this many pins. */
+const MAX_GROUPED_PINS = 500_000
 const MAX_VERSIONS = 10_000
-const PAGE_PINS = 1_000
+/** A pin joins a group that has this part of its bytes. */
+const MIN_SHARED_SHARE = 0.05
+/** Versions of up to this size move alone, because copying them costs less than finding their group. */
+const MIN_GROUPED_BYTES = 64 << 10
+/** How long a repair waits for a member. When it has waited this long in all, it groups only large versions. */
+const REPAIR_MS = 30_000
+const REBALANCE_MS = 600_000
+const LARGE_VERSION_BYTES = 16 << 20
+const PAGE_PINS = 256
 
 export interface VersionGroupsComponents {
   readonly consensus: Pick<Consensus, 'state'>
@@ -47,11 +44,11 @@ export interface VersionGroupsComponents {
   readonly clock: Clock
 }
 
-/** Versions with the same owner, name, replication factors and preferred peers. They move together. */
+/** Pins of one name that share blocks, and have the same factors and preferred peers. They move together. */
 export interface VersionGroup {
-  /** An estimate in which shared blocks count once. */
+  /** Shared blocks count once. */
   readonly bytes: number
-  /** The bytes that each peer with some versions needs for the others. Whoever reserves them sets this to 0. */
+  /** The bytes that each peer with some versions needs for the others. Whoever reserves them lowers this. */
   readonly lacking: Map<PeerId, number>
 }
 
@@ -59,26 +56,22 @@ export interface VersionGroup {
 export type FindGroup = (record: PinRecord) => VersionGroup | undefined
 
 export interface GroupOptions {
-  /** The members that can be asked for samples. */
+  /** The members that can be asked. */
   readonly members: readonly PeerId[]
   readonly signal: AbortSignal
 }
 
-interface NameSummary {
-  pins: number
-  totalBytes: number
-  largestBytes: number
-  /** False if a plain pin has this name. */
-  isNumbered: boolean
-  /** The newest first. */
-  newest: readonly Pick<StoredRequest, 'cid' | 'createdMs'>[]
-  /** The number of versions on each peer. */
-  readonly holders: Map<PeerId, number>
+interface Search {
+  /** By `cidKey`. A pin with several names belongs to the first one. */
+  readonly groups: Map<string, VersionGroup>
+  /** A member that fails is not asked again. */
+  readonly responding: Set<PeerId>
+  readonly timeoutMs: number
+  readonly signal: AbortSignal
 }
 
-type Summaries = (readonly [key: string, NameSummary])[]
-type Groups = ReadonlyMap<string, VersionGroup | undefined>
-type Page = { readonly records: readonly PinRecord[] }
+/** For each pin: its bytes that are in earlier pins of the list, by the first of these pins. */
+type Sharing = Map<Pin, Map<Pin, number>>
 
 /** The bytes that this peer must fetch to have all versions of the group. */
 export function lackingBytes({ bytes, lacking }: VersionGroup, peerId: PeerId): number {
@@ -87,220 +80,211 @@ export function lackingBytes({ bytes, lacking }: VersionGroup, peerId: PeerId): 
 
 export class VersionGroups {
   readonly #components: VersionGroupsComponents
-  /** By CID. A repair that fails is repeated each minute. */
-  readonly #samples = new LRUCache<string, readonly number[]>({
-    maxSize: SAMPLED_NAMES * SAMPLED_VERSIONS,
-    sizeCalculation: () => 1,
-  })
 
   constructor(components: VersionGroupsComponents) {
     this.#components = components
   }
 
-  /** Reads the index of names. If a name has several versions, it also reads the whole pinset. */
-  async findAll(options: GroupOptions): Promise<FindGroup> {
-    const { signal } = options
-    const names = await this.#findRepeatedNames(signal)
-    if (names.size === 0) return () => undefined
-
-    const summaries = await summarize(pinsetPages(this.#components.consensus, { signal }), names)
-    const groups = await this.#group([...summaries], options)
-    signal.throwIfAborted()
-    return createFinder(names, groups)
+  /** Reads the index of names, and the pins of each name with several versions. */
+  async findAll({ members, signal }: GroupOptions): Promise<FindGroup> {
+    const search: Search = { groups: new Map(), responding: new Set(members), timeoutMs: REBALANCE_MS, signal }
+    for (const name of await this.#findRepeatedNames(signal)) await this.#group(name, search)
+    return createFinder(search)
   }
 
-  /**
-   * For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls.
-   * Small pins are not worth a read.
-   */
+  /** For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls. */
   createSearch({ members, signal }: GroupOptions): (records: readonly PinRecord[]) => Promise<FindGroup> {
     const { clock } = this.#components
-    const names = new Set<string>()
-    const groups = new Map<string, VersionGroup | undefined>()
-    const groupOf = createFinder(names, groups)
+    const search: Search = { groups: new Map(), responding: new Set(members), timeoutMs: REPAIR_MS, signal }
+    const seen = new Set<string>()
     let waitedMs = 0
 
     return async (records) => {
-      const hasTime = waitedMs < SAMPLING_MS
-      const minBytes = hasTime ? MIN_GROUPED_BYTES : LARGE_VERSION_BYTES
-      const unknown = records
-        .flatMap(({ pin, requests }) => ((pin.bytes ?? 0) > minBytes ? requests : []))
-        .filter((request) => isVersion(request) && !names.has(nameKey(request)))
-      if (unknown.length === 0) return groupOf
-
       const sinceMs = clock.nowMs()
-      const late = new AbortController()
-      const inTime = AbortSignal.any([signal, late.signal])
-      const cancel = clock.setTimer(PAGE_MS, () => late.abort())
-      try {
-        const summaries = await this.#readNames(unknown, names, inTime)
-        const found = await this.#group(summaries, { members: hasTime ? members : [], signal: inTime })
-        for (const [key, group] of found) groups.set(key, group)
-      } finally {
-        cancel()
+      const minBytes = waitedMs < REPAIR_MS ? MIN_GROUPED_BYTES : LARGE_VERSION_BYTES
+      const roots = await this.#read(records.flatMap((record) => rootsOfShard(record).slice(-1)))
+      const large = [...records, ...roots].filter(({ pin }) => (pin.bytes ?? 0) > minBytes)
+
+      for (const name of large.flatMap(({ requests }) => requests.filter(isVersion))) {
+        if (seen.has(nameKey(name))) continue
+        if (seen.size === MAX_NAMES) seen.clear()
+        seen.add(nameKey(name))
+        await this.#group(name, search)
       }
       waitedMs += clock.nowMs() - sinceMs
-      signal.throwIfAborted()
-      return groupOf
+      return createFinder(search)
     }
   }
 
-  /** Adds the repeated names to `names`. After an abort, it returns what it has read. */
-  async #readNames(requests: readonly StoredRequest[], names: Set<string>, signal: AbortSignal): Promise<Summaries> {
-    await using view = await this.#components.consensus.state()
-    const summaries: Summaries = []
-    for (const { owner, name } of requests) {
-      if (signal.aborted || names.size === MAX_NAMES) break
-      const key = nameKey({ owner, name })
-      if (names.has(key)) continue
-
-      const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }), MAX_VERSIONS))
-      if (versions.length < 2) continue
-      names.add(key)
-      if (versions.length === MAX_VERSIONS) continue
-
-      const cids = new Map(versions.map(({ cid }) => [cidKey(cid), cid]))
-      const pages: Page[] = []
-      for (const part of splitList([...cids.values()], PAGE_PINS)) {
-        pages.push({ records: (await view.find(part)).filter((record) => record !== undefined) })
-      }
-      summaries.push(...(await summarize(pages, new Set([key]))))
-    }
-    return summaries
-  }
-
-  async #findRepeatedNames(signal: AbortSignal): Promise<ReadonlySet<string>> {
+  async #findRepeatedNames(signal: AbortSignal): Promise<Iterable<OwnedName>> {
     await using view = await this.#components.consensus.state({ signal })
-    const names = new Set<string>()
+    const names = new Map<string, OwnedName>()
     let previous: string | undefined
     for await (const request of view.requests({ by: 'name' }, { signal })) {
-      const name = nameKey(request)
-      if (name === previous && isVersion(request)) names.add(name)
+      const key = nameKey(request)
+      if (key === previous && isVersion(request)) names.set(key, request)
       if (names.size === MAX_NAMES) break
-      previous = name
+      previous = key
     }
-    return names
+    return names.values()
   }
 
-  /** After an abort, it uses only the samples that it has. */
-  async #group(all: Summaries, { members, signal }: GroupOptions): Promise<Groups> {
-    const summaries = all.filter(([, { pins }]) => pins > 1).sort(([, a], [, b]) => b.totalBytes - a.totalBytes)
+  async #group(name: OwnedName, search: Search): Promise<void> {
+    const { groups, signal } = search
+    signal.throwIfAborted()
+    if (groups.size >= MAX_GROUPED_PINS) return
 
-    const responding = new Set(members)
-    const newShares: (number | undefined)[] = []
-    for (const part of splitList(summaries.slice(0, SAMPLED_NAMES), CONCURRENT_NAMES)) {
-      newShares.push(...(await Promise.all(part.map(([, summary]) => this.#measure(summary, responding, signal)))))
-    }
+    const versions = await this.#readVersions(name)
+    if (versions.every(({ pin }) => (pin.bytes ?? 0) <= MIN_GROUPED_BYTES)) return
 
-    return new Map(summaries.map(([key, summary], at) => [key, summaryToGroup(summary, newShares[at])]))
-  }
-
-  /** The average part of a version that the version before it lacks. Undefined: too few versions can be read. */
-  async #measure(
-    { newest, holders }: NameSummary,
-    responding: Set<PeerId>,
-    signal: AbortSignal,
-  ): Promise<number | undefined> {
-    const samples: (readonly number[])[] = []
-    for (const { cid } of newest) {
-      const sample = this.#samples.get(cidKey(cid)) ?? (await this.#ask(cid, holders, responding, signal))
-      if (sample !== undefined) samples.push(sample)
-    }
-
-    const areNew = samples.slice(1).flatMap((older, at) => samples[at]?.map((block) => !older.includes(block)) ?? [])
-    return averageOf(areNew.map(Number))
-  }
-
-  /** During a move, only a former holder may have the content. A member that fails is not asked again. */
-  async #ask(
-    cid: CID,
-    holders: NameSummary['holders'],
-    responding: Set<PeerId>,
-    signal: AbortSignal,
-  ): Promise<readonly number[] | undefined> {
-    for (const peerId of new Set([...holders.keys(), ...responding])) {
-      if (signal.aborted || !responding.has(peerId)) continue
-      try {
-        const sample = await this.#components.rpc.call(peerId, SAMPLE, cid, { signal })
-        if (sample === null) continue
-        this.#samples.set(cidKey(cid), sample)
-        return sample
-      } catch {
-        responding.delete(peerId)
+    // A whole version overlaps all shards, and must not tie them together.
+    const shards = await this.#read(versions.flatMap(({ pin }) => shardsOf(pin)?.slice(1) ?? []))
+    for (const records of [versions, shards]) {
+      const open = records.map(({ pin }) => pin).filter((pin) => isComparable(pin) && !groups.has(cidKey(pin.cid)))
+      for (const pins of Map.groupBy(open, rulesKey).values()) {
+        if (pins.length < 2) continue
+        for (const [{ cid }, group] of joinPins(pins, await this.#compare(pins, search))) groups.set(cidKey(cid), group)
       }
     }
-    return undefined
+  }
+
+  /** The newest first. Empty if there is only one. */
+  async #readVersions({ owner, name }: OwnedName): Promise<readonly PinRecord[]> {
+    await using view = await this.#components.consensus.state()
+    const versions = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }), MAX_VERSIONS))
+    return versions.length < 2 ? [] : await this.#read(versions.map(({ cid }) => cid))
+  }
+
+  async #read(cids: readonly CID[]): Promise<readonly PinRecord[]> {
+    if (cids.length === 0) return []
+
+    await using view = await this.#components.consensus.state()
+    const records: PinRecord[] = []
+    for (const page of splitList([...new Map(cids.map((cid) => [cidKey(cid), cid])).values()], PAGE_PINS)) {
+      records.push(...(await view.find(page)).filter((record) => record !== undefined))
+    }
+    return records
+  }
+
+  /** Each member sees only what it stores, so the largest overlap of a pin counts. In a move, any member may have it. */
+  async #compare(pins: readonly Pin[], search: Search): Promise<Sharing> {
+    const best: Sharing = new Map()
+    const total = (shared: Map<Pin, number> | undefined): number => sum(shared?.values() ?? [], Number)
+
+    // The newest version is in each call, so that it connects the others.
+    const older = splitList(pins.slice(MAX_SHARDS), MAX_OVERLAP_ROOTS - MAX_SHARDS)
+    for (const page of older.length === 0 ? [[]] : older) {
+      const asked = [...pins.slice(0, MAX_SHARDS), ...page]
+      for (const peerId of new Set([...asked.flatMap(allocationsOf), ...search.responding])) {
+        const overlap = await this.#ask(peerId, asked, search)
+        for (const [pin, shared] of toSharing(asked, overlap)) {
+          if (total(shared) > total(best.get(pin))) best.set(pin, shared)
+        }
+
+        const storedBytes = sum(overlap, ({ roots, bytes }) => roots.length * bytes)
+        if (storedBytes >= sum(asked, ({ bytes = 0 }) => bytes)) break
+      }
+    }
+    return best
+  }
+
+  async #ask(
+    peerId: PeerId,
+    pins: readonly Pin[],
+    { responding, timeoutMs, signal }: Search,
+  ): Promise<readonly OverlapGroup[]> {
+    const { clock, rpc } = this.#components
+    if (!responding.has(peerId)) return []
+
+    const late = new AbortController()
+    const cancel = clock.setTimer(timeoutMs, () => late.abort())
+    const inTime = AbortSignal.any([signal, late.signal])
+    const overlap = await askOverlap(
+      rpc,
+      peerId,
+      pins.map(({ cid }) => cid),
+      { signal: inTime },
+    ).catch(() => undefined)
+    cancel()
+
+    signal.throwIfAborted()
+    if (overlap === undefined) responding.delete(peerId)
+    return overlap ?? []
   }
 }
 
-function createFinder(names: ReadonlySet<string>, groups: Groups): FindGroup {
-  return (record) => {
-    const version = versionOf(record, names)
-    return version && groups.get(version.key)
-  }
+function createFinder({ groups }: Search): FindGroup {
+  return ({ pin }) => (groups.size === 0 ? undefined : groups.get(cidKey(pin.cid)))
 }
 
-async function summarize(
-  pages: AsyncIterable<Page> | Iterable<Page>,
-  names: ReadonlySet<string>,
-): Promise<ReadonlyMap<string, NameSummary>> {
-  const summaries = new Map<string, NameSummary>()
-  for await (const { records } of pages) {
-    for (const record of records) {
-      const version = versionOf(record, names)
-      if (version === undefined) continue
+function toSharing(pins: readonly Pin[], overlap: readonly OverlapGroup[]): Sharing {
+  const sharing: Sharing = new Map()
+  for (const { roots, bytes } of overlap) {
+    const [first, ...later] = roots.map((at) => pins[at] as Pin)
+    if (first === undefined) continue
 
-      const { key, request } = version
-      const { cid, bytes = 0 } = record.pin
-      const allocations = allocationsOf(record.pin)
-      const summary = summaries.get(key) ?? createSummary()
-      summaries.set(key, summary)
-      summary.pins += 1
-      summary.totalBytes += bytes
-      summary.largestBytes = Math.max(summary.largestBytes, bytes)
-      summary.isNumbered &&= request.version > 0
-      summary.newest = [...summary.newest, { cid, createdMs: request.createdMs }]
-        .sort((a, b) => b.createdMs - a.createdMs)
-        .slice(0, SAMPLED_VERSIONS)
-      for (const peerId of allocations) summary.holders.set(peerId, (summary.holders.get(peerId) ?? 0) + 1)
+    for (const pin of later) {
+      const shared = sharing.get(pin) ?? new Map<Pin, number>()
+      sharing.set(pin, shared.set(first, (shared.get(first) ?? 0) + bytes))
     }
   }
-  return summaries
+  return sharing
 }
 
-function createSummary(): NameSummary {
-  return { pins: 0, totalBytes: 0, largestBytes: 0, isNumbered: true, newest: [], holders: new Map() }
+/** Yields the group of each pin that has one. */
+function* joinPins(pins: readonly Pin[], sharing: Sharing): Generator<readonly [Pin, VersionGroup]> {
+  const families = new Map<Pin, Pin[]>()
+  const addedBytes = new Map<Pin, number>()
+  for (const pin of pins) {
+    const { bytes = 0 } = pin
+    const related = Array.from(
+      Map.groupBy(sharing.get(pin) ?? [], ([other]) => families.get(other) ?? []),
+      ([family, shared]) => ({ family, sharedBytes: sum(shared, ([, each]) => each) }),
+    )
+    const joined = related.filter(({ sharedBytes }) => sharedBytes >= MIN_SHARED_SHARE * bytes)
+    addedBytes.set(pin, Math.max(0, bytes - sum(joined, ({ sharedBytes }) => sharedBytes)))
+
+    const [family = [], ...others] = joined.map((each) => each.family)
+    for (const member of [...others.flat(), pin]) {
+      family.push(member)
+      families.set(member, family)
+    }
+  }
+
+  for (const family of new Set(families.values())) {
+    if (family.length < 2) continue
+    const group = toGroup(family, addedBytes)
+    for (const pin of family) yield [pin, group]
+  }
 }
 
-function summaryToGroup(summary: NameSummary, newShare: number | undefined): VersionGroup | undefined {
-  const { pins, totalBytes, largestBytes, isNumbered, holders } = summary
-  const staysTogether = newShare === undefined ? isNumbered && pins <= MAX_UNSAMPLED_PINS : newShare <= MAX_NEW_SHARE
-  if (!staysTogether) return undefined
-
-  const addedBytes = Math.round((newShare ?? 1) * (totalBytes - largestBytes))
-  const bytesFor = (held: number): number => Math.round((addedBytes * (pins - held)) / (pins - 1))
-  const lacking = new Map(Array.from(holders, ([peerId, held]) => [peerId, bytesFor(held)]))
-  return { bytes: largestBytes + addedBytes, lacking }
+/** @param addedBytes - what each pin adds to the pins before it. */
+function toGroup(pins: readonly Pin[], addedBytes: ReadonlyMap<Pin, number>): VersionGroup {
+  const bytes = sum(pins, (pin) => addedBytes.get(pin) ?? 0)
+  const lacking = new Map<PeerId, number>()
+  for (const pin of pins) {
+    for (const peerId of allocationsOf(pin)) {
+      const heldBytes = (lacking.has(peerId) ? addedBytes.get(pin) : pin.bytes) ?? 0
+      lacking.set(peerId, Math.max(0, (lacking.get(peerId) ?? bytes) - heldBytes))
+    }
+  }
+  return { bytes, lacking }
 }
 
-/** A pin with several of these names belongs to the first one. Nobody has the content of a pin without a size. */
-function versionOf(
-  { pin, requests }: PinRecord,
-  names: ReadonlySet<string>,
-): { readonly key: string; readonly request: StoredRequest } | undefined {
-  const request = requests.find((each) => names.has(nameKey(each)))
-  if (request === undefined || pin.bytes === undefined || pin.mode === 'direct') return undefined
-
-  const { replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
-  const allocations = allocationsOf(pin)
-  return { key: [min, max, allocations.length === 0, userAllocations.toSorted(), nameKey(request)].join('/'), request }
+/** Nobody has the content of a pin without a size. */
+function isComparable({ bytes, mode, placement }: Pin): boolean {
+  return bytes !== undefined && mode === 'recursive' && placement.kind !== 'shards'
 }
 
-/** The shards of a pin have the same name, but must be spread. */
-export function isVersion({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): boolean {
+function rulesKey({ replicationFactorMin, replicationFactorMax, userAllocations }: Pin): string {
+  return [replicationFactorMin, replicationFactorMax, userAllocations.toSorted()].join('/')
+}
+
+/** The shards of a pin have the same name, but are not its versions. */
+export function isVersion({ owner, name }: OwnedName): boolean {
   return name !== '' && owner !== SHARD_OWNER
 }
 
-export function nameKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): string {
+export function nameKey({ owner, name }: OwnedName): string {
   return `${owner}/${name}`
 }

@@ -82,12 +82,18 @@ export class MemberReports {
    */
   async ask(
     member: Pick<Member, 'peerId' | 'name'>,
-    { timeoutMs = Infinity, withConnections = false, askBack = false, signal }: AskOptions = {},
+    { timeoutMs = Infinity, withConnections = false, askBack = false, measuresSpace, signal }: AskOptions = {},
   ): Promise<MemberResponse<PeerResponse>> {
     const { clock, rpc } = this.#components
     const askedMs = clock.nowMs()
     const method = { ...INFO, timeoutMs: Math.min(INFO.timeoutMs, timeoutMs) }
-    const result = await askMember(rpc, member, method, { withConnections, askBack }, { signal })
+    const result = await askMember(
+      rpc,
+      member,
+      method,
+      { withConnections, askBack, ...(measuresSpace && { measuresSpace }) },
+      { signal },
+    )
 
     const { response } = result
     // Responses can overtake each other.

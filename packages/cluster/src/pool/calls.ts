@@ -1,8 +1,9 @@
-/** The calls with which members use each other's disks. */
-import { MAX_BLOCKS_ASKED, PIN_LIMITS } from '@pinset/interface'
+import { MAX_BLOCKS_ASKED, MAX_SHARDS, PIN_LIMITS } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
+/** The calls with which members use each other's disks. */
+import { MAX_RUNS } from '../allocator/plan.ts'
 import { UNTIL_DONE } from '../rpc/methods.ts'
 
 const { jsonCid: cid, list, peerId } = field
@@ -10,21 +11,56 @@ const count = field.int()
 const peers = list(peerId, PIN_LIMITS.maxReplicationFactor)
 const uploadId = field.text({ max: 4096 })
 
-const room = z.object({ peerId, roomBytes: count, usedBytes: count, capacityBytes: count })
-/** The space of a member that can take pins. See `Space`. */
-export type Room = ValueOf<typeof room>
+const shares = list(z.object({ peerId, bytes: count }), PIN_LIMITS.maxReplicationFactor)
+const parts = list(
+  z.object({ peerId, pinnedBytes: z.optional(count), storedBytes: z.optional(count) }),
+  PIN_LIMITS.maxReplicationFactor,
+)
 
-const plan = z.object({ holders: peers, rooms: list(room, PIN_LIMITS.maxReplicationFactor) })
-/** `holders` is empty if too few members have room for the whole pin. */
-export type Plan = ValueOf<typeof plan>
+const unit = z.object({ cid, bytes: count, present: peers, related: peers, parts })
+/** See `Unit`. */
+export type PlannedUnit = ValueOf<typeof unit>
 
-const planRequest = z.object({ cid, bytes: count, copies: count, userAllocations: peers, related: peers })
+/** See `Demand` and `AdmitOptions`. */
+const planRequest = z.object({
+  kind: z.enum(['whole', 'divided', 'any', 'shards']),
+  units: list(unit, MAX_SHARDS),
+  topBytes: count,
+  copies: count,
+  userAllocations: peers,
+  needsRoom: z.boolean(),
+  avoided: peers,
+  uploadId: z.optional(uploadId),
+  root: z.optional(cid),
+  /** The blocks are still to come from this member, so the plan gets runs. */
+  sender: z.optional(peerId),
+})
 export type PlanRequest = ValueOf<typeof planRequest>
 
-/** Asks the leader where it would allocate a pin. Reserves nothing. */
-export const PLAN = declareCall('pool.plan', planRequest, plan)
+const plan = z.object({
+  /** See `Decision`. */
+  kind: z.enum(['placed', 'cut', 'lacks-room', 'lacks-peers']),
+  reason: field.note(16_384),
+  peers: list(peers, MAX_SHARDS),
+  reserved: shares,
+  runs: list(z.object({ peerId, maxBytes: count }), MAX_RUNS),
+  /** The members whose writes have not failed. Those with the most room for new pins come first. */
+  writers: peers,
+  /** See `chooseShardBytes` and `findMaxBytes`. */
+  shardBytes: count,
+  maxBytes: count,
+  /** What each member can take without deleting removed content. */
+  unusedBytes: count,
+})
+export type Plan = ValueOf<typeof plan>
 
-const storeRequest = z.object({ uploadId, isForeign: z.boolean(), expectedBytes: count })
+/** Asks the planner on the leader. See `Placer.admit`. */
+export const PLAN = declareCall('pool.plan', planRequest, plan, { timeoutMs: 30_000 })
+
+/** Keeps the room of a plan reserved. `END_UPLOAD` ends this. */
+export const RENEW = declareCall('pool.renew', z.object({ uploadId, reserved: shares }), z.null())
+
+const storeRequest = z.object({ uploadId, isForeign: z.boolean(), mayReclaim: z.boolean(), expectedBytes: count })
 export type StoreRequest = ValueOf<typeof storeRequest>
 
 /** A bulk upload of a CAR file. The member gathers what its roots lack, and protects them until `END_UPLOAD`. */

@@ -9,7 +9,7 @@ import {
   multihashKey,
   storedLinks,
 } from '@pinset/dag'
-import { MAX_CIDS_ASKED, type PeerId, RefusedError } from '@pinset/interface'
+import { MAX_CIDS_ASKED, type PeerId, type Pin, RefusedError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import { pause } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -22,6 +22,8 @@ export interface Piece {
   readonly bytes: number
   /** The members that have all its blocks, sorted. Empty: it comes from outside of the cluster. */
   readonly holders: readonly PeerId[]
+  /** The pin of the previous version that has the most of its bytes. */
+  readonly base?: { readonly pin: Pin; readonly bytes: number } | undefined
 }
 
 /** Each block of the DAG is in the top or in a piece. The root is always in the top. */

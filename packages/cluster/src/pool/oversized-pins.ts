@@ -1,6 +1,6 @@
-/** Shards the pins for which this peer has no room, if they fit on too few other members. */
 import { CidSet, dagKey, DagWalk, type GetBlock, storedLinks } from '@pinset/dag'
 import {
+  NoSpaceError,
   OVER_QUOTA,
   type Pin,
   type PinRecord,
@@ -9,18 +9,18 @@ import {
   type Startable,
   type StoredRequest,
 } from '@pinset/interface'
-import { allocationsOf, attempt, awaitsProvenance, cidKey, rootsOfShard, take } from '@pinset/model'
+import { allocationsOf, attempt, awaitsProvenance, canBeSharded, cidKey, rootsOfShard, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { decodeNode } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import type { Plan, Room } from './calls.ts'
+import type { Plan } from './calls.ts'
 import { type Cut, cutDag, type Link } from './cut-dag.ts'
-import { chooseShardBytes, keepShards, type PoolContext, readEarlierShards, sizeOf } from './place-content.ts'
-import { checkTotalRoom, hasTotalRoom } from './plan-runs.ts'
-import { type EarlierShards, sumBytes } from './shard-lists.ts'
+import { keepShards, type Packing, type PoolContext, readEarlierShards } from './place-content.ts'
+/** Shards the pins that fit whole on too few members. The tracker and the leader name such pins. */
+import { sumParts } from './shared-bytes.ts'
 
 /** The tracker reports a pin again at each retry. */
 const MAX_WAITING = 1024
@@ -28,12 +28,6 @@ const MAX_WAITING = 1024
 const TURN_MS = 1_000
 /** The newest versions of a name may be waiting for their shards too. */
 const SEARCHED_VERSIONS = 8
-
-interface Packing {
-  readonly rooms: readonly Room[]
-  readonly maxPieceBytes: number
-  readonly earlier: EarlierShards
-}
 
 export class OversizedPins implements Startable {
   readonly #context: PoolContext
@@ -60,7 +54,7 @@ export class OversizedPins implements Startable {
     await this.#worker.stop()
   }
 
-  /** This pin does not fit on this peer. */
+  /** This pin does not fit on this peer, or its missing copies fit on no other peer. */
   add(pin: Pin): void {
     if (!canBeSharded(pin) || this.#waiting.size >= MAX_WAITING) return
 
@@ -79,14 +73,15 @@ export class OversizedPins implements Startable {
     await ipfs.askOrigins([pin], { signal })
     using reader = await content.open(cid, { origins, onlyMembers: isPrivate, signal })
     const expectedBytes = pin.bytes ?? (await readDeclaredBytes(cid, reader.getBlock))
-    const { holders, rooms } = await this.#plan(pin, expectedBytes ?? 0, signal)
+    const plan = await this.#plan(pin, expectedBytes ?? 0, signal)
     // The leader moves a pin that fits on other members.
-    if (expectedBytes !== undefined && holders.length > 0) return
+    if (expectedBytes !== undefined && plan.kind === 'placed') return
+    if (plan.kind === 'lacks-peers') return
 
     const previous = await this.#findPrevious(record, signal)
     const copies = pin.replicationFactorMin
     const grownBytes = Math.max(0, (expectedBytes ?? 0) - (previous?.bytes ?? 0))
-    if (!hasTotalRoom(rooms, { bytes: grownBytes, copies })) return
+    if (plan.kind !== 'cut' && grownBytes > plan.maxBytes) return
 
     await delay(Math.max(0, allocationsOf(pin).indexOf(members.self)) * TURN_MS, undefined, { signal })
     const [current] = (await consensus.find([cid], { signal })).records
@@ -94,11 +89,10 @@ export class OversizedPins implements Startable {
 
     using stored = await content.openStored(cid, { signal })
     const earlier = await readEarlierShards(previous, stored.getBlock)
-    const packing = { rooms, maxPieceBytes: chooseShardBytes(rooms), earlier }
-    const cut = await this.#cut(record, packing, reader.getBlock, signal)
+    const packing = { copies, maxPieceBytes: plan.shardBytes, earlier, needsRoom: true }
+    const cut = await this.#cut(record, { ...packing, roomBytes: plan.maxBytes }, reader.getBlock, signal)
     if (cut === undefined) return
 
-    checkTotalRoom(rooms, { bytes: sumNewBytes(cut, earlier), copies })
     await this.#record(current.pin, cut, packing, signal)
   }
 
@@ -125,13 +119,16 @@ export class OversizedPins implements Startable {
     const { cid, replicationFactorMin: copies } = pin
     const [whole] = await members.locate([cid], { signal })
 
-    return await members.plan({ cid, bytes, copies, userAllocations: [], related: whole?.holders ?? [] }, { signal })
+    const related = whole?.holders ?? []
+    const present = allocationsOf(pin).filter((peerId) => related.includes(peerId))
+    const unit = { cid, bytes, present, related, parts: sumParts(whole ? [whole] : []) }
+    return await members.plans.ask({ kind: 'any', units: [unit], copies }, { signal })
   }
 
   /** Undefined: an earlier walk has shown that the content is too large. */
   async #cut(
     record: PinRecord,
-    { rooms, maxPieceBytes, earlier }: Packing,
+    { roomBytes, maxPieceBytes, earlier }: Packing & { readonly roomBytes: number },
     getBlock: GetBlock,
     signal: AbortSignal,
   ): Promise<Cut | undefined> {
@@ -139,9 +136,8 @@ export class OversizedPins implements Startable {
     const { pin } = record
     const key = cidKey(pin.cid)
     const quotaBytes = await this.#findFreeQuota(record, signal)
-    const copies = pin.replicationFactorMin
     const minBytes = this.#exceededBytes.get(key) ?? 0
-    if (minBytes > quotaBytes || !hasTotalRoom(rooms, { bytes: minBytes, copies })) return undefined
+    if (minBytes > quotaBytes || minBytes > roomBytes) return undefined
     if (this.#exceededBytes.size >= MAX_WAITING) this.#exceededBytes.clear()
 
     let totalBytes = 0
@@ -156,7 +152,9 @@ export class OversizedPins implements Startable {
       this.#exceededBytes.set(key, totalBytes)
 
       if (totalBytes > quotaBytes) throw new QuotaExceededError(`${pin.cid.toString()}: ${OVER_QUOTA}`)
-      checkTotalRoom(rooms, { bytes: totalBytes, copies })
+      if (totalBytes > roomBytes) {
+        throw new NoSpaceError(`the copies of ${pin.cid.toString()} cannot fit; add a peer, or remove pins`)
+      }
       return bytes
     }
 
@@ -223,22 +221,8 @@ export class OversizedPins implements Startable {
   }
 }
 
-/** A pin for all peers gains nothing from shards, and a sharded pin has no allocations. */
-export function canBeSharded({ placement, mode, userAllocations }: Pin): boolean {
-  const isMovable = placement.kind === 'peers' && userAllocations.length === 0
-  return isMovable && mode === 'recursive'
-}
-
 function isRecursive({ mode }: StoredRequest): boolean {
   return mode === 'recursive'
-}
-
-/** The stored pieces of the previous version have their room already. */
-function sumNewBytes(cut: Cut, earlier: EarlierShards): number {
-  return (
-    sizeOf(cut) -
-    sumBytes(cut.pieces.filter(({ cid, holders }) => holders.length > 0 && earlier.pieces.has(dagKey(cid))))
-  )
 }
 
 /** Undefined unless the content is a file or a folder. */

@@ -1,4 +1,3 @@
-/** Prepares the pin of content whose blocks are on any members: as a whole if it fits, and otherwise as shards. */
 import { dagKey, type GetBlock, IDENTITY, multihashKey } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -9,19 +8,24 @@ import {
   type Pin,
   type PinRecord,
   type PinRequest,
-  type StoredContent,
   RefusedError,
+  type Shard,
+  type StoredContent,
   type StoredRequest,
 } from '@pinset/interface'
 import { allocationsOf, findRequests, nameOf, shardsOf, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+/** Prepares the pin of content whose blocks are on any members: measures it, and follows the planner. */
+import { MIN_SHARD_BYTES } from '../allocator/plan.ts'
+import { sum } from '../allocator/sum.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
-import type { Plan, Room } from './calls.ts'
+import type { Plan, PlannedUnit } from './calls.ts'
 import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
-import { sum } from './plan-runs.ts'
 import type { PoolComponents, PoolMembers, UploadOptions } from './pool-members.ts'
+import { isRefused, toRefusal } from './pool-plans.ts'
 import { type EarlierShards, packShards, packTop, readShardList, sumBytes } from './shard-lists.ts'
+import { findBases, sumParts } from './shared-bytes.ts'
 import { mayBeSpread, type Survey } from './survey.ts'
 
 export interface PoolContext extends PoolComponents {
@@ -44,9 +48,14 @@ interface TopOptions extends AbortOptions {
   readonly needsProvenance?: boolean
 }
 
-/** An average machine holds about this many shards, so that unequal disks can fill evenly. */
-const SHARDS_PER_MEMBER = 32
-const SHARD_BYTES = { min: 256 << 10, max: 4 * 2 ** 30 }
+/** How content gets its shards. */
+export interface Packing {
+  readonly copies: number
+  readonly maxPieceBytes: number
+  readonly earlier: EarlierShards
+  /** False: keep the stored copies, also if further copies do not fit. */
+  readonly needsRoom: boolean
+}
 
 /** Whether the content gets shards, also if it fits on single machines. */
 export function wantsShards({ previous, shardBytes }: Wish): boolean {
@@ -72,6 +81,7 @@ export async function findNewestVersion(
  * until `PoolMembers.endUpload`.
  *
  * @throws {IncompleteDagError} when no running member has one of its blocks.
+ * @throws {NoSpaceError} when its copies do not fit.
  */
 export async function placeContent(
   context: PoolContext,
@@ -79,11 +89,20 @@ export async function placeContent(
   wish: Wish,
   options: UploadOptions,
 ): Promise<StoredContent> {
-  const { consensus, content, members } = context
-  const { copies, userAllocations } = wish
-  const plan = (bytes: number, related: readonly PeerId[]): Promise<Plan> =>
-    members.plan({ cid: root, copies, userAllocations, bytes, related }, options)
+  const failed = context.members.plans.failedMembers(options.uploadId)
+  for (;;) {
+    const failures = failed.size
+    try {
+      return await placeOnce(context, root, wish, options)
+    } catch (err) {
+      if (failed.size === failures) throw err
+    }
+  }
+}
 
+async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: UploadOptions): Promise<StoredContent> {
+  const { consensus, content, members } = context
+  const { copies } = wish
   const [record] = (await consensus.find([root], { signal: options.signal })).records
   const isSharded = record?.pin.placement.kind === 'shards'
   // An existing pin keeps its form if it can, because it may have other owners.
@@ -95,29 +114,70 @@ export async function placeContent(
     if (placement) return placement
   }
 
-  const [whole] = needsShards ? [] : await members.locate([root], options)
-  const { holders, rooms } = await plan(whole?.bytes ?? 0, whole?.holders ?? [])
-  if (whole !== undefined && holders.length > 0) return await keepWhole(context, root, whole.holders, options)
-
   using reader = await content.openStored(root, options)
   const getBlock: GetBlock = (cid) => reader.getBlock(cid).catch(explainMissing)
-  const maxPieceBytes = chooseShardBytes(rooms, wish.shardBytes)
   const earlier = await readEarlierShards(isSharded ? record.pin : wish.previous, getBlock)
-  const cut = await cutDag(root, { locate: (cids) => members.locate(cids, options), getBlock, maxPieceBytes, earlier })
+  const { shardBytes } = await members.plans.askSizes(copies, options)
+  const maxPieceBytes = Math.max(MIN_SHARD_BYTES, Math.min(wish.shardBytes || Infinity, shardBytes))
+  let cutting: Promise<Cut> | undefined
+  const cut = (): Promise<Cut> => {
+    cutting ??= cutDag(root, { locate: (cids) => members.locate(cids, options), getBlock, maxPieceBytes, earlier })
+    return cutting
+  }
 
   if (!needsShards) {
-    const lackingBytes = (peerId: PeerId): number =>
-      sumBytes(cut.pieces.filter((each) => !each.holders.includes(peerId)))
-    const canGrow = ({ peerId, roomBytes }: Room): boolean =>
-      allocationsOf(wish.previous).includes(peerId) && lackingBytes(peerId) <= roomBytes
-    const related = [...new Set([...(whole?.holders ?? []), ...rooms.filter(canGrow).map(({ peerId }) => peerId)])]
-
-    const fitting = (await plan(whole?.bytes ?? sizeOf(cut), related)).holders
-      .filter((holder) => rooms.some(({ peerId }) => peerId === holder))
-      .sort((a, b) => lackingBytes(a) - lackingBytes(b))
-    if (fitting.length > 0) return await keepWhole(context, root, fitting, options)
+    const unit = await measureWhole(context, root, { pin: record?.pin, earlier, cut }, options)
+    const plan = await members.plans.ask(
+      { kind: 'whole', units: [unit], copies, uploadId: options.uploadId, root },
+      options,
+    )
+    // The pin may have peers that are off. Only its write can tell whether they are enough.
+    if (plan.kind === 'placed' || (plan.kind === 'lacks-peers' && unit.related.length > 0)) {
+      return await keepWhole(context, root, orderHolders(context, unit, plan), options)
+    }
   }
-  return await keepShards(context, cut, { maxPieceBytes, earlier, rooms }, options)
+
+  // A pin that waits for its blocks was admitted before.
+  const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
+  return await keepShards(context, await cut(), { copies, maxPieceBytes, earlier, needsRoom }, options)
+}
+
+/** Cuts the content only if no member can compare all of it with the previous version. */
+async function measureWhole(
+  context: PoolContext,
+  root: CID,
+  {
+    pin,
+    earlier,
+    cut,
+  }: { readonly pin: Pin | undefined; readonly earlier: EarlierShards; readonly cut: () => Promise<Cut> },
+  options: AbortOptions,
+): Promise<PlannedUnit> {
+  const [whole] = await context.members.locate([root], options)
+  const related = whole?.holders ?? []
+  const keepers = allocationsOf(earlier.pin)
+  const isComparable = keepers.length === 0 || related.some((peerId) => keepers.includes(peerId))
+  const measured = whole !== undefined && isComparable ? { top: [], pieces: [whole] } : await cut()
+
+  const parts = sumParts(await findBases(context, measured.pieces, earlier, options), keepers)
+  const present = allocationsOf(pin).filter((peerId) => related.includes(peerId))
+  return { cid: root, bytes: whole?.bytes ?? sizeOf(measured), present, related, parts }
+}
+
+/** The members that could protect the unit until its pin. The first one has to gather the fewest bytes. */
+function orderHolders(
+  { content, members }: PoolContext,
+  { related, parts }: PlannedUnit,
+  plan: Plan,
+  at = 0,
+): readonly PeerId[] {
+  const planned = plan.peers[at] ?? []
+  const reachable = [members.self, ...content.listReachable()]
+  const storedOn = (peerId: PeerId): number => parts.find((each) => each.peerId === peerId)?.storedBytes ?? 0
+  const gathering = planned.filter((peerId) => reachable.includes(peerId)).sort((a, b) => storedOn(b) - storedOn(a))
+
+  const ordered = new Set([...planned.filter((peerId) => related.includes(peerId)), ...related, ...gathering])
+  return [...ordered].filter((peerId) => plan.writers.includes(peerId))
 }
 
 /**
@@ -135,14 +195,15 @@ export async function shardInPlace(
   options: UploadOptions,
 ): Promise<StoredContent | undefined> {
   const { consensus, content, members, survey } = context
-  const { rooms } = await members.plan({ cid: root, copies, userAllocations: [], bytes: 0, related: [] }, options)
+  const { shardBytes } = await members.plans.askSizes(copies, options)
   using reader = await content.openStored(root, options)
   const packing = {
-    rooms,
-    maxPieceBytes: chooseShardBytes(rooms),
+    copies,
+    needsRoom: false,
+    maxPieceBytes: shardBytes,
     earlier: await readEarlierShards(previous, reader.getBlock),
   }
-  const cut = await cutStored(context, root, { ...packing, copies }, options)
+  const cut = await cutStored(context, root, packing, options)
   const stored = cut?.pieces.filter(({ holders }) => holders.length > 0) ?? []
   if (cut === undefined || stored.length === 0) return undefined
 
@@ -150,11 +211,12 @@ export async function shardInPlace(
     const counts = stored.map(({ holders }) => holders.length)
     const storedCopies = counts.reduce((least, count) => Math.min(least, count), copies)
     const whole = stored[0]?.holders.filter((peerId) => stored.every(({ holders }) => holders.includes(peerId))) ?? []
-    const fitting = rooms.flatMap(({ peerId, roomBytes }) => (roomBytes >= sizeOf(cut) ? peerId : []))
-    const fitsWhole = new Set([...whole, ...fitting]).size >= copies
-    return whole.length < storedCopies || !fitsWhole
-      ? await keepShards(context, cut, packing, options)
-      : await keepWhole(context, root, whole, options)
+    if (whole.length >= storedCopies) {
+      const unit = { cid: root, bytes: sizeOf(cut), present: [], related: whole, parts: sumParts(stored) }
+      const plan = await members.plans.ask({ kind: 'whole', units: [unit], copies }, options)
+      if (plan.kind === 'placed') return await keepWhole(context, root, whole, options)
+    }
+    return await keepShards(context, cut, packing, options)
   }
 
   // Nothing proves the sizes of the missing pieces, so only content with a known size gets shards.
@@ -217,29 +279,52 @@ async function cutStored(
 }
 
 /**
- * Returns the size of a shard that suits these machines.
+ * Plans and reserves all shards. Stores each list on a member that has its pieces, and the top on the member with the
+ * most room.
  *
- * @param askedBytes - the largest size that the user wants. 0 or undefined: any size.
+ * @throws {NoSpaceError} with `needsRoom`, when the copies do not fit. Nothing is stored then.
  */
-export function chooseShardBytes(rooms: readonly Room[], askedBytes = 0): number {
-  const averageBytes = rooms.length === 0 ? Infinity : sum(rooms, ({ capacityBytes }) => capacityBytes) / rooms.length
-  return Math.max(SHARD_BYTES.min, Math.min(askedBytes || SHARD_BYTES.max, averageBytes / SHARDS_PER_MEMBER))
-}
-
-/** Stores each list on a member that has its pieces, and the top on the member with the most room. */
 export async function keepShards(
-  { members, privateContent }: PoolContext,
+  context: PoolContext,
   cut: Cut,
-  {
-    maxPieceBytes,
-    earlier,
-    rooms,
-  }: Pick<CutOptions, 'maxPieceBytes'> & Pick<Plan, 'rooms'> & { readonly earlier: EarlierShards },
+  { copies, maxPieceBytes, earlier, needsRoom }: Packing,
   options: UploadOptions & TopOptions,
 ): Promise<StoredContent> {
-  const below = packShards(cut.pieces, maxPieceBytes, earlier)
-  const [roomiest] = rooms.toSorted((a, b) => b.roomBytes - a.roomBytes)
-  const shards = [{ ...packTop(cut, below), holders: [roomiest?.peerId ?? members.self] }, ...below]
+  const { consensus, content, members, privateContent } = context
+  const { uploadId, signal } = options
+  const below = packShards(await findBases(context, cut.pieces, earlier, options), maxPieceBytes, earlier)
+  const top = packTop(cut, below)
+
+  const { records } = await consensus.find(
+    below.map(({ cid }) => cid),
+    { signal },
+  )
+  const units = below.flatMap(({ cid, bytes, holders, pieces }, at): PlannedUnit | [] => {
+    const present = allocationsOf(records[at]?.pin)
+    const related = holders.filter((peerId) => !present.includes(peerId))
+    return present.length >= copies ? [] : { cid, bytes, present, related, parts: sumParts(pieces) }
+  })
+  const plan = await members.plans.ask(
+    { kind: 'shards', units, topBytes: top.bytes, copies, needsRoom, uploadId, root: cut.top[0]?.cid },
+    options,
+  )
+  if (isRefused(plan)) throw toRefusal(plan)
+
+  const findHolders = ({ cid, holders }: Shard): readonly PeerId[] => {
+    const at = units.findIndex((unit) => unit.cid === cid)
+    const writing = holders.filter((peerId) => plan.writers.includes(peerId))
+    const unit = units[at]
+    if (unit === undefined || holders.length === 0) return writing
+
+    const ordered = orderHolders(context, { ...unit, related: writing }, plan, at)
+    // New blocks must not stay without protection, so a broken holder is better than none.
+    return ordered.length === 0 ? holders : ordered.slice(0, Math.max(1, writing.length))
+  }
+  const roomiest = plan.writers.find((peerId) => peerId === members.self || content.listReachable().includes(peerId))
+  const shards = [
+    { ...top, holders: [roomiest ?? members.self] },
+    ...below.map((shard) => ({ ...shard, holders: findHolders(shard) })),
+  ]
 
   const isForeign = await hasForeignTop(privateContent, cut, options)
   const holds = Array.from(
@@ -306,6 +391,7 @@ export async function readEarlierShards(pin: Pin | undefined, getBlock: GetBlock
   )
 
   return {
+    pin,
     pieces: new Map(lists.flatMap((list) => list?.pieces.map((cid) => [dagKey(cid), list]) ?? [])),
     top: new Set(top?.pieces.map(({ multihash }) => multihashKey(multihash))),
   }

@@ -1,13 +1,16 @@
-/** Both sides of the calls in `calls.ts`. */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { type Block, carHeader, carSection } from '@pinset/dag'
 import {
   type AbortOptions,
   type BulkRpc,
   type Consensus,
+  DeniedError,
   type ImportStats,
+  IncompleteDagError,
+  InvalidRequestError,
   type Logger,
-  NoLeaderError,
+  NoSpaceError,
+  NotStoredError,
   type PeerId,
   PeerUnreachableError,
   type Rpc,
@@ -15,7 +18,6 @@ import {
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Allocator } from '../allocator/allocator.ts'
 import { askStat } from '../members/member-copies.ts'
@@ -23,26 +25,19 @@ import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { type ImportComponents, importEntries } from '../pins/import-entries.ts'
 import type { PrivateContent } from '../provenance/private-content.ts'
-import {
-  END_UPLOAD,
-  PLAN,
-  type Plan,
-  type PlanRequest,
-  READ,
-  STORE,
-  type StoreRequest,
-  type UploadEnd,
-} from './calls.ts'
+import { END_UPLOAD, READ, STORE, type StoreRequest, type UploadEnd } from './calls.ts'
 import type { Piece } from './cut-dag.ts'
 import type { PoolContent } from './pool-content.ts'
 import { UploadParts } from './upload-parts.ts'
+/** Both sides of the calls that store and read content. */
+import { PoolPlans } from './pool-plans.ts'
 
 export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus & ExtensionHost
   readonly privateContent: Pick<PrivateContent, 'ask' | 'isKeptHere'>
-  readonly allocator: Pick<Allocator, 'plan'>
+  readonly allocator: Pick<Allocator, 'uploads'>
   readonly reports: Pick<MemberReports, 'ask' | 'get'>
-  readonly watch: Pick<IpfsWatch, 'refreshStorage' | 'roomBytes' | 'storage'>
+  readonly watch: Pick<IpfsWatch, 'refreshStorage' | 'storage' | 'writeError'>
   readonly content: PoolContent
   readonly rpc: Rpc
   readonly bulk: BulkRpc
@@ -64,13 +59,11 @@ interface Held {
 
 /** If the sender does not end its upload in this time, the blocks keep only their usual leases. */
 const ABANDONED_MS = 6 * 3_600_000
-/** A new leader needs about a second for the reports of the members. */
-const PLAN_ATTEMPTS = 20
-const PLAN_PAUSE_MS = 250
 
 export class PoolMembers implements Startable {
   readonly self: PeerId
   readonly parts = new UploadParts(ABANDONED_MS)
+  readonly plans: PoolPlans
   readonly #components: PoolComponents
   readonly #held = new Map<string, Held>()
   readonly #ends: (() => void)[] = []
@@ -78,12 +71,13 @@ export class PoolMembers implements Startable {
   constructor(components: PoolComponents, self: PeerId) {
     this.#components = components
     this.self = self
+    this.plans = new PoolPlans(components, self)
   }
 
   async start(): Promise<void> {
     const { bulk, ipfs, rpc } = this.#components
+    await this.plans.start()
     this.#ends.push(
-      rpc.handle(PLAN, async (request) => this.#planAsLeader(request)),
       rpc.handle(END_UPLOAD, (end, { signal }) => this.#endHere(end, signal)),
       bulk.handleUpload(STORE, (request, car, { signal }) => this.#storeHere(request, car, { signal })),
       bulk.handleDownload(READ, ({ cids, unchecked }, { signal }) =>
@@ -95,29 +89,8 @@ export class PoolMembers implements Startable {
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
     await this.parts.stop()
+    await this.plans.stop()
     await Promise.all([...this.#held.keys()].map((uploadId) => this.#release(uploadId)))
-  }
-
-  /**
-   * Asks the leader which members would hold a pin, and how much room the reachable members have.
-   *
-   * @throws {NoLeaderError} when no leader has responded for some seconds.
-   */
-  async plan(request: PlanRequest, { signal }: AbortOptions): Promise<Plan> {
-    const { consensus, content, rpc } = this.#components
-
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        const { holders, rooms } = await rpc.call(consensus.leader() ?? this.self, PLAN, request, { signal })
-        const reachable = new Set([this.self, ...content.listReachable()])
-        return { holders, rooms: rooms.filter(({ peerId }) => reachable.has(peerId)) }
-      } catch (cause) {
-        if (attempt === PLAN_ATTEMPTS) {
-          throw new NoLeaderError('no leader says which peers have room; see `pinset cluster status`', { cause })
-        }
-        await delay(PLAN_PAUSE_MS, undefined, { signal })
-      }
-    }
   }
 
   /** See `CutOptions.locate`. A member that does not respond has nothing. */
@@ -139,7 +112,7 @@ export class PoolMembers implements Startable {
   async store(
     peerId: PeerId,
     sections: AsyncIterable<Uint8Array>,
-    { signal, isForeign = false, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes'>,
+    { signal, isForeign = false, ...request }: UploadOptions & Pick<StoreRequest, 'expectedBytes' | 'mayReclaim'>,
   ): Promise<ImportStats> {
     return await this.#storeThere(peerId, { ...request, isForeign }, toCar([], sections), { signal })
   }
@@ -155,34 +128,28 @@ export class PoolMembers implements Startable {
     blocks: readonly Block[],
     { uploadId, isForeign = false, signal }: UploadOptions,
   ): Promise<void> {
-    const request = { uploadId, isForeign, expectedBytes: 0 }
+    const request = { uploadId, isForeign, mayReclaim: true, expectedBytes: 0 }
     // The receiver may reuse the memory of a section, and a list goes to several members.
     const car = toCar(
       roots,
       blocks.map((block) => Buffer.concat(carSection(block))),
     )
 
-    if (peerId === this.self) await this.#storeHere(request, car, { signal })
-    else await this.#storeThere(peerId, request, car, { signal })
+    try {
+      if (peerId === this.self) await this.#storeHere(request, car, { signal })
+      else await this.#storeThere(peerId, request, car, { signal })
+    } catch (err) {
+      if (isMemberFailure(err, signal)) this.plans.failedMembers(uploadId).add(peerId)
+      throw err
+    }
   }
 
   /** Call this after the pins of an upload, or instead of them. Never rejects. */
   async endUpload(uploadId: string): Promise<void> {
     const { consensus, content, rpc } = this.#components
+    this.plans.end(uploadId)
     const end = { uploadId, minRevision: consensus.position().revision }
     await Promise.allSettled([this.self, ...content.listReachable()].map((peerId) => rpc.call(peerId, END_UPLOAD, end)))
-  }
-
-  #planAsLeader({ copies, ...request }: PlanRequest): Plan {
-    const { allocator, reports } = this.#components
-    const { holders = [], candidates } = allocator.plan({ ...request, min: copies, max: copies, present: [] })
-
-    const rooms = candidates.flatMap(({ peerId, problem, freeBytes, capacityBytes }) => {
-      if (problem !== null || freeBytes === null || capacityBytes === undefined) return []
-      const usedBytes = reports.get(peerId).response?.storage?.usedBytes ?? 0
-      return { peerId, usedBytes, roomBytes: Math.floor(freeBytes), capacityBytes: Math.floor(capacityBytes) }
-    })
-    return { holders, rooms }
   }
 
   async #storeThere(
@@ -204,7 +171,7 @@ export class PoolMembers implements Startable {
   }
 
   async #storeHere(
-    { uploadId, isForeign, expectedBytes }: StoreRequest,
+    { uploadId, isForeign, mayReclaim, expectedBytes }: StoreRequest,
     content: AsyncIterable<Uint8Array>,
     { signal }: AbortOptions,
   ): Promise<ImportStats> {
@@ -215,6 +182,7 @@ export class PoolMembers implements Startable {
         format: 'car',
         expectedBytes,
         isForeign,
+        mayReclaim,
         onProtected: (protection) => this.#protect(uploadId, protection),
         onPartLease: (lease) => (signal?.aborted === true ? void lease.release() : this.parts.keep(uploadId, lease)),
         onImported(imported) {
@@ -239,6 +207,7 @@ export class PoolMembers implements Startable {
 
   async #endHere({ uploadId, minRevision }: UploadEnd, signal: AbortSignal): Promise<null> {
     const { consensus } = this.#components
+    this.plans.end(uploadId)
     await consensus.find([], { minRevision, signal })
 
     await this.parts.release(uploadId)
@@ -253,6 +222,14 @@ export class PoolMembers implements Startable {
 
     await Promise.all(protections.map((protection) => protection[Symbol.asyncDispose]()))
   }
+}
+
+/** Whether the member that was to store some blocks is broken, so that another member may succeed. */
+export function isMemberFailure(err: unknown, signal: AbortSignal | undefined): boolean {
+  const isAboutContent = [InvalidRequestError, IncompleteDagError, NotStoredError, NoSpaceError, DeniedError].some(
+    (kind) => err instanceof kind,
+  )
+  return !isAboutContent && signal?.aborted !== true
 }
 
 async function* toCar(

@@ -5,18 +5,21 @@ import type {
   ImportOptions,
   PeerId,
   PinRequest,
-  StoredContent,
+  PinWriteOptions,
   Startable,
+  StoredContent,
 } from '@pinset/interface'
+
+import { CUT } from '../rpc/methods.ts'
+import { sumParts } from './shared-bytes.ts'
 /** The disks of all members as one store. See docs/decisions/shards.md. */
-import { allocationsOf } from '@pinset/model'
+import { allocationsOf, canBeSharded } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { importEntries } from '../pins/import-entries.ts'
-import { canBeSharded, OversizedPins } from './oversized-pins.ts'
+import { OversizedPins } from './oversized-pins.ts'
 import { findNewestVersion, hasAllBlocks, placeContent, type PoolContext } from './place-content.ts'
-import { hasTotalRoom } from './plan-runs.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
 import { StoredPins } from './stored-pins.ts'
@@ -28,7 +31,7 @@ export class Pool implements Startable {
   readonly storedPins: StoredPins
   readonly #context: PoolContext
   readonly #oversized: OversizedPins
-  #unsubscribe = (): void => {}
+  readonly #ends: (() => void)[] = []
 
   constructor(components: PoolComponents, self: PeerId) {
     this.#context = { ...components, members: new PoolMembers(components, self), survey: new Survey(components) }
@@ -40,11 +43,20 @@ export class Pool implements Startable {
     await this.#context.members.start()
     await this.#oversized.start()
     await this.storedPins.removals.start()
-    this.#unsubscribe = this.#context.tracker.onNoSpace((pin) => this.#oversized.add(pin))
+
+    const { consensus, rpc, tracker } = this.#context
+    this.#ends.push(
+      tracker.onNoSpace((pin) => this.#oversized.add(pin)),
+      rpc.handle(CUT, async (cid, { signal }) => {
+        const [record] = (await consensus.find([cid], { signal })).records
+        if (record !== undefined) this.#oversized.add(record.pin)
+        return null
+      }),
+    )
   }
 
   async stop(): Promise<void> {
-    this.#unsubscribe()
+    for (const end of this.#ends.splice(0)) end()
     await this.storedPins.removals.stop()
     await this.#oversized.stop()
     await this.#context.members.stop()
@@ -63,24 +75,32 @@ export class Pool implements Startable {
     return hasAllBlocks(this.#context, root, options)
   }
 
-  /** Whether an owner wants further copies of a whole pin that fit as shards, but not whole. */
-  async needsShards(request: PinRequest, { signal }: AbortOptions): Promise<boolean> {
+  /**
+   * A write decides by stored reports, and never cuts. After its refusal, this plans the stored content of an upload or
+   * of an owner with new measurements.
+   *
+   * @returns undefined if the refusal stands.
+   */
+  async planAgain(request: PinRequest, { isUpload, signal }: PinWriteOptions): Promise<'placed' | 'cut' | undefined> {
     const { consensus, members } = this.#context
-    const { cid, owner = '', replicationFactorMin: copies, userAllocations } = request
+    const { cid, owner = '', userAllocations } = request
+    const copies = this.storedPins.countCopies(request)
     const [record] = (await consensus.find([cid], { signal })).records
-    const isOwner = record?.requests.some((each) => each.owner === owner) === true
-    if (!isOwner || !canBeSharded(record.pin) || userAllocations.length > 0) return false
+    const present = allocationsOf(record?.pin)
+    const isOwner = isUpload === true || record?.requests.some((each) => each.owner === owner) === true
+    if (!isOwner || copies <= present.length) return undefined
 
-    const { bytes } = record.pin
-    const related = allocationsOf(record.pin)
-    if (bytes === undefined || copies <= related.length) return false
+    const [whole] = await members.locate([cid], { signal })
+    if (whole === undefined) return undefined
 
-    const { holders, rooms } = await members.plan({ cid, bytes, copies, userAllocations, related }, { signal })
-    // With only one member for each copy, each of them would need all shards.
-    if (holders.length > 0 || rooms.length <= copies) return false
-
-    const others = rooms.filter(({ peerId }) => !related.includes(peerId))
-    return hasTotalRoom(others, { bytes, copies: copies - related.length })
+    const isDivisible =
+      userAllocations.length === 0 && (record ? canBeSharded(record.pin) : request.mode === 'recursive')
+    const units = [{ cid, bytes: whole.bytes, present, related: whole.holders, parts: sumParts([whole]) }]
+    const { kind } = await members.plans.ask(
+      { kind: isDivisible ? 'any' : 'whole', units, copies, userAllocations },
+      { signal },
+    )
+    return kind === 'placed' || kind === 'cut' ? kind : undefined
   }
 
   /**
@@ -93,9 +113,13 @@ export class Pool implements Startable {
     pin: (placement: StoredContent) => Promise<Result>,
     { signal }: AbortOptions,
   ): Promise<Result> {
-    const { cid: root, replicationFactorMin, userAllocations } = request
+    const { cid: root, userAllocations } = request
     const newest = await findNewestVersion(this.#context.consensus, request, { signal })
-    const wish = { copies: Math.max(1, replicationFactorMin), userAllocations, previous: newest?.record.pin }
+    const wish = {
+      copies: Math.max(1, this.storedPins.countCopies(request)),
+      userAllocations,
+      previous: newest?.record.pin,
+    }
     const uploadId = randomUUID()
 
     try {

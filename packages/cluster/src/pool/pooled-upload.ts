@@ -1,9 +1,3 @@
-/**
- * Sends the blocks of one request to the members that have room for them.
- *
- * A small upload stays on this peer. So does an upload that all peers will keep.
- * An upload with named peers goes only to one of them, or stays on this peer.
- */
 import { type Block, cidOf } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -24,10 +18,12 @@ import { allocationsOf, bytesText, cidKey, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
+import type { Run } from '../allocator/plan.ts'
 import { explainNoLeader } from '../catch-up.ts'
 import type { UploadRoute } from '../pins/import-entries.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import { chooseUpdated } from '../versions/read-name.ts'
+import type { Plan } from './calls.ts'
 import {
   findNewestVersion,
   keepWhole,
@@ -36,13 +32,44 @@ import {
   wantsShards,
   type Wish,
 } from './place-content.ts'
-import { checkTotalRoom, planRuns, type Run } from './plan-runs.ts'
-import type { UploadOptions } from './pool-members.ts'
+import { isMemberFailure, type PoolMembers, type UploadOptions } from './pool-members.ts'
+/**
+ * Sends the blocks of one request to the members that the planner names, and to others if these fail.
+ *
+ * A small upload stays on this peer. So does an upload that all peers will keep.
+ * An upload with named peers goes only to one of them, or stays on this peer.
+ */
+import { isRefused, toRefusal } from './pool-plans.ts'
 import { SectionReader } from './section-reader.ts'
 import { skipStored } from './skip-stored.ts'
 
 /** An upload up to this share of the last known free space skips the checks of the space. */
 const CHECKED_SHARE = 0.001
+/** A larger new version gets a plan, also if it stays on this peer. */
+const PLANNED_SHARE = 0.01
+/** How far an upload is read ahead to learn its size. */
+const MEASURED_BYTES = 32 << 20
+
+/** Only an upload whose whole size is admitted may take the space of removed content. */
+interface Size {
+  readonly bytes: number
+  readonly mayReclaim: boolean
+}
+
+type Leg = Run & Pick<Size, 'mayReclaim'>
+type Legs = AsyncIterator<Leg, never> | Iterator<Leg, never>
+
+/** The state of a stream that outlives a plan. */
+interface Stream {
+  readonly reader: SectionReader
+  readonly total: { blocks: number; blockBytes: number }
+  readonly sentBytes: Map<PeerId, number>
+  /** The members that have run out of space. */
+  readonly full: Set<PeerId>
+  size: Size
+  /** The running request to a member, and where it began. */
+  request?: (Leg & { readonly startBytes: number }) | undefined
+}
 
 export class PooledUpload implements UploadRoute {
   /** True once other members may have blocks of this upload. */
@@ -63,22 +90,28 @@ export class PooledUpload implements UploadRoute {
     // Check the named peers before the first byte.
     if (this.#options.pin?.userAllocations?.length) await this.#findWish()
 
-    const imported = await this.#send(upload, importHere)
-    const roots = upload.roots()
-    const wish = this.isSpread ? await this.#findWish() : undefined
-    if (wish === undefined || roots.length === 0) return imported
+    const { plans } = this.#context.members
+    if (plans.has(this.#uploadId)) this.isSpread = (await this.#findWish()) !== undefined
 
-    const options = { uploadId: this.#uploadId, signal: this.#options.signal }
-    const abandon = (): Promise<void> => this.end()
     try {
-      for (const root of roots) {
-        this.#placements.set(cidKey(root), await this.#place(root, wish, options))
-      }
+      const imported = await this.#send(upload, importHere)
+      return await this.#placeRoots(upload.roots(), imported)
     } catch (err) {
-      await abandon()
+      if (this.isSpread || plans.has(this.#uploadId)) await this.end()
       throw err
     }
-    return { ...imported, lease: { roots, release: abandon, abandon: () => {} } }
+  }
+
+  async #placeRoots(roots: readonly CID[], imported: ImportedBlocks): Promise<ImportedBlocks> {
+    const wish = this.isSpread ? await this.#findWish() : undefined
+    if (wish === undefined || roots.length === 0) {
+      this.#context.members.plans.pause(this.#uploadId)
+      return imported
+    }
+
+    const options = { uploadId: this.#uploadId, signal: this.#options.signal }
+    for (const root of roots) this.#placements.set(cidKey(root), await this.#place(root, wish, options))
+    return { ...imported, lease: { roots, release: () => this.end(), abandon: () => {} } }
   }
 
   placementOf(root: CID): StoredContent | undefined {
@@ -98,12 +131,10 @@ export class PooledUpload implements UploadRoute {
 
     const [whole] = await members.locate([root], options)
     const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
-    return await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish))], options)
+    return await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish, 0))], options)
   }
 
   async #send(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
-    const { members } = this.#context
-    const { expectedBytes = 0, signal } = upload
     const total = { blocks: 0, blockBytes: 0 }
     const onSkipped = ({ bytes }: Block): void => {
       this.isSpread = true
@@ -112,40 +143,99 @@ export class PooledUpload implements UploadRoute {
     }
 
     using reader = new SectionReader(this.#selectSections(upload, onSkipped))
-    const runs = this.#listRuns(expectedBytes)
-    let run = (await runs.next()).value
-    let endBytes = run.maxBytes
+    const size = { bytes: upload.expectedBytes ?? 0, mayReclaim: false }
+    const stream: Stream = { reader, total, size, sentBytes: new Map(), full: new Set() }
 
+    for (let legs: Legs = this.#listLegs(stream); ;) {
+      try {
+        return await this.#follow(legs, stream, upload, importHere)
+      } catch (err) {
+        legs = await this.#recover(stream, err, upload.signal)
+      }
+    }
+  }
+
+  async #follow(legs: Legs, stream: Stream, upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
+    const { consensus, members } = this.#context
+    const { reader, total, sentBytes } = stream
+    const { signal, isForeign = false } = upload
+    const hasOthers = consensus.peers().membership.members.length > 1
+
+    stream.request = undefined
+    let leg = (await legs.next()).value
+    let endBytes = reader.bytes + leg.maxBytes
     for (;;) {
-      const { peerId } = run
-      const restBytes = Math.floor(Math.max(0, Math.min(endBytes, expectedBytes) - reader.bytes))
-      // Runs for the same member share one request.
+      const { peerId, mayReclaim } = leg
+      const startBytes = reader.bytes
+      const expectedBytes = Math.floor(Math.max(0, Math.min(endBytes, upload.expectedBytes ?? 0) - startBytes))
+      stream.request = { ...leg, startBytes }
+
+      const isSameRequest = (): boolean => leg.peerId === peerId && leg.mayReclaim === mayReclaim
       const sections = reader.run(async (bytes) => {
-        while (bytes > endBytes && run.peerId === peerId) {
-          run = (await runs.next()).value
-          endBytes += run.maxBytes
+        while (bytes > endBytes && isSameRequest()) {
+          leg = (await legs.next()).value
+          endBytes += leg.maxBytes
         }
-        return run.peerId === peerId
+        reader.keepsCopies = hasOthers && endBytes < Infinity
+        return isSameRequest()
       })
 
+      const here = { ...upload, sections, mayReclaim, expectedBytes: upload.expectedBytes && expectedBytes }
+      const there = { uploadId: this.#uploadId, mayReclaim, expectedBytes, isForeign, signal }
+      reader.keepsCopies = hasOthers && endBytes < Infinity
       const imported =
         peerId === members.self
-          ? await this.#storeHere({ ...upload, sections, expectedBytes: upload.expectedBytes && restBytes }, importHere)
-          : {
-              ...(await members
-                .store(peerId, sections, {
-                  uploadId: this.#uploadId,
-                  expectedBytes: restBytes,
-                  isForeign: upload.isForeign === true,
-                  signal,
-                })
-                .catch((err: unknown) => this.#explainNamed(err, peerId))),
-              lease: undefined,
-            }
+          ? await this.#storeHere(here, importHere)
+          : await this.#storeThere(peerId, sections, there)
+
       total.blocks += imported.blocks
       total.blockBytes += imported.blockBytes
+      sentBytes.set(peerId, (sentBytes.get(peerId) ?? 0) + reader.bytes - startBytes)
       if (reader.hasEnded) return { ...imported, ...total }
     }
+  }
+
+  /**
+   * Plans the rest of the stream after a member has failed. If blocks before the repeated sections are lost too, the
+   * root is incomplete, and gets no pin.
+   */
+  async #recover(stream: Stream, err: unknown, signal: AbortSignal): Promise<Legs> {
+    const { reader, request, full, sentBytes } = stream
+    const lacksSpace = err instanceof NoSpaceError
+    const canResend = reader.keepsCopies && !reader.hasFailed
+    if (request === undefined || !canResend || !(lacksSpace || isMemberFailure(err, signal))) throw err
+
+    const wish = await this.#findWish()
+    if (wish === undefined || wish.userAllocations.length !== 0) throw err
+
+    const { peerId } = request
+    reader.rewind()
+    sentBytes.set(peerId, (sentBytes.get(peerId) ?? 0) + reader.bytes - request.startBytes)
+    if (lacksSpace) full.add(peerId)
+    else this.#context.members.plans.failedMembers(this.#uploadId).add(peerId)
+
+    const admitted = lacksSpace && !request.mayReclaim ? await this.#admitWhole(wish, stream) : undefined
+    const plan = admitted ?? (await this.#plan(wish, stream))
+    if (plan.kind === 'lacks-peers') throw err
+    return this.#toLegs(plan, stream)
+  }
+
+  /** Returns a plan that may delete removed content. Undefined: no upper limit of the size is known to fit. */
+  async #admitWhole(wish: Wish, stream: Stream): Promise<Plan | undefined> {
+    const { reader, full } = stream
+    const exactBytes = await reader.measure(MEASURED_BYTES)
+    // An estimate leaves out the size of the previous version.
+    const { expectedBytes = -Infinity } = this.#options
+    const bytes = exactBytes ?? expectedBytes + (wish.previous?.bytes ?? 0)
+    if (exactBytes === undefined && bytes < reader.bytes + MEASURED_BYTES) return undefined
+
+    const size = { bytes, mayReclaim: true }
+    const plan = await this.#plan(wish, { ...stream, size })
+    if (isRefused(plan) && exactBytes === undefined) return undefined
+
+    stream.size = size
+    full.clear()
+    return plan
   }
 
   #selectSections(upload: BlockImport, onSkipped: (block: Block) => void): AsyncIterable<Uint8Array> {
@@ -171,10 +261,15 @@ export class PooledUpload implements UploadRoute {
   async #findUnusedBytes(): Promise<number> {
     const wish = await this.#findWish()
     if (wish === undefined || wish.userAllocations.length > 0) return Infinity
+    // Unchanged blocks must stay with their shards.
+    if (wish.previous?.placement.kind === 'shards') return 0
 
-    const request = { cid: this.#standInCid, bytes: 0, copies: wish.copies, userAllocations: [], related: [] }
-    const { rooms } = await this.#context.members.plan(request, { signal: this.#options.signal })
-    return Math.min(...rooms.map(({ capacityBytes, usedBytes }) => capacityBytes - usedBytes))
+    return (await this.#context.members.plans.askSizes(wish.copies, this.#options)).unusedBytes
+  }
+
+  async #storeThere(...call: Parameters<PoolMembers['store']>): Promise<ImportedBlocks> {
+    const stats = await this.#context.members.store(...call).catch((err: unknown) => this.#explainNamed(err, call[0]))
+    return { ...stats, lease: undefined }
   }
 
   async #storeHere(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
@@ -225,7 +320,8 @@ export class PooledUpload implements UploadRoute {
   }
 
   /** @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs. */
-  async *#listRuns(expectedBytes: number): AsyncGenerator<Run, never> {
+  async *#listLegs(stream: Stream): AsyncGenerator<Leg, never> {
+    const { bytes: expectedBytes } = stream.size
     const { members, watch } = this.#context
     const { self } = members
     const mayNotFit = expectedBytes > (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE
@@ -234,26 +330,46 @@ export class PooledUpload implements UploadRoute {
 
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
-    if (beginsHere && !(await this.#avoidsOwnNode())) yield { peerId: self, maxBytes: smallBytes }
+    if (beginsHere && watch.writeError === undefined && !(await this.#avoidsOwnNode())) {
+      if (expectedBytes > (watch.storage?.freeBytes ?? Infinity) * PLANNED_SHARE) {
+        const { previous, userAllocations } = (await this.#findWish()) ?? {}
+        this.isSpread ||= previous !== undefined && userAllocations?.length === 0
+      }
+      yield { peerId: self, maxBytes: smallBytes, mayReclaim: true }
+    }
 
     const wish = await this.#findWish()
     if (wish !== undefined && wish.userAllocations.length > 0) {
-      const peerId = await this.#chooseNamed(wish)
+      const peerId = await this.#chooseNamed(wish, expectedBytes)
       this.isSpread = peerId !== self
-      yield { peerId, maxBytes: Infinity }
+      yield { peerId, maxBytes: Infinity, mayReclaim: true }
     }
 
-    const runs = wish === undefined ? undefined : await this.#planRuns(wish, expectedBytes)
-    this.isSpread ||= runs !== undefined || (wish !== undefined && wantsShards(wish))
-
-    let sentBytes = 0
-    for (const run of runs ?? [{ peerId: self, maxBytes: Infinity }]) {
-      yield run
-      sentBytes += run.maxBytes
+    if (wish !== undefined) {
+      const isWhole = this.#options.isCounted === true || wish.previous === undefined
+      const isAlone = this.#context.consensus.peers().membership.members.length === 1
+      stream.size = { bytes: expectedBytes, mayReclaim: isAlone || (isWhole && !beginsHere && expectedBytes > 0) }
+      const plan = await this.#plan(wish, stream)
+      if (plan.kind !== 'lacks-peers') yield* this.#toLegs(plan, stream)
+      this.isSpread ||= wantsShards(wish)
     }
-    throw new NoSpaceError(
-      `The upload has more than ${bytesText(sentBytes)}, and all peers are full. Add a peer, or remove pins.`,
-    )
+
+    // With too few members, this peer stores the blocks, and the leader judges the pin.
+    for (;;) yield { peerId: self, maxBytes: Infinity, mayReclaim: true }
+  }
+
+  *#toLegs(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): Generator<Leg, never> {
+    if (isRefused(plan)) throw toRefusal(plan)
+
+    this.isSpread = true
+    for (const run of plan.runs) {
+      if (!full.has(run.peerId)) yield { ...run, mayReclaim }
+    }
+    const advice =
+      mayReclaim || full.size === 0
+        ? 'Add a peer, or remove pins.'
+        : 'An upload of unknown size deletes no removed content; add it as a file with `pinset add`, or run `pinset ipfs gc`.'
+    throw new NoSpaceError(`The upload has more than ${bytesText(reader.bytes)}, and all peers are full. ${advice}`)
   }
 
   /** A Kubo gives its blocks to everybody. So it gets no upload for other peers, unless the upload is public. */
@@ -270,9 +386,8 @@ export class PooledUpload implements UploadRoute {
    *
    * @throws {RefusedError} when the upload asks for shards, or no member may take it.
    */
-  async #chooseNamed({ copies, shardBytes, userAllocations }: Wish): Promise<PeerId> {
+  async #chooseNamed({ copies, shardBytes, userAllocations }: Wish, bytes: number): Promise<PeerId> {
     const { content, members, reports } = this.#context
-    const { expectedBytes: bytes = 0, signal } = this.#options
     if (shardBytes !== undefined) throw shardsOnNamedPeers()
 
     const working = [members.self, ...content.listReachable()].filter(
@@ -285,13 +400,13 @@ export class PooledUpload implements UploadRoute {
     }
 
     const [first = members.self] = working
-    if (working.length <= 1) return first
+    if (working.length === 0 || (working.length === 1 && copies === 1)) return first
 
-    const { rooms } = await members.plan(
-      { cid: this.#standInCid, bytes, copies, userAllocations, related: [] },
-      { signal },
-    )
-    return working.find((peerId) => rooms.some((room) => room.peerId === peerId && room.roomBytes >= bytes)) ?? first
+    const cid = this.#standInCid
+    const units = [{ cid, bytes, present: [], related: [], parts: [] }]
+    const plan = await members.plans.ask({ kind: 'whole', units, copies, userAllocations }, this.#options)
+    if (plan.kind === 'lacks-room') throw new NoSpaceError(plan.reason.replace(cid.toString(), 'the upload'))
+    return working.find((peerId) => plan.peers[0]?.includes(peerId) === true && plan.writers.includes(peerId)) ?? first
   }
 
   /** The root is not known yet. Each request of a name must still get the same holders. */
@@ -299,29 +414,28 @@ export class PooledUpload implements UploadRoute {
     return cidOf(Buffer.from(this.#options.pin?.name || this.#uploadId), 'raw', 'sha2-256', 1)
   }
 
-  /** Undefined if too few members report room. Then this peer stores the blocks, and the leader judges the pin. */
-  async #planRuns(wish: Wish, bytes: number): Promise<Iterable<Run> | undefined> {
-    const { members, watch } = this.#context
-    const { copies, previous, userAllocations } = wish
-    const { signal } = this.#options
-    const related = allocationsOf(previous)
+  /** Reserves the room for all copies. */
+  async #plan(wish: Wish, { size, sentBytes }: Stream): Promise<Plan> {
+    const { content, members } = this.#context
+    const keepers = allocationsOf(wish.previous)
+    const parts = Array.from(new Set([...keepers, ...sentBytes.keys()]), (peerId) => ({
+      peerId,
+      pinnedBytes: keepers.includes(peerId) ? 0 : undefined,
+      storedBytes: sentBytes.get(peerId) || undefined,
+    }))
+    const reachable = content.listReachable()
 
-    const plan = await members.plan({ cid: this.#standInCid, bytes, copies, userAllocations, related }, { signal })
-    // Only the leader knows the reserved space, but its figure for this peer can be some seconds old.
-    const rooms = plan.rooms.map((room) =>
-      room.peerId === members.self
-        ? { ...room, roomBytes: Math.min(room.roomBytes, watch.roomBytes ?? Infinity) }
-        : room,
+    return await members.plans.ask(
+      {
+        kind: wantsShards(wish) ? 'divided' : 'any',
+        units: [{ cid: this.#standInCid, bytes: size.bytes, present: [], related: [], parts }],
+        copies: wish.copies,
+        avoided: content.listOthers().filter((peerId) => !reachable.includes(peerId)),
+        uploadId: this.#uploadId,
+        sender: members.self,
+      },
+      this.#options,
     )
-    if (rooms.length < copies) return undefined
-    checkTotalRoom(rooms, { bytes, copies })
-
-    // A related peer is among the holders also without room, for example if it got the pin before the size was known.
-    const roomy = rooms.flatMap(({ peerId, roomBytes }) => (roomBytes >= bytes ? peerId : []))
-    const chosen = plan.holders.filter((peerId) => roomy.includes(peerId))
-    const fitting = chosen.length === 0 && roomy.length >= copies ? roomy : chosen
-    const holder = fitting.includes(members.self) ? members.self : fitting[0]
-    return planRuns(rooms, { bytes, copies }, wantsShards(wish) ? undefined : holder)
   }
 
   #findWish(): Promise<Wish | undefined> {

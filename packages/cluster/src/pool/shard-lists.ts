@@ -1,16 +1,17 @@
+import { type Block, cidOf, dagCbor, dagKey, type GetBlock, IDENTITY, RAW } from '@pinset/dag'
+import { MAX_SHARDS, type Pin, type Shard } from '@pinset/interface'
 /**
  * Packs pieces into shards, and writes and reads the blocks that list them.
  *
  * A list is a block of dag-cbor: `{ type: 'pinset-shard', pieces: [CID], lists: [CID] }`. A long list is divided into
  * `lists`.
  */
-import { type Block, cidOf, dagCbor, dagKey, type GetBlock, IDENTITY, RAW } from '@pinset/dag'
-import { MAX_SHARDS, type PeerId, type Shard } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
+import { sum } from '../allocator/sum.ts'
 import { splitList } from '../rpc/methods.ts'
 import type { Cut, EarlierCut, Piece } from './cut-dag.ts'
-import { sum } from './plan-runs.ts'
 
 /** The first block of a list has the CID of its shard. */
 export interface ShardList {
@@ -20,12 +21,15 @@ export interface ShardList {
 
 /** A shard, and the blocks that its holders still need. */
 export interface PackedShard extends Shard {
+  readonly pieces: readonly Piece[]
   readonly blocks: readonly Block[]
 }
 
 /** The shards of the previous version. */
 export interface EarlierShards extends EarlierCut {
-  /** The shard that has each piece, in the order of `Pin.shards`. */
+  /** The previous version, which may be whole. */
+  readonly pin: Pin | undefined
+  /** The shard that has each piece, in the order of `shardsOf`. */
   readonly pieces: ReadonlyMap<string, ShardList>
 }
 
@@ -52,11 +56,28 @@ export function packShards(
     else rest.push(group)
   }
 
-  let shards = [...kept, ...fillShards(rest.flat(), shardBytes, (holders) => holders.join())]
-  for (let bytes = shardBytes; shards.length >= MAX_SHARDS; bytes *= 2) {
-    shards = fillShards(pieces, bytes, ([first]) => first)
+  // A shard with pieces of several earlier shards would tie these together, because they could only move as one.
+  const fresh = fillShards(rest.flat(), shardBytes, ({ holders, base }) =>
+    [...holders, base && cidKey(base.pin.cid)].join(),
+  )
+  const merged = mergeSmallShards([...kept, ...fresh], shardBytes, ({ holders }) => holders.join())
+  // This last resort copies pieces to further members.
+  return mergeSmallShards(merged, shardBytes, ({ holders }) => holders[0])
+}
+
+/** Packs the smallest shards again while there are too many, as far as `keyOf` allows. */
+function mergeSmallShards(
+  given: readonly PackedShard[],
+  minBytes: number,
+  keyOf: (piece: Piece) => unknown,
+): readonly PackedShard[] {
+  const maxBytes = Math.max(minBytes, 4 * sumBytes(given))
+  let shards = given
+  for (let bytes = minBytes; shards.length >= MAX_SHARDS && bytes <= maxBytes; bytes *= 2) {
+    const small = given.filter((shard) => shard.bytes < bytes / 2).flatMap(({ pieces }) => pieces)
+    shards = [...given.filter((shard) => shard.bytes >= bytes / 2), ...fillShards(small, bytes, keyOf)]
   }
-  return shards
+  return shards.length < MAX_SHARDS ? shards : given
 }
 
 /** The shard that all peers keep. Its links are raw, so it keeps nothing below the top and the lists. */
@@ -69,7 +90,7 @@ export function packTop({ top }: Cut, shards: readonly PackedShard[]): PackedSha
   return toShard([...createList(raw.map(({ cid }) => cid)), ...raw], [])
 }
 
-/** Call this only for a CID of `Pin.shards`. Throws the errors of `getBlock`. */
+/** Call this only for a CID of `shardsOf`. Throws the errors of `getBlock`. */
 export async function readShardList(cid: CID, getBlock: GetBlock): Promise<ShardList> {
   const bytes = await getBlock(cid)
   const { pieces, lists } = dagCbor.decode(bytes) as Readonly<Record<'pieces' | 'lists', readonly CID[]>>
@@ -92,13 +113,9 @@ function hasAllPieces(list: ShardList, group: readonly Piece[]): boolean {
 }
 
 /** @param keyOf - only pieces with the same key share a shard. */
-function fillShards(
-  pieces: readonly Piece[],
-  maxBytes: number,
-  keyOf: (holders: readonly PeerId[]) => unknown,
-): PackedShard[] {
+function fillShards(pieces: readonly Piece[], maxBytes: number, keyOf: (piece: Piece) => unknown): PackedShard[] {
   const groups: Piece[][] = []
-  for (const neighbours of Map.groupBy(pieces, ({ holders }) => keyOf(holders)).values()) {
+  for (const neighbours of Map.groupBy(pieces, keyOf).values()) {
     let bytes = Infinity
     for (const piece of neighbours) {
       if (bytes + piece.bytes > maxBytes) {
@@ -116,7 +133,7 @@ function fillShards(
 function toShard(blocks: readonly Block[], pieces: readonly Piece[]): PackedShard {
   const holders = pieces[0]?.holders.filter((peerId) => pieces.every((each) => each.holders.includes(peerId))) ?? []
   const bytes = sumBytes(pieces) + sum(blocks, (block) => block.bytes.length)
-  return { cid: (blocks[0] as Block).cid, bytes, holders, blocks }
+  return { cid: (blocks[0] as Block).cid, bytes, holders, blocks, pieces }
 }
 
 function createList(links: readonly CID[]): readonly Block[] {

@@ -9,13 +9,13 @@ import { type AbortOptions, PeerUnreachableError, type PinRequest, RefusedError 
 import { isReservedOwner, nameOf } from '@pinset/model'
 import { randomUUID } from 'node:crypto'
 
+import { sum } from '../allocator/sum.ts'
 import { catchUp } from '../catch-up.ts'
 import type { PinPlacer, PlacedWrite, PlaceOptions } from '../privacy/visibility-gate.ts'
 import { RemovedCids } from '../removed/removed-cids.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import { findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
-import { sum } from './plan-runs.ts'
 import { mayBeSpread, type Presence } from './survey.ts'
 
 /** A small upload up to this share of the free space skips the slow search of the removed pins. */
@@ -76,7 +76,7 @@ export class StoredPins implements PinPlacer {
   ): Promise<void> {
     const { consensus, reports } = this.#context
     const lacking = [...presences].filter(
-      ([request, found]) => (found?.holders.length ?? 0) < this.#countCopies(request),
+      ([request, found]) => (found?.holders.length ?? 0) < this.countCopies(request),
     )
     const members = consensus.status().members.filter(({ mayBeAway }) => !mayBeAway)
     const silent = members.filter(({ peerId }) => lacking.some(([, found]) => !found?.responders.includes(peerId)))
@@ -109,7 +109,7 @@ export class StoredPins implements PinPlacer {
   ): Promise<Result> {
     const { consensus, members } = this.#context
     const newest = await findNewestVersion(consensus, request, { signal })
-    const wish = { copies: this.#countCopies(request), previous: newest?.record.pin, mayLackBlocks: true }
+    const wish = { copies: this.countCopies(request), previous: newest?.record.pin, mayLackBlocks: true }
     const uploadId = randomUUID()
 
     try {
@@ -151,7 +151,7 @@ export class StoredPins implements PinPlacer {
     const { consensus } = this.#context
     if (request.cid.multihash.code === IDENTITY) return false
 
-    const copies = this.#countCopies(request)
+    const copies = this.countCopies(request)
     return copies > 0 && copies < consensus.peers().membership.members.length
   }
 
@@ -160,10 +160,11 @@ export class StoredPins implements PinPlacer {
 
     // With a size, the members have had all of it, also if only one of them still has the root.
     const wasComplete = request.bytes !== undefined && presence.withRoot.length > 0
-    return (wasComplete && presence.holders.length === 0) || mayBeSpread(presence, this.#countCopies(request))
+    return (wasComplete && presence.holders.length === 0) || mayBeSpread(presence, this.countCopies(request))
   }
 
-  #countCopies({ replicationFactorMin, replicationFactorMax }: PinRequest): number {
+  /** The copies that this request needs. −1: all peers. */
+  countCopies({ replicationFactorMin, replicationFactorMax }: PinRequest): number {
     return replicationFactorMin || replicationFactorMax || this.#context.consensus.defaultReplication().min
   }
 }

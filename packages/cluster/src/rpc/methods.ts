@@ -1,5 +1,4 @@
 /** Calls between members that do not belong to consensus. A newer version may send further words. */
-import { SAMPLE_BLOCKS } from '@pinset/dag'
 import {
   CONSENSUS_ROLES,
   type Copy,
@@ -84,6 +83,8 @@ const infoRequest = z.object({
   withConnections: z.boolean(),
   /** The member first asks the caller for its report. A peer uses this when its own report has news. */
   askBack: z.boolean(),
+  /** The member first measures its space again. */
+  measuresSpace: optional(z.literal(true)),
 })
 export type InfoRequest = ValueOf<typeof infoRequest>
 
@@ -312,10 +313,8 @@ const plan = z.object({ pins: count, copies: count, bytes: count, unknownSizes: 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
 export const REBALANCE = declareCall('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, UNTIL_DONE)
 
-/** See `sampleDag`. Null: the member cannot read this content from its own disk. */
-export const SAMPLE = declareCall('allocation.sample', cid, list(count, SAMPLE_BLOCKS).nullable(), {
-  timeoutMs: 15_000,
-})
+/** The leader asks a holder to shard a pin, because its missing copies do not fit whole. The cut begins later. */
+export const CUT = declareCall('pool.cut', cid, z.null())
 
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */
 export const TRANSFER = declareCall('cluster.transfer', peerId.nullable(), peerId.nullable(), { timeoutMs: 30_000 })

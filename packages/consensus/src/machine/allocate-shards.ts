@@ -1,4 +1,4 @@
-import { type PeerId, type PinRecord, RefusedError } from '@pinset/interface'
+import type { PinRecord } from '@pinset/interface'
 /** Chooses the peers for all shards of a pin, on the leader and before the log. */
 import { shardsOf } from '@pinset/model'
 import type { PrepareContext } from '@pinset/replica'
@@ -40,41 +40,25 @@ export async function allocateShards(
   const max = Math.max(request.replicationFactorMax, record?.pin.replicationFactorMax ?? -1)
   if (max === -1) return shards.map((shard) => ({ ...shard, allocations: [] }))
 
-  // A change of other options must work while peers are lost.
-  const isPlaced = (at: number): boolean => (rows[at]?.allocations.length ?? 0) >= min
-
-  const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0) }
+  const requests: AllocationRequest[] = []
+  const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0), shards: requests }
   // More copies of a sharded pin need room. A new root was checked when it was cut.
-  const needsRoom = record?.pin.placement.kind !== 'shards' ? undefined : true
+  const needsRoom = record?.pin.placement.kind === 'shards' && given === undefined
 
-  // All first copies get their space before any second copy, so that no shard has to leave the peer that has it.
-  const first = shards.map(({ cid, bytes, allocations: holders }, at): readonly PeerId[] => {
-    if (at === 0 || rows[at] !== undefined || holders.length !== 1) return holders
-    return allocate({ cid, bytes, root, min: 1, max: 1, userAllocations: holders, related: holders, present: [] })
+  const asked = shards.map(({ cid, bytes, allocations }, at): AllocationRequest | undefined => {
+    const shard = { cid, bytes, root, needsRoom, min, max, userAllocations: [], present: allocations }
+    if (at === 0) return undefined
+    if (rows[at] === undefined) return { ...shard, present: [], related: allocations }
+    if (allocations.length < min) return shard
+
+    // This root wants fewer copies. More stay if another root needs them.
+    const wanted = request.replicationFactorMax
+    return wanted !== -1 && allocations.length > wanted ? { ...shard, min: 0, max: wanted } : undefined
   })
+  requests.push(...asked.filter((each) => each !== undefined))
 
-  const choosePeers = ({ cid, bytes }: LoggedRequest, at: number): readonly PeerId[] => {
-    const asked = { cid, bytes, root, needsRoom, min, max, userAllocations: [], present: first[at] ?? [] }
-    return isPlaced(at)
-      ? chooseStaying({ ...asked, min: 1, max: request.replicationFactorMax }, allocate)
-      : allocate(asked)
-  }
-
-  // Consecutive shards have their first copies on the same peer. Sorting by CID mixes them, so the disks fill evenly.
-  const mixed = [...shards.entries()].slice(1).sort(([, a], [, b]) => Buffer.compare(a.cid.bytes, b.cid.bytes))
-  const chosen = new Map(mixed.map(([at, shard]) => [at, choosePeers(shard, at)]))
-  return shards.map((shard, at) => ({ ...shard, allocations: chosen.get(at) ?? [] }))
-}
-
-/** Chooses which holders keep a shard when this root wants fewer copies. More stay if another root needs them. */
-function chooseStaying(asked: AllocationRequest, allocate: Allocate): readonly PeerId[] {
-  const { max, present } = asked
-  if (max === -1 || present.length <= max) return present
-
-  try {
-    return allocate(asked)
-  } catch (error) {
-    if (error instanceof RefusedError) return present
-    throw error
-  }
+  return shards.map((shard, at) => {
+    const chosen = asked[at] === undefined ? [] : allocate(asked[at])
+    return at > 0 && chosen.length === 0 ? shard : { ...shard, allocations: chosen }
+  })
 }

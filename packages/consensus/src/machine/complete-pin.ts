@@ -37,8 +37,10 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly needsRoom?: boolean | undefined
   /** Refuse a new pin if other peers would have to replace the members in `userAllocations`. */
   readonly needsNamedPeers?: boolean | undefined
-  /** Pass the same object for all shards of a pin. If one shard is refused, all their reservations end. */
-  readonly root?: { readonly cid: CID; readonly bytes: number } | undefined
+  /** The same object for all shards of a pin, so that they can be planned together. `shards` has all their requests. */
+  readonly root?:
+    | { readonly cid: CID; readonly bytes: number; readonly shards: readonly AllocationRequest[] }
+    | undefined
 }
 
 /**

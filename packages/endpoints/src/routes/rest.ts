@@ -253,6 +253,7 @@ export const CONTENT = {
         'About how many new bytes the upload has; by default `Content-Length`, minus the size of the newest version. If they cannot fit, the upload is refused, and nothing is deleted for it',
         number(0, Number.MAX_SAFE_INTEGER),
       ),
+      counted: about('`expected-bytes` is an upper limit, so a new version may replace removed content at once', FLAG),
       'upload-id': about(
         'A random UUID, the same for all CAR files of one upload. They then go to the same peers',
         UUID,

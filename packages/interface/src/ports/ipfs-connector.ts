@@ -255,6 +255,8 @@ export interface ImportOptions extends AddOptions {
   readonly shardBytes?: number | undefined
   /** The same for all CAR files of one upload. They then go to the same members. */
   readonly uploadId?: string | undefined
+  /** `expectedBytes` is no estimate: the upload has no more new bytes. Then it may replace removed content at once. */
+  readonly isCounted?: boolean | undefined
   /**
    * Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the
    * stream does so at its end.

@@ -27,6 +27,11 @@ export function isSharded(pin: Pick<Pin, 'placement'> | Pick<ListedRequest, 'isS
   return 'placement' in pin ? pin.placement.kind === 'shards' : pin.isSharded === true
 }
 
+/** Whether this pin may be cut into shards. A pin for all peers would gain nothing. */
+export function canBeSharded({ placement, mode, userAllocations }: Pin): boolean {
+  return placement.kind === 'peers' && userAllocations.length === 0 && mode === 'recursive'
+}
+
 /** The pins that have this pin as a shard. */
 export function rootsOfShard({ requests }: Pick<PinRecord, 'requests'>): readonly CID[] {
   return requests.flatMap(({ owner, name }) => (owner === SHARD_OWNER ? parseCid(name) : []))

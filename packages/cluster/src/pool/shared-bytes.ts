@@ -1,0 +1,98 @@
+/** Measures how much of a new version each member has, so that the planner counts only the rest. */
+import { dagKey } from '@pinset/dag'
+import {
+  type AbortOptions,
+  type Consensus,
+  MAX_OVERLAP_ROOTS,
+  MAX_SHARDS,
+  type OverlapGroup,
+  type PeerId,
+  type Pin,
+  type Rpc,
+} from '@pinset/interface'
+import { allocationsOf, cidKey, shardsOf } from '@pinset/model'
+
+import type { Part } from '../allocator/allocate.ts'
+import { askOverlap } from '../members/member-copies.ts'
+import { splitList } from '../rpc/methods.ts'
+import type { Piece } from './cut-dag.ts'
+import type { EarlierShards } from './shard-lists.ts'
+
+/** Gives the pieces their `base`. If a holder does not respond, its new pieces count in full. */
+export async function findBases(
+  { consensus, rpc }: { readonly consensus: Pick<Consensus, 'find'>; readonly rpc: Pick<Rpc, 'call'> },
+  pieces: readonly Piece[],
+  earlier: EarlierShards,
+  { signal }: AbortOptions,
+): Promise<readonly Piece[]> {
+  const { pin: previous } = earlier
+  if (previous === undefined || previous.mode === 'direct') return pieces
+
+  const { records } = await consensus.find(shardsOf(previous)?.slice(1) ?? [previous.cid], { signal })
+  const pins = new Map(records.flatMap((record) => (record ? [[cidKey(record.pin.cid), record.pin] as const] : [])))
+
+  const bases = new Map<Piece, Piece['base']>()
+  const keptCounts = new Map<Pin, number>()
+  const changed = new Set(pins.values())
+  for (const piece of pieces) {
+    const list = earlier.pieces.get(dagKey(piece.cid))
+    const pin = list?.blocks[0] && pins.get(cidKey(list.blocks[0].cid))
+    if (pin === undefined) continue
+
+    bases.set(piece, { pin, bytes: piece.bytes })
+    keptCounts.set(pin, (keptCounts.get(pin) ?? 0) + 1)
+    if (keptCounts.get(pin) === list?.pieces.length) changed.delete(pin)
+  }
+
+  const compared = [...changed]
+  const keepers = new Set(compared.flatMap(allocationsOf))
+  const fresh = pieces.filter((piece) => !bases.has(piece))
+  for (const [peerId, own] of Map.groupBy(fresh, ({ holders }) => holders.find((holder) => keepers.has(holder)))) {
+    if (peerId === undefined) continue
+
+    for (const page of splitList(own, MAX_OVERLAP_ROOTS - MAX_SHARDS)) {
+      const roots = [...compared, ...page].map(({ cid }) => cid)
+      const overlap = await askOverlap(rpc, peerId, roots, { signal })
+      for (const [piece, base] of chooseBases(overlap ?? [], compared, page)) bases.set(piece, base)
+    }
+  }
+  return pieces.map((piece) => (bases.has(piece) ? { ...piece, base: bases.get(piece) } : piece))
+}
+
+/** @param overlap - of the pins, followed by the pieces. */
+function chooseBases(
+  overlap: readonly OverlapGroup[],
+  pins: readonly Pin[],
+  pieces: readonly Piece[],
+): ReadonlyMap<Piece, Piece['base']> {
+  const sums = new Map<string, number>()
+  const bases = new Map<Piece, Piece['base']>()
+  for (const { roots, bytes: groupBytes } of overlap) {
+    const pin = pins[roots[0] ?? -1]
+    for (const at of roots) {
+      const piece = pieces[at - pins.length]
+      if (pin === undefined || piece === undefined) continue
+
+      const pair = `${roots[0]} ${at}`
+      const bytes = (sums.get(pair) ?? 0) + groupBytes
+      sums.set(pair, bytes)
+      if (bytes > (bases.get(piece)?.bytes ?? 0)) bases.set(piece, { pin, bytes })
+    }
+  }
+  return bases
+}
+
+/** @param preferred - these members come first, also if they share no bytes with the pieces. */
+export function sumParts(pieces: readonly Piece[], preferred: readonly PeerId[] = []): readonly Part[] {
+  const pinned = new Map(preferred.map((peerId) => [peerId, 0]))
+  const stored = new Map<PeerId, number>()
+  for (const { base, bytes, holders } of pieces) {
+    for (const peerId of holders) stored.set(peerId, (stored.get(peerId) ?? 0) + bytes)
+    // A pin without a size has not arrived anywhere.
+    if (base?.pin.bytes === undefined) continue
+    for (const peerId of allocationsOf(base.pin)) pinned.set(peerId, (pinned.get(peerId) ?? 0) + base.bytes)
+  }
+
+  const peerIds = new Set([...pinned.keys(), ...stored.keys()])
+  return Array.from(peerIds, (peerId) => ({ peerId, pinnedBytes: pinned.get(peerId), storedBytes: stored.get(peerId) }))
+}

@@ -1,0 +1,167 @@
+/** Uploads, repairs and moves count the bytes that members lack. The packs are the oracle. */
+import { CID } from 'multiformats/cid'
+import { randomBytes } from 'node:crypto'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { bytesOnDisk, filesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
+
+const MB = 1e6
+const FILE_BYTES = 100_000
+
+async function add(peer: TestPeer, folder: string, ...flags: readonly string[]): Promise<string> {
+  const always = ['-Q', '--no-preserve', '--cid-version', '1', '--replication', '2', '--wait']
+  return (await peer.must(['add', ...always, ...flags, folder])).trim()
+}
+
+async function rewrite(folder: string, paths: readonly string[], bytes: number): Promise<void> {
+  for (const path of paths) await writeFile(join(folder, path), randomBytes(bytes))
+}
+
+function countCopies(peers: readonly TestPeer[], files: Record<string, Buffer>): number {
+  return peers.flatMap((peer) => filesOnDisk(peer, files)).length / Object.keys(files).length
+}
+
+async function addAndRemove(peer: TestPeer, files: Record<string, Buffer>): Promise<void> {
+  await peer.cluster.unpin(CID.parse(await add(peer, await peer.writeFiles(files), '--name', 'removed')))
+}
+
+describe('an upload @long', { timeout: 240_000 }, () => {
+  it.each([
+    ['the member with the most room', 2, 30],
+    ['the asked peer', 0, 3],
+  ])('goes on elsewhere if %s cannot write', async (_, at, count) => {
+    await using pool = await startPool([5, 5, 50])
+    const [peer] = pool.peers
+    const files = randomFiles(count, FILE_BYTES)
+    pool.peers[at]?.breakWrites()
+
+    const { '': root } = await peer.add('root', 'replication=2', files)
+
+    await until(() => countCopies(pool.peers.toSpliced(at, 1), files) === 2)
+    await peer.untilPinned(root)
+  })
+
+  it('deletes nothing if its changed files do not fit', async () => {
+    await using pool = await startPool([4, 4, 4])
+    const [peer] = pool.peers
+    const [files, removed] = [randomFiles(42, FILE_BYTES), randomFiles(2, FILE_BYTES)]
+    const folder = await peer.writeFiles(files)
+    await add(peer, folder, '--name', 'data', '--keep', '1')
+    await addAndRemove(peer, removed)
+
+    for (const path of Object.keys(files).slice(0, 24)) files[path] = randomBytes(FILE_BYTES)
+    await expect(peer.add('root', 'name=data', files)).rejects.toThrow('cannot fit')
+    await expect(add(peer, await peer.writeFiles(files), '--name', 'data')).rejects.toThrow('cannot fit')
+
+    await add(peer, await peer.writeFiles(randomFiles(1, FILE_BYTES)))
+    expect(countCopies(pool.peers, removed)).toBeGreaterThanOrEqual(2)
+  })
+
+  it('replaces removed content if its changed files fit', async () => {
+    await using pool = await startPool([4, 4])
+    const [peer] = pool.peers
+    await peer.untilPinned((await peer.add('root', 'name=data&replication=2', randomFiles(15, FILE_BYTES)))[''])
+    await addAndRemove(peer, randomFiles(20, FILE_BYTES))
+
+    const files = randomFiles(15, FILE_BYTES)
+    await peer.untilPinned((await peer.add('root', 'name=data', files))[''])
+
+    expect(countCopies(pool.peers, files)).toBe(2)
+  })
+
+  it('gets no room that a parallel upload needs', async () => {
+    await using pool = await startPool([3, 3, 3])
+    const uploads = pool.peers.slice(0, 2).map((peer) => peer.add('root', 'replication=2', randomFiles(32, FILE_BYTES)))
+
+    const results = await Promise.allSettled(uploads)
+
+    expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
+    await pool.peers[0].untilPinned((await Promise.any(uploads))[''])
+    expect(bytesOnDisk(...pool.peers)).toBeLessThan(1.05 * 6.4 * MB)
+  })
+
+  it.skipIf(!hasKubo)('continues on Kubos, which count its first half as used', async () => {
+    await using first = await TestKubo.start()
+    await using second = await TestKubo.start()
+    const nodes = [{ 'ipfs.api': await first.url() }, { 'ipfs.api': await second.url() }]
+    await using pool = await startCluster(nodes, { settings: { 'ipfs.storageMax': '12MB' } })
+    const [peer] = pool.peers
+    const files = randomFiles(40, MB / 4)
+    const { cid, blocks } = await folderToCar(files)
+    await peer.addCar('root', 'no-pin=true', blocksToCar([], blocks.slice(0, 20)))
+    await until(async () => ((await peer.cluster.id()).storage?.usedBytes ?? 0) > 4 * MB)
+
+    expect(await add(peer, await peer.writeFiles(files))).toBe(cid)
+  })
+})
+
+describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
+  const settings = { 'cluster.repinAfter': '8s' }
+
+  it('return as shards if they do not fit whole', async () => {
+    await using pool = await startPool([2.4, 2.4, 6, 6], settings)
+    const [peer] = pool.peers
+    const files = randomFiles(30, FILE_BYTES)
+    const root = await add(peer, await peer.writeFiles(files))
+    expect(await findShards(peer, root)).toEqual([])
+
+    await pool.peers[3]?.shutDown()
+
+    await until(() => countCopies(pool.peers.slice(0, 3), files) === 2)
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+
+  it('keep the versions of a sharded name together, and so does a rebalance after a join', async () => {
+    await using pool = await startPool([4, 4, 4, 4], settings)
+    const [peer] = pool.peers
+    const paths = Array.from({ length: 84 }, (_, n) => (n % 2 === 0 ? `file-${n}` : `folder-${n % 28}/file-${n}`))
+    const folder = await peer.writeFiles(Object.fromEntries(paths.map((path) => [path, randomBytes(50_000)])))
+    const roots = [await add(peer, folder, '--name', 'data')]
+    for (const version of [1, 2, 3]) {
+      await rewrite(
+        folder,
+        paths.filter((_, n) => n % 21 === version),
+        50_000,
+      )
+      roots.push(await add(peer, folder, '--name', 'data'))
+    }
+
+    const shards = new Set(
+      (await Promise.all(roots.map((root) => findShards(peer, root)))).flat().map(({ cid }) => String(cid)),
+    )
+    const expectNoWaste = async (peers: readonly TestPeer[], step: string): Promise<void> => {
+      for (const root of roots) {
+        await until(async () => {
+          const { shards: counts } = await peer.cluster.status(CID.parse(root))
+          return counts !== undefined && counts.complete === counts.total
+        })
+      }
+      await until(
+        () =>
+          peers.flatMap(({ node }) => [...node.pins.table.list()]).length ===
+          2 * shards.size + roots.length * peers.length,
+      )
+      await peer.cluster.collectGarbage()
+      expect(bytesOnDisk(...peers) / (2 * 96 * 50_000), step).toBeLessThanOrEqual(1.05)
+    }
+    await expectNoWaste(pool.peers, 'add')
+
+    const survivors = pool.peers.slice(0, 3)
+    await pool.peers[3]?.shutDown()
+    await expectNoWaste(survivors, 'death')
+
+    await using added = await startPeer({ settings: { ...settings, 'ipfs.storageMax': '4MB' }, joins: peer })
+    await until(async () =>
+      (await peer.admin.rebalance({ dryRun: true })).changes.some(({ peerId }) => peerId === added.peerId),
+    )
+    await peer.admin.rebalance()
+    await peer.cluster.find([], { consistency: 'linearizable' })
+    await expectNoWaste([...survivors, added], 'rebalance')
+    expect(bytesOnDisk(added)).toBeGreaterThan(1.8 * MB)
+    expect(await peer.admin.rebalance()).toMatchObject({ pins: 0 })
+  })
+})
