@@ -71,6 +71,22 @@ export const shardMutants: readonly Mutant[] = [
     test: { file: 'test/rules/named-peers.test.ts' },
   },
   {
+    id: 'content-version-needs-no-room',
+    file: `${pool}/place-content.ts`,
+    find: 'const needsRoom = record === undefined ||',
+    replace: 'const needsRoom = record !== undefined &&',
+    harm: 'A version that cannot fit is accepted, fills all disks, and deletes removed content.',
+    test: { file: 'test/rules/planner.test.ts', name: 'deletes nothing' },
+  },
+  {
+    id: 'content-repair-never-cuts',
+    file: `${pool}/pool.ts`,
+    find: 'if (record !== undefined) this.#oversized.add(record.pin)',
+    replace: '',
+    harm: 'A pin stays at one copy beside empty peers.',
+    test: { file: 'test/rules/planner.test.ts', name: 'return as shards' },
+  },
+  {
     id: 'content-upload-repeats-stored-blocks',
     file: `${pool}/skip-stored.ts`,
     find: 'stored[at] === true',

@@ -70,7 +70,8 @@ const TEMPORARY_ERRORS = [OverloadedError, NoLeaderError, CommitOutcomeUnknownEr
 const READY_CHECK_MS = 100
 /** The pause while a member that cannot write has unfinished pins. */
 const URGENT_SURVEY_MS = 2_000
-const MAX_CUTS = 1_024
+/** In one round. Each cut costs its holder a plan, also if nothing fits. */
+const MAX_CUTS = 128
 /** Pins that are reallocated at the same time. */
 const PAGE_PINS = 256
 
@@ -120,6 +121,7 @@ export class Allocator {
   /** By lost peer. */
   readonly #attempts = new Map<PeerId, Attempt>()
   #stuck: StuckPins
+  #cutsLeft = 0
   #surveyedMs = -Infinity
   /** The pins that wait for their cut since the last attempt, by `cidKey`. The next attempt takes any peer. */
   readonly #cutting = new LRUCache<string, true>({ max: MAX_CUTS })
@@ -287,6 +289,7 @@ export class Allocator {
   /** Replaces the peers that are lost or stuck. */
   async #replacePeers(signal: AbortSignal): Promise<void> {
     const { clock } = this.#components
+    this.#cutsLeft = MAX_CUTS
     const lost = await this.#lostPeers()
     for (const known of this.#attempts.keys()) {
       if (!lost.some(({ peerId }) => peerId === known)) this.#attempts.delete(known)
@@ -466,7 +469,7 @@ export class Allocator {
 
   /** The member that could cut this pin. Undefined: the pin stays whole. */
   #findCutter(record: PinRecord, { holders = allocationsOf(record.pin), planned }: Move): PeerId | undefined {
-    if (planned !== undefined || !isWorthCutting(record)) return undefined
+    if (this.#cutsLeft <= 0 || planned !== undefined || !isWorthCutting(record)) return undefined
     return this.#reachablePeers().find((peerId) => holders.includes(peerId))
   }
 
@@ -481,7 +484,8 @@ export class Allocator {
       try {
         const choice = this.#placer.choose(pin, { ...move, mayCut })
         // Without room, only the holder can tell whether the pin shares enough with the shards of other versions.
-        if (cutter !== undefined && (choice.kind === 'cut' || choice.problem !== undefined)) {
+        if (cutter !== undefined && (choice.kind === 'cut' || choice.lacksRoom === true)) {
+          this.#cutsLeft -= 1
           await rpc.call(cutter, CUT, pin.cid, { signal }).catch(() => {}) // the next attempt asks again
         }
         if (choice.kind === 'cut') {

@@ -38,7 +38,12 @@ export interface Admission {
 
 export type Choice =
   /** With a problem, copies are still missing. */
-  | { readonly kind: 'peers'; readonly allocations: readonly PeerId[]; readonly problem?: string }
+  | {
+      readonly kind: 'peers'
+      readonly allocations: readonly PeerId[]
+      readonly problem?: string
+      readonly lacksRoom?: boolean
+    }
   | { readonly kind: 'cut' }
 
 /** How the next allocation of a pin differs from the usual one. */
@@ -160,7 +165,7 @@ export class Placer {
     if (decision.kind !== 'refused') return { kind: 'peers', allocations: this.#acceptMove(decision, group) }
 
     const allocations = this.#addFittingCopies(unit, group, candidates) ?? pin.placement.peers
-    return { kind: 'peers', allocations, problem: decision.reason }
+    return { kind: 'peers', allocations, problem: decision.reason, lacksRoom: decision.lacks === 'room' }
   }
 
   /** The same list for a while, because every write needs it. A removed peer is out of it at once. */
