@@ -23,7 +23,7 @@ export type PlannedUnit = ValueOf<typeof unit>
 
 /** See `Demand` and `AdmitOptions`. */
 const planRequest = z.object({
-  kind: z.enum(['whole', 'divided', 'any', 'shards']),
+  kind: z.literal(['whole', 'divided', 'any', 'shards']),
   units: list(unit, MAX_SHARDS),
   topBytes: count,
   copies: count,
@@ -39,7 +39,7 @@ export type PlanRequest = ValueOf<typeof planRequest>
 
 const plan = z.object({
   /** See `Decision`. */
-  kind: z.enum(['placed', 'cut', 'lacks-room', 'lacks-peers']),
+  kind: z.literal(['placed', 'cut', 'lacks-room', 'lacks-peers']),
   reason: field.note(16_384),
   peers: list(peers, MAX_SHARDS),
   reserved: shares,
