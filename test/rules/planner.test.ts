@@ -3,7 +3,7 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
@@ -25,6 +25,16 @@ function countCopies(peers: readonly TestPeer[], files: Record<string, Buffer>):
   return peers.flatMap((peer) => filesOnDisk(peer, files)).length / Object.keys(files).length
 }
 
+async function untilShardsComplete({ cluster }: TestPeer, root: string): Promise<void> {
+  await vi.waitUntil(
+    async () => {
+      const { shards } = await cluster.status(CID.parse(root))
+      return shards !== undefined && shards.complete === shards.total
+    },
+    { timeout: 120_000, interval: 1000 },
+  )
+}
+
 async function addAndRemove(peer: TestPeer, files: Record<string, Buffer>): Promise<void> {
   await peer.cluster.unpin(CID.parse(await add(peer, await peer.writeFiles(files), '--name', 'removed')))
 }
@@ -41,7 +51,7 @@ describe('an upload @long', { timeout: 240_000 }, () => {
 
     const { '': root } = await peer.add('root', 'replication=2', files)
 
-    await until(() => countCopies(pool.peers.toSpliced(at, 1), files) === 2)
+    await until(() => pool.peers.toSpliced(at, 1).every(({ node }) => node.store.isComplete(CID.parse(root))))
     await peer.untilPinned(root)
   })
 
@@ -111,7 +121,8 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
 
     await pool.peers[3]?.shutDown()
 
-    await until(() => countCopies(pool.peers.slice(0, 3), files) === 2)
+    await untilShardsComplete(peer, root)
+    expect(countCopies(pool.peers.slice(0, 3), files)).toBe(2)
     expect(await findWrongFiles(peer, root, files)).toEqual([])
   })
 
@@ -134,12 +145,7 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
       (await Promise.all(roots.map((root) => findShards(peer, root)))).flat().map(({ cid }) => String(cid)),
     )
     const expectNoWaste = async (peers: readonly TestPeer[], step: string): Promise<void> => {
-      for (const root of roots) {
-        await until(async () => {
-          const { shards: counts } = await peer.cluster.status(CID.parse(root))
-          return counts !== undefined && counts.complete === counts.total
-        })
-      }
+      for (const root of roots) await untilShardsComplete(peer, root)
       await until(
         () =>
           peers.flatMap(({ node }) => [...node.pins.table.list()]).length ===
