@@ -83,6 +83,10 @@ function planWhole(unit: Unit, members: readonly Candidate[]): Decision {
 function planCut(unit: Unit, members: readonly Candidate[]): Decision {
   const { bytes = 0, min: copies } = unit
   const disks = listDisks(unit, members)
+  if (disks.filter(({ member }) => member.freeBytes !== null).length < copies) {
+    return { kind: 'refused', reason: 'too few peers have reported their space; try again in a moment', lacks: 'peers' }
+  }
+
   const usableBytes = sum(disks, ({ ownBytes, maxBytes }) => ownBytes + maxBytes)
   if (usableBytes < bytes * copies) {
     const reason = `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: that is ${bytesText(copies * bytes)} in all, and the peers can take ${bytesText(usableBytes)}. Add a peer, remove pins, or choose fewer copies with --replication.`
