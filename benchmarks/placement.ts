@@ -1,4 +1,3 @@
-import type { PeerId, Pin } from '@pinset/interface'
 /**
  * Simulates the placement of 100 TB, in two copies, on 64 machines of 1 to 16 TB. Then one machine joins, or dies.
  *
@@ -10,6 +9,7 @@ import type { PeerId, Pin } from '@pinset/interface'
  * `allocate` and `Rebalancer` make all decisions. The disks are only numbers, and the leader knows them without delay.
  * The sizes of the pins differ by a factor of up to 10,000. Each run gives the same figures.
  */
+import type { PeerId, Pin } from '@pinset/interface'
 import { allocationsOf, toPlacement } from '@pinset/model'
 import { parseArgs } from 'node:util'
 

@@ -1,5 +1,5 @@
-import type { Pin } from '@pinset/interface'
 /** Clusters with small disks, and content that does not fit on one of them. */
+import type { Pin } from '@pinset/interface'
 import { shardsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { hash, randomBytes } from 'node:crypto'

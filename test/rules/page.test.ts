@@ -1,8 +1,8 @@
-import { CommitOutcomeUnknownError, type ListedRequest, type MemberStatus } from '@pinset/interface'
 /**
  * What a person changes on the web page, in Chromium, with three real peers. The page must be built. The tests share a
  * cluster, and run in order.
  */
+import { CommitOutcomeUnknownError, type ListedRequest, type MemberStatus } from '@pinset/interface'
 import { allocationsOf } from '@pinset/model'
 import type { Browser, Locator, Page, Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
-import { type Pin, silentLogger } from '@pinset/interface'
 /** A pin without a visibility publishes only what outsiders have sent, and asks nobody before the log. */
+import { type Pin, silentLogger } from '@pinset/interface'
 import { shardsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'

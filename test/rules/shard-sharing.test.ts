@@ -1,5 +1,5 @@
-import { awaitsProvenance, shardsOf, visibilityOf } from '@pinset/model'
 /** Sharded pins and outsiders: deny rules, gateways, volunteers and sources. */
+import { awaitsProvenance, shardsOf, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

@@ -1,5 +1,5 @@
-import { type ClusterEvent, SHARD_OWNER } from '@pinset/interface'
 /** People see a sharded pin as one pin, and are told what is missing. The tests share a cluster, and run in order. */
+import { type ClusterEvent, SHARD_OWNER } from '@pinset/interface'
 import { allocationsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'

@@ -1,6 +1,6 @@
+/** The pin tracker and the garbage collections of a real built-in node, while the tracker's work still waits. */
 import type { Block } from '@pinset/dag'
 import { type Lease, type Pin, silentLogger } from '@pinset/interface'
-/** The pin tracker and the garbage collections of a real built-in node, while the tracker's work still waits. */
 import { toPlacement } from '@pinset/model'
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'

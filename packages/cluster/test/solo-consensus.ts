@@ -1,3 +1,9 @@
+/**
+ * The real consensus with one voter, on a disk in memory. It uses no timers and no I/O, so each read and write ends
+ * within one turn of the event loop, also under virtual time. Pins do not expire.
+ *
+ * Only what one peer cannot have is simulated: other members, catching up, and snapshots.
+ */
 import {
   type Extension,
   OPERATION_VERSION,
@@ -23,12 +29,6 @@ import {
   silentLogger,
   type StateSnapshot,
 } from '@pinset/interface'
-/**
- * The real consensus with one voter, on a disk in memory. It uses no timers and no I/O, so each read and write ends
- * within one turn of the event loop, also under virtual time. Pins do not expire.
- *
- * Only what one peer cannot have is simulated: other members, catching up, and snapshots.
- */
 import { allocationsOf } from '@pinset/model'
 import { createStorage, openStorage, type Storage } from '@pinset/storage'
 import { MemoryDisk } from '@pinset/storage/testing'

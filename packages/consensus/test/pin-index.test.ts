@@ -1,3 +1,4 @@
+/** Allocated peers of pins, and finding pins by allocated peer, name, due time and request, in clusters that run. */
 import {
   DEFAULT_PIN_OPTIONS,
   type IndexedRequest,
@@ -10,7 +11,6 @@ import {
   type PinsOptions,
   type RequestSelection,
 } from '@pinset/interface'
-/** Allocated peers of pins, and finding pins by allocated peer, name, due time and request, in clusters that run. */
 import { allocationsOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 

@@ -1,5 +1,5 @@
-import type { PeerId, Pin, PinsetView } from '@pinset/interface'
 /** A view of the pinset knows all allocated peers, and how many pins each of them has to hold. */
+import type { PeerId, Pin, PinsetView } from '@pinset/interface'
 import { allocationsOf } from '@pinset/model'
 
 import { Violation } from './violation.ts'

@@ -1,8 +1,8 @@
-import { type Member, type Pin } from '@pinset/interface'
 /**
  * Once the faults have ended: every pin has enough allocated peers that are members, if there are enough members, and
  * no pin is left whose time has long passed.
  */
+import { type Member, type Pin } from '@pinset/interface'
 import { allocationsOf } from '@pinset/model'
 
 /** @returns what is missing, or null. */

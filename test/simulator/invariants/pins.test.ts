@@ -1,3 +1,7 @@
+/**
+ * Tests the invariants about requests, allocated peers, expiry and repinning of pins. Each must accept correct
+ * behaviour and find its violation.
+ */
 import {
   DEFAULT_PIN_OPTIONS,
   EMPTY_STATE_META,
@@ -6,10 +10,6 @@ import {
   type Pin,
   type Row,
 } from '@pinset/interface'
-/**
- * Tests the invariants about requests, allocated peers, expiry and repinning of pins. Each must accept correct
- * behaviour and find its violation.
- */
 import { toPlacement } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'

@@ -1,9 +1,9 @@
-import type { OwnerUsage, PeerId, Pin, PinRecord, StoredRequest } from '@pinset/interface'
 /**
  * A CID is pinned exactly while a request wants it, with the strongest of their options.
  *
  * This file states the rule again, and shares no code with the peers.
  */
+import type { OwnerUsage, PeerId, Pin, PinRecord, StoredRequest } from '@pinset/interface'
 import { allocationsOf, toPlacement } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

@@ -1,3 +1,4 @@
+/** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
 import { type AddedRoot, ApiError, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
 import {
   type AddedEntry,
@@ -21,7 +22,6 @@ import { AddedSymlinks } from './added-symlinks.ts'
 import { BlockSender } from './block-sender.ts'
 import { CidList } from './cid-list.ts'
 import type { Originals } from './copy-check.ts'
-/** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
 import { NewBytes } from './new-bytes.ts'
 import {
   estimateDataBytes,

@@ -1,3 +1,10 @@
+/**
+ * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
+ * This file decides when pins move, and writes the moves. `plan.ts` chooses the peers.
+ *
+ * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
+ * never costs a copy.
+ */
 import type { AllocationRequest } from '@pinset/consensus'
 import { pinsetPages } from '@pinset/consensus/internal'
 import {
@@ -18,13 +25,6 @@ import {
 import { allocationsOf, cidKey, countText, nameOf, rootsOfShard } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
-/**
- * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
- * This file decides when pins move, and writes the moves. `plan.ts` chooses the peers.
- *
- * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations
- * never costs a copy.
- */
 import { LRUCache } from 'lru-cache'
 
 import { CUT, type PinsLeft } from '../rpc/methods.ts'

@@ -1,15 +1,14 @@
+/** Runs on the leader: gives the planner its facts about pins, uploads and moves, and reserves what it decides. */
 import type { AllocationRequest } from '@pinset/consensus'
 import { type Consensus, OverloadedError, type PeerId, type Pin, type PinRecord, RefusedError } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
-
-import { type Decision, type Demand, MIN_SHARD_BYTES, plan, type Shares } from './plan.ts'
-import { type FinalPlan, RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
-/** Runs on the leader: gives the planner its facts about pins, uploads and moves, and reserves what it decides. */
 import { allocationsOf, canBeSharded, cidKey, rootsOfShard } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
+import type { CID } from 'multiformats/cid'
 
 import { type Candidate, mayStay, type Unit, withoutQueue } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
+import { type Decision, type Demand, MIN_SHARD_BYTES, plan, type Shares } from './plan.ts'
+import { type FinalPlan, RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
 export interface PlacerComponents {

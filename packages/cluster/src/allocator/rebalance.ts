@@ -1,14 +1,14 @@
-import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
-import { allocationsOf, cidKey } from '@pinset/model'
-import { pause } from '@pinset/resources'
-
-import { averageOf, type Candidate } from './allocate.ts'
 /**
  * Plans the moves that fill all disks to the same share.
  *
  * The load of a peer is computed from the allocations, and not from its reports. So it is the same before and after the
  * content has moved, and a second plan is empty. Reports only limit what a peer can get.
  */
+import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
+import { allocationsOf, cidKey } from '@pinset/model'
+import { pause } from '@pinset/resources'
+
+import { averageOf, type Candidate } from './allocate.ts'
 import { plan, works } from './plan.ts'
 import type { VersionGroup } from './version-groups.ts'
 

@@ -1,3 +1,8 @@
+/**
+ * Tries the moves for the removal of a peer in memory, so that a removal that cannot end moves nothing.
+ *
+ * A new leader repeats the trial in the middle of a removal. So all estimates favour the removal.
+ */
 import { pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, OwnedName, PeerId, PinRecord } from '@pinset/interface'
 import { allocationsOf, bytesText, nameOf, take } from '@pinset/model'
@@ -6,11 +11,6 @@ import { type Clock, delay } from '@pinset/replica/internal'
 import { addLoad, type Candidate, withoutQueue } from './allocate.ts'
 import { isWorthCutting, toMovingUnit } from './placer.ts'
 import { plan, works } from './plan.ts'
-/**
- * Tries the moves for the removal of a peer in memory, so that a removal that cannot end moves nothing.
- *
- * A new leader repeats the trial in the middle of a removal. So all estimates favour the removal.
- */
 import { sum } from './sum.ts'
 import { isVersion, nameKey } from './version-groups.ts'
 

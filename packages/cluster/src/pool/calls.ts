@@ -1,8 +1,8 @@
+/** The calls with which members use each other's disks. */
 import { MAX_BLOCKS_ASKED, MAX_SHARDS, PIN_LIMITS } from '@pinset/interface'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
-/** The calls with which members use each other's disks. */
 import { MAX_RUNS } from '../allocator/plan.ts'
 import { UNTIL_DONE } from '../rpc/methods.ts'
 

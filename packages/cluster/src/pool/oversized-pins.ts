@@ -1,3 +1,4 @@
+/** Shards the pins that fit whole on too few members. The tracker and the leader name such pins. */
 import { CidSet, dagKey, DagWalk, type GetBlock, storedLinks } from '@pinset/dag'
 import {
   NoSpaceError,
@@ -19,7 +20,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Plan } from './calls.ts'
 import { type Cut, cutDag, type Link } from './cut-dag.ts'
 import { keepShards, type Packing, type PoolContext, readEarlierShards } from './place-content.ts'
-/** Shards the pins that fit whole on too few members. The tracker and the leader name such pins. */
 import { sumParts } from './shared-bytes.ts'
 
 /** The tracker reports a pin again at each retry. */

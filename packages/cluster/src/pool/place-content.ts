@@ -1,3 +1,4 @@
+/** Prepares the pin of content whose blocks are on any members: measures it, and follows the planner. */
 import { dagKey, type GetBlock, IDENTITY, multihashKey } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -16,7 +17,6 @@ import {
 import { allocationsOf, findRequests, nameOf, shardsOf, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-/** Prepares the pin of content whose blocks are on any members: measures it, and follows the planner. */
 import { MIN_SHARD_BYTES } from '../allocator/plan.ts'
 import { sum } from '../allocator/sum.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'

@@ -1,3 +1,4 @@
+/** Both sides of the calls that store and read content. */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { type Block, carHeader, carSection } from '@pinset/dag'
 import {
@@ -28,9 +29,8 @@ import type { PrivateContent } from '../provenance/private-content.ts'
 import { END_UPLOAD, READ, STORE, type StoreRequest, type UploadEnd } from './calls.ts'
 import type { Piece } from './cut-dag.ts'
 import type { PoolContent } from './pool-content.ts'
-import { UploadParts } from './upload-parts.ts'
-/** Both sides of the calls that store and read content. */
 import { PoolPlans } from './pool-plans.ts'
+import { UploadParts } from './upload-parts.ts'
 
 export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus & ExtensionHost

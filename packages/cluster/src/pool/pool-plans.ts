@@ -1,3 +1,4 @@
+/** Both sides of the calls to the planner. The sender of an upload keeps its reservation alive. */
 import {
   type AbortOptions,
   type Consensus,
@@ -15,7 +16,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Candidate } from '../allocator/allocate.ts'
 import type { Allocator } from '../allocator/allocator.ts'
 import { chooseShardBytes, type Demand, findMaxBytes, listRuns, works } from '../allocator/plan.ts'
-/** Both sides of the calls to the planner. The sender of an upload keeps its reservation alive. */
 import { sum } from '../allocator/sum.ts'
 import { RESERVATION_MS } from '../allocator/upload-reservations.ts'
 import { PLAN, type Plan, type PlanRequest, RENEW } from './calls.ts'

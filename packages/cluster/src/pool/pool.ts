@@ -1,3 +1,4 @@
+/** The disks of all members as one store. See docs/decisions/shards.md. */
 import type {
   AbortOptions,
   AddedEntry,
@@ -9,19 +10,17 @@ import type {
   Startable,
   StoredContent,
 } from '@pinset/interface'
-
-import { CUT } from '../rpc/methods.ts'
-import { sumParts } from './shared-bytes.ts'
-/** The disks of all members as one store. See docs/decisions/shards.md. */
 import { allocationsOf, canBeSharded } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { importEntries } from '../pins/import-entries.ts'
+import { CUT } from '../rpc/methods.ts'
 import { OversizedPins } from './oversized-pins.ts'
 import { findNewestVersion, hasAllBlocks, placeContent, type PoolContext } from './place-content.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
+import { sumParts } from './shared-bytes.ts'
 import { StoredPins } from './stored-pins.ts'
 import { Survey } from './survey.ts'
 

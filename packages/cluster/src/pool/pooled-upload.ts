@@ -1,3 +1,9 @@
+/**
+ * Sends the blocks of one request to the members that the planner names, and to others if these fail.
+ *
+ * A small upload stays on this peer. So does an upload that all peers will keep.
+ * An upload with named peers goes only to one of them, or stays on this peer.
+ */
 import { type Block, cidOf } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -33,12 +39,6 @@ import {
   type Wish,
 } from './place-content.ts'
 import { isMemberFailure, type PoolMembers, type UploadOptions } from './pool-members.ts'
-/**
- * Sends the blocks of one request to the members that the planner names, and to others if these fail.
- *
- * A small upload stays on this peer. So does an upload that all peers will keep.
- * An upload with named peers goes only to one of them, or stays on this peer.
- */
 import { isRefused, toRefusal } from './pool-plans.ts'
 import { SectionReader } from './section-reader.ts'
 import { skipStored } from './skip-stored.ts'

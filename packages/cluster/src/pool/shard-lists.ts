@@ -1,11 +1,11 @@
-import { type Block, cidOf, dagCbor, dagKey, type GetBlock, IDENTITY, RAW } from '@pinset/dag'
-import { MAX_SHARDS, type Pin, type Shard } from '@pinset/interface'
 /**
  * Packs pieces into shards, and writes and reads the blocks that list them.
  *
  * A list is a block of dag-cbor: `{ type: 'pinset-shard', pieces: [CID], lists: [CID] }`. A long list is divided into
  * `lists`.
  */
+import { type Block, cidOf, dagCbor, dagKey, type GetBlock, IDENTITY, RAW } from '@pinset/dag'
+import { MAX_SHARDS, type Pin, type Shard } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 

@@ -1,3 +1,4 @@
+/** What all steps of the tracker share. A job is a taken row together with its present pin. */
 import {
   type FoundPins,
   type IpfsCopy,
@@ -9,7 +10,6 @@ import {
   type PinRecord,
   type PinToMake,
 } from '@pinset/interface'
-/** What all steps of the tracker share. A job is a taken row together with its present pin. */
 import { allocationsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'

@@ -1,3 +1,4 @@
+/** CIDs, pins and members for tests. */
 import {
   type Consensus,
   DEFAULT_PIN_OPTIONS,
@@ -7,7 +8,6 @@ import {
   silentLogger,
   type StoredRequest,
 } from '@pinset/interface'
-/** CIDs, pins and members for tests. */
 import { toPlacement } from '@pinset/model'
 import { MemoryDisk } from '@pinset/storage/testing'
 import { CID } from 'multiformats/cid'

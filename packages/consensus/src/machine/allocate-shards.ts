@@ -1,5 +1,5 @@
-import type { PinRecord } from '@pinset/interface'
 /** Chooses the peers for all shards of a pin, on the leader and before the log. */
+import type { PinRecord } from '@pinset/interface'
 import { shardsOf } from '@pinset/model'
 import type { PrepareContext } from '@pinset/replica'
 

@@ -1,8 +1,8 @@
-import type { AllocationSum, Pin } from '@pinset/interface'
 /**
  * Counts the pins of each owner by their allocations. Pins that all peers hold have no row, so they cost no write here.
  * They are the rest of their owner's counters.
  */
+import type { AllocationSum, Pin } from '@pinset/interface'
 import { allocationsOf } from '@pinset/model'
 import { createCodec, field, pb } from '@pinset/protocol'
 import type { Rows, Table } from '@pinset/replica'

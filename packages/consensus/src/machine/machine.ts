@@ -1,5 +1,5 @@
-import { type PinRequest, RefusedError } from '@pinset/interface'
 /** The pinset as a state machine: LogPin, LogUnpin, quotas, and the commands of its extensions. */
+import { type PinRequest, RefusedError } from '@pinset/interface'
 import { shardsOf } from '@pinset/model'
 import { neededExtensionVersion, neededVersion } from '@pinset/protocol'
 import type { PrepareContext, StateMachine } from '@pinset/replica'

@@ -1,5 +1,5 @@
-import { DEFAULT_PIN_OPTIONS, type PeerId, type Pin, type StoredUser } from '@pinset/interface'
 /** Pins, users and commands for tests. */
+import { DEFAULT_PIN_OPTIONS, type PeerId, type Pin, type StoredUser } from '@pinset/interface'
 import { toPlacement } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
 import { CID } from 'multiformats/cid'

@@ -1,3 +1,6 @@
+/**
+ * What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once.
+ */
 import {
   EMPTY_STATE_META,
   type PeerId,
@@ -7,9 +10,6 @@ import {
   type PinsetChange,
   type StateMeta,
 } from '@pinset/interface'
-/**
- * What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once.
- */
 import { allocationsOf } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
 import * as fc from 'fast-check'
