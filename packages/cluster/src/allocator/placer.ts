@@ -24,6 +24,8 @@ export interface AdmitOptions {
   readonly uploadId?: string | undefined
   /** The pin of this CID will follow the plan. */
   readonly root?: CID | undefined
+  /** Use new measurements in any case, because the size may be far too low. */
+  readonly isEstimate?: boolean | undefined
   /** Members that have failed for this upload. */
   readonly avoided?: readonly PeerId[] | undefined
   readonly signal: AbortSignal
@@ -102,7 +104,10 @@ export class Placer {
    *
    * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
    */
-  async admit(demand: Demand, { uploadId, root, avoided = [], signal }: AdmitOptions): Promise<Admission> {
+  async admit(
+    demand: Demand,
+    { uploadId, root, isEstimate = false, avoided = [], signal }: AdmitOptions,
+  ): Promise<Admission> {
     const { clock, members } = this.#components
     const decide = (): Admission => {
       this.forgetCandidates()
@@ -111,7 +116,7 @@ export class Placer {
     }
 
     let admission = decide()
-    if (!isSafe(admission)) {
+    if (isEstimate || !isSafe(admission)) {
       const revision = await this.#readRevision()
       const untilMs = clock.nowMs() + SETTLE_MS
       // A member measures before it reports its state. So its space is final only in the report after a settled one.

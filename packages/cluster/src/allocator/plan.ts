@@ -33,6 +33,8 @@ export type Decision =
 export interface Run {
   readonly peerId: PeerId
   readonly maxBytes: number
+  /** What this member can get in all runs without deleting anything. */
+  readonly unusedBytes: number
 }
 
 /** Until the shards are known, the rest stays free for the top, and because shards do not fill a disk exactly. */
@@ -196,9 +198,15 @@ export function listRuns(
   const runs: Run[] = []
   const sentTo = (peerId: PeerId): number => unit.parts?.find((each) => each.peerId === peerId)?.storedBytes ?? 0
   const left = new Map(members.map((each) => [each.peerId, countUsableBytes(each, Infinity) - sentTo(each.peerId)]))
+  const unused = new Map(
+    members.map(({ peerId, unusedBytes = Number.MAX_SAFE_INTEGER }) => [
+      peerId,
+      Math.floor(unusedBytes * USABLE_SHARE),
+    ]),
+  )
   const add = (peerId: PeerId, bytes: number): void => {
     if (bytes <= 0) return
-    runs.push({ peerId, maxBytes: Math.ceil(bytes) })
+    runs.push({ peerId, maxBytes: Math.ceil(bytes), unusedBytes: unused.get(peerId) ?? 0 })
     left.set(peerId, (left.get(peerId) ?? 0) - bytes)
   }
 

@@ -30,6 +30,7 @@ const planRequest = z.object({
   userAllocations: peers,
   needsRoom: z.boolean(),
   avoided: peers,
+  isEstimate: z.optional(z.boolean()),
   uploadId: z.optional(uploadId),
   root: z.optional(cid),
   /** The blocks are still to come from this member, so the plan gets runs. */
@@ -43,7 +44,7 @@ const plan = z.object({
   reason: field.note(16_384),
   peers: list(peers, MAX_SHARDS),
   reserved: shares,
-  runs: list(z.object({ peerId, maxBytes: count }), MAX_RUNS),
+  runs: list(z.object({ peerId, maxBytes: count, unusedBytes: count }), MAX_RUNS),
   /** The members whose writes have not failed. Those with the most room for new pins come first. */
   writers: peers,
   /** See `chooseShardBytes` and `findMaxBytes`. */

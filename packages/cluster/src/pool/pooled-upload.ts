@@ -56,7 +56,7 @@ interface Size {
   readonly mayReclaim: boolean
 }
 
-type Leg = Run & Pick<Size, 'mayReclaim'>
+type Leg = Pick<Run, 'maxBytes' | 'peerId'> & Partial<Run> & Pick<Size, 'mayReclaim'>
 type Legs = AsyncIterator<Leg, never> | Iterator<Leg, never>
 
 /** The state of a stream that outlives a plan. */
@@ -67,8 +67,8 @@ interface Stream {
   /** The members that have run out of space. */
   readonly full: Set<PeerId>
   size: Size
-  /** The running request to a member, and where it began. */
-  request?: (Leg & { readonly startBytes: number }) | undefined
+  /** The running request to a member. `countSent` updates `sentBytes`. */
+  request?: (Leg & { readonly countSent: () => void }) | undefined
 }
 
 export class PooledUpload implements UploadRoute {
@@ -155,29 +155,49 @@ export class PooledUpload implements UploadRoute {
     }
   }
 
-  async #follow(legs: Legs, stream: Stream, upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
+  async #follow(first: Legs, stream: Stream, upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
     const { consensus, members } = this.#context
     const { reader, total, sentBytes } = stream
     const { signal, isForeign = false } = upload
     const hasOthers = consensus.peers().membership.members.length > 1
 
     stream.request = undefined
+    let legs = first
     let leg = (await legs.next()).value
     let endBytes = reader.bytes + leg.maxBytes
+
+    // A node that runs out of space drops the earlier parts of the upload, so the stream must leave it before.
+    const advanceTo = async (bytes: number): Promise<void> => {
+      for (;;) {
+        if (bytes <= endBytes) {
+          const storedBytes = (sentBytes.get(leg.peerId) ?? 0) + bytes - reader.bytes
+          if (leg.mayReclaim || storedBytes <= (leg.unusedBytes ?? Infinity)) return
+
+          stream.full.add(leg.peerId)
+          const admitted = await this.#admitWhole(stream)
+          if (admitted !== undefined) legs = this.#toLegs(admitted, stream)
+          endBytes = reader.bytes
+        }
+        leg = (await legs.next()).value
+        endBytes += leg.maxBytes
+      }
+    }
+
     for (;;) {
       const { peerId, mayReclaim } = leg
       const startBytes = reader.bytes
-      const expectedBytes = Math.floor(Math.max(0, Math.min(endBytes, upload.expectedBytes ?? 0) - startBytes))
-      stream.request = { ...leg, startBytes }
+      const expectedBytes = mayReclaim
+        ? Math.floor(Math.max(0, Math.min(endBytes, upload.expectedBytes ?? 0) - startBytes))
+        : 0
+      const earlierBytes = sentBytes.get(peerId) ?? 0
+      const countSent = (): void => void sentBytes.set(peerId, earlierBytes + reader.bytes - startBytes)
+      stream.request = { ...leg, countSent }
 
-      const isSameRequest = (): boolean => leg.peerId === peerId && leg.mayReclaim === mayReclaim
       const sections = reader.run(async (bytes) => {
-        while (bytes > endBytes && isSameRequest()) {
-          leg = (await legs.next()).value
-          endBytes += leg.maxBytes
-        }
+        countSent()
+        await advanceTo(bytes)
         reader.keepsCopies = hasOthers && endBytes < Infinity
-        return isSameRequest()
+        return leg.peerId === peerId && leg.mayReclaim === mayReclaim
       })
 
       const here = { ...upload, sections, mayReclaim, expectedBytes: upload.expectedBytes && expectedBytes }
@@ -190,7 +210,7 @@ export class PooledUpload implements UploadRoute {
 
       total.blocks += imported.blocks
       total.blockBytes += imported.blockBytes
-      sentBytes.set(peerId, (sentBytes.get(peerId) ?? 0) + reader.bytes - startBytes)
+      countSent()
       if (reader.hasEnded) return { ...imported, ...total }
     }
   }
@@ -210,18 +230,23 @@ export class PooledUpload implements UploadRoute {
 
     const { peerId } = request
     reader.rewind()
-    sentBytes.set(peerId, (sentBytes.get(peerId) ?? 0) + reader.bytes - request.startBytes)
+    request.countSent()
+    if (lacksSpace && sentBytes.get(peerId) !== 0) throw err
+
     if (lacksSpace) full.add(peerId)
     else this.#context.members.plans.failedMembers(this.#uploadId).add(peerId)
 
-    const admitted = lacksSpace && !request.mayReclaim ? await this.#admitWhole(wish, stream) : undefined
+    const admitted = lacksSpace && !request.mayReclaim ? await this.#admitWhole(stream) : undefined
     const plan = admitted ?? (await this.#plan(wish, stream))
     if (plan.kind === 'lacks-peers') throw err
     return this.#toLegs(plan, stream)
   }
 
   /** Returns a plan that may delete removed content. Undefined: no upper limit of the size is known to fit. */
-  async #admitWhole(wish: Wish, stream: Stream): Promise<Plan | undefined> {
+  async #admitWhole(stream: Stream): Promise<Plan | undefined> {
+    const wish = await this.#findWish()
+    if (wish === undefined) return undefined
+
     const { reader, full } = stream
     const exactBytes = await reader.measure(MEASURED_BYTES)
     // An estimate leaves out the size of the previous version.
@@ -433,6 +458,7 @@ export class PooledUpload implements UploadRoute {
         avoided: content.listOthers().filter((peerId) => !reachable.includes(peerId)),
         uploadId: this.#uploadId,
         sender: members.self,
+        isEstimate: !size.mayReclaim,
       },
       this.#options,
     )

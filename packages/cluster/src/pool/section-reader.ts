@@ -48,7 +48,7 @@ export class SectionReader implements Disposable {
     this.#restBytes = 0
   }
 
-  /** Reads ahead between two runs. Returns the size of the whole stream, or undefined if more than `maxBytes` are left. */
+  /** Reads ahead. Returns the size of the whole stream, or undefined if more than `maxBytes` are left. */
   async measure(maxBytes: number): Promise<number | undefined> {
     let bytes = 0
     for (let at = 0; bytes <= maxBytes; at += 1) {
@@ -82,11 +82,12 @@ export class SectionReader implements Disposable {
       const mayGoOn = this.#restBytes > 0 || (await this.#noteFailure(async () => await mayReach(this.bytes + end)))
       if (!mayGoOn || id !== this.#runId) return
 
-      if (this.keepsCopies) this.#keep(chunk)
-      this.#queue.shift()
-      this.#restBytes = end - chunk.length
-      this.bytes += chunk.length
-      yield chunk
+      // `measure` may have replaced the chunk with a copy.
+      const taken = this.#queue.shift() ?? chunk
+      if (this.keepsCopies) this.#keep(taken)
+      this.#restBytes = end - taken.length
+      this.bytes += taken.length
+      yield taken
     }
   }
 
