@@ -65,7 +65,9 @@ describe('an upload @long', { timeout: 240_000 }, () => {
 
     for (const path of Object.keys(files).slice(0, 24)) files[path] = randomBytes(FILE_BYTES)
     await expect(peer.add('root', 'name=data', files)).rejects.toThrow('cannot fit')
-    await expect(add(peer, await peer.writeFiles(files), '--name', 'data')).rejects.toThrow('cannot fit')
+    await expect(add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source')).rejects.toThrow(
+      'cannot fit',
+    )
 
     await add(peer, await peer.writeFiles(randomFiles(1, FILE_BYTES)))
     expect(countCopies(pool.peers, removed)).toBeGreaterThanOrEqual(2)
