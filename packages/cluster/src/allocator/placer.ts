@@ -5,9 +5,9 @@ import { allocationsOf, canBeSharded, cidKey, rootsOfShard } from '@pinset/model
 import { type Clock, delay } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
-import { type Candidate, mayStay, type Unit, withoutQueue } from './allocate.ts'
+import { addLoad, type Candidate, mayStay, type Unit, withoutQueue } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
-import { type Decision, type Demand, MIN_SHARD_BYTES, plan, type Shares } from './plan.ts'
+import { type Decision, type Demand, MIN_SHARD_BYTES, plan, type Shares, works } from './plan.ts'
 import { type FinalPlan, RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
@@ -315,7 +315,15 @@ function isSafe({ decision, candidates }: Admission): boolean {
 function mayImprove(demand: Demand, { decision, candidates }: Admission, isSettled: boolean): boolean {
   if (decision.kind === (demand.kind === 'divided' ? 'cut' : 'placed')) return false
   if (decision.kind === 'refused' && decision.lacks === 'peers') return false
-  return !isSettled || plan(demand, candidates.map(withoutQueue)).kind !== decision.kind
+
+  // Until the removals have ended, any pin may go.
+  const atBest = candidates.map((each) => (isSettled ? withoutQueue(each) : toEmpty(each)))
+  return plan(demand, atBest).kind !== decision.kind
+}
+
+function toEmpty(candidate: Candidate): Candidate {
+  const { loadBytes = 0, problem } = candidate
+  return { ...addLoad(candidate, -loadBytes), problem: works(candidate) ? null : problem }
 }
 
 function toFinalPlan(root: CID, demand: Demand, decision: Decision): FinalPlan | undefined {
