@@ -293,9 +293,9 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-gateway-serves-private-pins',
-    file: `${cluster}/privacy/public-content.ts`,
-    find: 'record && listPublicRoots(record, denylist).length > 0 ?',
-    replace: 'record ?',
+    file: `${cluster}/privacy/public-modes.ts`,
+    find: 'if (roots.length === 0) return undefined',
+    replace: 'if (roots.length === 0) return record.pin.mode',
     harm: 'The public gateway serves private pins.',
     test: gateway,
   },

@@ -97,6 +97,37 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
     await expect.poll(() => statusesOf(hidden.slice(0, -1)), WAIT).toEqual(new Set([200]))
   })
 
+  it('hides the files of a denied inner folder, and serves the other files', async () => {
+    const [small, large] = ['a denied file', randomBytes(1.5 * MB)]
+    const files = { 'bad/small': small, 'bad/large': large, 'bad/twice': 'twice', twice: 'twice', good: 'good' }
+    const { '': root, bad = '', twice = '', good = '' } = await addSharded(peer, 'visibility=public', files)
+    const hidden = (await folderToCar({ small, large })).blocks.slice(0, -1).map(({ cid }) => cid)
+    const shards = await listShards(peer, root)
+    const isSent = (cid: CID | string): boolean =>
+      pool.peers.some(({ node }) => node.access.isPublic(CID.parse(String(cid))))
+    await peer.cluster.collectGarbage()
+    expect(await statusesOf(hidden)).toEqual(new Set([200]))
+
+    await deny(bad)
+    await until(() => !isSent(bad))
+    expect(hidden.filter(isSent)).toEqual([])
+    expect(await statusesOf(hidden)).toEqual(new Set([404]))
+    for (const shard of shards) {
+      expect(await peer.visit(`/ipfs/${shard}?format=car`).then(({ text }) => text, String)).not.toContain(small)
+    }
+    expect([root, twice, good, ...shards].filter((cid) => !isSent(cid))).toEqual([])
+    expect([await statusOf(twice), await statusOf(good)]).toEqual([200, 200])
+
+    // This rule stays, so the later tests show that a rule for other content changes nothing.
+    await deny(String(hashBlock(randomBytes(8), 'raw', 'sha2-256', 1)))
+    await deny(bad, true)
+    await until(() => hidden.every(isSent))
+    for (const shard of shards) expect(await statusOf(`${shard}?format=car`)).toBe(200)
+
+    await peer.must(['pin', 'set', root, '--private'])
+    await until(() => ![root, good, ...hidden, ...shards].some(isSent))
+  })
+
   it('serves a large inner file by its CID, follows no links of another codec, and names the root', async () => {
     const { secret = '' } = await peer.add('root', '', { secret: 'a private file' })
     const files = { large: randomBytes(1.5 * MB), trap: dagCbor.encode({ link: CID.parse(secret) }) }
@@ -155,6 +186,44 @@ describe('a sharded pin @long', { timeout: 180_000 }, () => {
 
     await deny(root)
     await until(() => readPinset(volunteer.cluster).then((pins) => !shards.some((cid) => pins.has(cid))))
+  })
+})
+
+describe.skipIf(!hasKubo)('a sharded pin beside Kubo @long', { timeout: 180_000 }, () => {
+  it('is found in the DHT by its root, unless it is private', async () => {
+    await using server = await TestKubo.start({ dht: '' })
+    const settings = { 'ipfs.dht': [await server.address()] }
+    await using pool = await startPool([3, 3], { ...settings, 'ipfs.announcePins': true })
+    await using reader = await startPeer({ settings })
+    const [peer] = pool.peers
+    const countProviders = async (cid: string): Promise<number> => {
+      const url = new URL(`/api/v0/routing/findprovs?arg=${cid}&timeout=1s`, await server.url())
+      const text = await (await fetch(url, { method: 'POST' })).text()
+      return pool.peers.filter(({ node }) => text.includes(`"ID":"${String(node.libp2p.peerId)}"`)).length
+    }
+
+    const { '': diary } = await addSharded(peer, '', randomFiles(2, 1000))
+    const { '': film } = await peer.add('root', 'replication=1&visibility=public', randomFiles(16, 250_000))
+    await untilSharded(peer, film)
+
+    await expect.poll(() => countProviders(film), { ...WAIT, timeout: 20_000 }).toBe(2)
+    expect(await countProviders(diary)).toBe(0)
+    await reader.admin.pin(film)
+    await reader.untilPinned(film)
+  })
+
+  it('has no file of a denied inner folder at the gateway of a peer with a Kubo', async () => {
+    await using kubo = await TestKubo.start()
+    await using peer = await startPeer({ settings: { 'ipfs.api': await kubo.url() } })
+    const files = { 'bad/small': 'denied', 'bad/large': randomBytes(400_000), good: 'good' }
+    const cids = await peer.add('root', 'replication=1&shard=true&shard-size=300000&visibility=public', files)
+    const statusOf = async (path: string): Promise<number> => (await peer.visit(`/ipfs/${cids[path]}`)).status
+    await untilSharded(peer, cids[''])
+
+    await peer.cluster.changeDenyRules({ rules: [`/ipfs/${cids['bad']}`] })
+
+    await expect.poll(() => statusOf('good'), WAIT).toBe(200)
+    expect(await statusOf('bad/small')).toBe(404)
   })
 })
 

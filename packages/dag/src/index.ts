@@ -29,7 +29,16 @@ export {
   RAW,
 } from './hashes.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
-export { blockLinks, type Codec, CODECS, declaredSizes, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
+export {
+  blockLinks,
+  type Codec,
+  CODECS,
+  declaredSizes,
+  isLeaf,
+  MAX_INLINE_BYTES,
+  READABLE_CODECS,
+  storedLinks,
+} from './links.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'
 export { type DagPart, measureOverlap } from './overlap.ts'
 export { findSharedDags, type ListLinks } from './shared-dags.ts'

@@ -23,6 +23,9 @@ export const CODECS: ReadonlyMap<number, Codec> = new Map(
   [raw, dagPb, dagCbor, dagJson, json].map((codec) => [codec.code, codec as Codec]),
 )
 
+/** The codes of all codecs whose links Pinset can read. */
+export const READABLE_CODECS: readonly number[] = [...CODECS.keys(), ...OTHER_CODECS.map(({ code }) => code)]
+
 /**
  * The CIDs that a block links to, in the order of the block.
  *

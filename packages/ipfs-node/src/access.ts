@@ -3,7 +3,7 @@
  *
  * Members get everything. Outsiders get only the blocks of public pins. After each start of the node, the peer names
  * the members, and updates the stored public pins. Until then, there are none. Nothing is public through a denied
- * block.
+ * block. A shard links past the folders above its pieces. So while there are deny rules, only its root counts.
  *
  * Invariant: the table `roots` has every change of the pinset up to the stored position.
  */
@@ -41,7 +41,10 @@ type Facts = Readonly<Record<'source' | 'hasRootOrParent', number | null>>
 const MAX_REMEMBERED = 10_000
 /** The peer needs only one pin that is still public. */
 const MAX_PUBLIC_PINS = 4
-const NOT_DENIED = 'NOT (SELECT isDenied(multihash, codec) FROM blocks AS block WHERE block.id = above.id)'
+/** The codecs under which the node knows a multihash. Takes the multihash three times. */
+const KNOWN_CODECS = ['blocks', 'topBlocks', 'topLinks']
+  .map((table) => `SELECT multihash, codec FROM ${table} WHERE multihash = ?`)
+  .join(' UNION ALL ')
 const IS_PUBLIC = `kind = 'public'`
 const SOURCE = 'SELECT max(source) AS source FROM blocks WHERE multihash = ?'
 const FACTS = `SELECT max(source) AS source, EXISTS (SELECT 1 FROM roots WHERE multihash = ?)
@@ -57,8 +60,8 @@ const HAS_PARENT = `WITH RECURSIVE above (id) AS (
     UNION SELECT parent FROM above CROSS JOIN blocks USING (id) CROSS JOIN links ON child = id WHERE ${IS_INLINE})
   SELECT 1 FROM above CROSS JOIN blocks AS parent USING (id)
   WHERE NOT ${IS_INLINE} AND (SELECT max(source) FROM blocks WHERE multihash = parent.multihash) >= ? LIMIT 1`
-const INSERT_ROOT = `INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive, isForeign)
-  VALUES (?, ?, ?, ?, ?, ?, ?)`
+const INSERT_ROOT = `INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive, isForeign, isShard, top)
+  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`
 
 export interface AccessInit {
   /** False: all content is public, as in Kubo. */
@@ -124,7 +127,13 @@ export class Access {
   /** Whether outsiders get the block, because a public pin contains it. Reads only the index rows above this block. */
   isPublic(cid: CID): boolean {
     if (this.#isOnHold) return false
-    return !this.#init.isPrivate || (!this.#isDenied(cid) && this.#isInPublicPin(cid, this.#allowed))
+    if (!this.#init.isPrivate) return true
+    if (this.#denyRows.size === 0) return this.#isInPublicPin(cid)
+    if (!this.#isCurrent || this.#isDenied(cid)) return false
+
+    const sql = `SELECT 1 FROM roots WHERE multihash = ? AND ${IS_PUBLIC} AND NOT isShard AND NOT isDenied(multihash, codec)`
+    const { bytes } = cid.multihash
+    return this.#store.db.get(sql, bytes) !== undefined || this.#findPinsAbove(bytes, raw.code, 1).length > 0
   }
 
   /**
@@ -134,15 +143,8 @@ export class Access {
    * has no links.
    */
   publicPins(block: CID): readonly CID[] {
-    const { multihash, code } = block
     if (!this.#isCurrent || this.#isDenied(block)) return []
-
-    const sql = `WITH RECURSIVE above (id) AS (
-        SELECT id FROM blocks WHERE multihash = ? AND ? IN (codec, ${raw.code})
-        UNION SELECT parent FROM links JOIN above ON child = id WHERE ${this.#allowed})
-      SELECT cid FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
-      WHERE kind = 'public' AND isRecursive AND ${this.#allowed} LIMIT ${MAX_PUBLIC_PINS}`
-    return this.#store.db.all<{ cid: Uint8Array }>(sql, multihash.bytes, code).map(({ cid }) => cidFromBytes(cid))
+    return this.#findPinsAbove(block.multihash.bytes, block.code, MAX_PUBLIC_PINS)
   }
 
   /**
@@ -283,10 +285,10 @@ export class Access {
     if (state !== 'private') this.#insert(root, state === 'unpinned' ? state : 'public', state === 'foreign')
   }
 
-  #insert({ cid, mode }: Omit<IpfsRoot, 'state'>, kind: Kind, isForeign = false): void {
+  #insert({ cid, mode, top, isShard = false }: Omit<IpfsRoot, 'state'>, kind: Kind, isForeign = false): void {
     const { db } = this.#store
-    const flags = [Number(mode === 'recursive'), Number(isForeign)]
-    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, kind, ...flags)
+    const flags = [Number(mode === 'recursive'), Number(isForeign), Number(isShard)]
+    db.run(INSERT_ROOT, db.nextId(), cid.bytes, cid.multihash.bytes, cid.code, kind, ...flags, top?.bytes ?? null)
   }
 
   #forgetOldest(kind: Kind): void {
@@ -297,7 +299,7 @@ export class Access {
   /** SQLite empties a whole table at once. Deleting millions of single rows would block the node for minutes. */
   #forgetPublic(): void {
     const { db } = this.#store
-    const sql = `SELECT cid, multihash, codec, kind, isRecursive, isForeign FROM roots
+    const sql = `SELECT cid, multihash, codec, kind, isRecursive, isForeign, isShard, top FROM roots
       WHERE kind <> 'public' ORDER BY kind, id`
     const remembered = db.all<Record<string, SQLInputValue>>(sql)
     db.run('DELETE FROM roots')
@@ -306,14 +308,26 @@ export class Access {
   }
 
   /** An old double hash depends on the codec, so the stored codecs count, and not the codec of the request. */
-  #isDenied({ multihash }: CID): boolean {
-    const sql = 'SELECT 1 FROM blocks WHERE multihash = ? AND isDenied(multihash, codec)'
-    return this.#denyRows.size > 0 && this.#store.db.get(sql, multihash.bytes) !== undefined
+  #isDenied({ multihash: { bytes } }: CID): boolean {
+    const sql = `SELECT 1 FROM (${KNOWN_CODECS}) WHERE isDenied(multihash, codec)`
+    return this.#denyRows.size > 0 && this.#store.db.get(sql, bytes, bytes, bytes) !== undefined
   }
 
-  /** The SQL condition for the blocks through which other blocks may be public. */
-  get #allowed(): string {
-    return this.#denyRows.size > 0 ? NOT_DENIED : 'TRUE'
+  /** The recursive public pins that reach a block without a denied block, also through the links of `TopLinks`. */
+  #findPinsAbove(multihash: Uint8Array, codec: number, limit: number): readonly CID[] {
+    const hasRules = this.#denyRows.size > 0
+    const allowed = hasRules ? 'NOT isDenied(above.multihash, above.codec)' : 'TRUE'
+    const sql = `WITH RECURSIVE above (multihash, codec) AS (
+        SELECT multihash, codec FROM (${KNOWN_CODECS}) WHERE ? IN (codec, ${raw.code})
+        UNION SELECT up.multihash, up.codec FROM above CROSS JOIN blocks USING (multihash, codec)
+          CROSS JOIN links ON child = blocks.id CROSS JOIN blocks AS up ON up.id = parent WHERE ${allowed}
+        UNION SELECT up.multihash, up.codec FROM above CROSS JOIN topLinks USING (multihash, codec)
+          CROSS JOIN topBlocks AS up ON up.id = parent WHERE ${allowed})
+      SELECT cid FROM above CROSS JOIN roots USING (multihash, codec)
+      WHERE ${IS_PUBLIC} AND isRecursive AND ${allowed} ${hasRules ? 'AND NOT isShard' : ''} LIMIT ${limit}`
+
+    const rows = this.#store.db.all<{ cid: Uint8Array }>(sql, multihash, multihash, multihash, codec)
+    return rows.map(({ cid }) => cidFromBytes(cid))
   }
 
   #readSource({ multihash }: CID): Facts['source'] {
@@ -334,18 +348,18 @@ export class Access {
     return this.#hasParent(cid, SOURCES.foreign) || this.#hasRoot(cid, 'permitted')
   }
 
-  #isInPublicPin(cid: CID, allowed?: string): boolean {
-    return this.#isCurrent && this.#isIn(cid, IS_PUBLIC, allowed)
+  #isInPublicPin(cid: CID): boolean {
+    return this.#isCurrent && this.#isIn(cid, IS_PUBLIC)
   }
 
   /** Whether the block is a root that meets this SQL condition, or is below such a root. */
-  #isIn({ multihash: { bytes } }: CID, condition: string, allowed = 'TRUE'): boolean {
+  #isIn({ multihash: { bytes } }: CID, condition: string): boolean {
     const { db } = this.#store
     const above = `WITH RECURSIVE above (id) AS (
         SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
-        UNION SELECT parent FROM links JOIN above ON child = id WHERE ${allowed})
+        UNION SELECT parent FROM links JOIN above ON child = id)
       SELECT 1 FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
-      WHERE ${condition} AND isRecursive AND ${allowed} LIMIT 1`
+      WHERE ${condition} AND isRecursive LIMIT 1`
     const self = `SELECT 1 FROM roots WHERE multihash = ? AND ${condition}`
     return db.get(self, bytes) !== undefined || db.get(above, bytes) !== undefined
   }

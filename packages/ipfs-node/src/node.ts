@@ -33,12 +33,14 @@ import { Reprovider } from './routing/reprovider.ts'
 import { Routing } from './routing/routing.ts'
 import type { NodeSettings } from './settings.ts'
 import { checkStoreMarker, writeStoreMarker } from './store-marker.ts'
+import { TopLinks } from './top-links.ts'
 
 export interface IpfsNode {
   readonly directory: string
   readonly libp2p: Libp2p
   readonly store: BlockStore
   readonly access: Access
+  readonly tops: TopLinks
   readonly reprovider: Reprovider | undefined
   readonly bitswap: Bitswap
   readonly pins: Pins
@@ -155,21 +157,35 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     }
     for (const { id, address } of bootstrap) peering.add(id, [address])
 
+    const tops: TopLinks = new TopLinks({
+      store,
+      logger,
+      onLinked: (root) => {
+        bitswap.reconsider()
+        reprovider?.announce(root)
+      },
+    })
     const origins = new Origins({ libp2p, bitswap })
     const pins: Pins = new Pins(
       { store, bitswap, dagTransfer, gateways, origins },
-      { onPin: (cid) => reprovider?.announce(cid), onUnpin: () => garbage.pinRemoved() },
+      {
+onPin: (cid) => {
+tops.pinAdded(cid)
+reprovider?.announce(cid)
+}, onUnpin: () => garbage.pinRemoved() },
     )
-    const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, access, logger }) : undefined
+    const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, tops, access, logger }) : undefined
     closers.push(() => reprovider?.stop())
     const garbage: GarbageCollector = new GarbageCollector(
       { collect: (options) => collectGarbage(store, options), store, table: pins.table, logger },
       settings,
     )
     closers.push(() => garbage.stop())
+    await tops.start()
+    closers.push(() => tops.stop())
 
     const network = { libp2p, reprovider, bitswap, routing, peering, origins }
-    return { ...network, directory, store, access, pins, garbage, close }
+    return { ...network, directory, store, access, tops, pins, garbage, close }
   } catch (err) {
     await close()
     throw err

@@ -19,6 +19,7 @@ describe('Reprovider', () => {
         },
       },
       table: { get: (cid) => ({ cid, isRecursive: true, owner: '' }), *list() {} },
+      tops: { hasRoot: () => false, listRoots: () => [], settle: async () => {} },
       access: { isOnHold: false, isPublic: (cid) => cid.equals(PUBLIC) },
       logger: silentLogger,
     })

@@ -10,7 +10,6 @@ import { ChangeFeed, type ExtensionHost, type FeedItem, type FeedSource } from '
 import {
   type AccessChanges,
   type Consensus,
-  type Denylist,
   type IpfsAccess,
   type IpfsCopies,
   type IpfsRoot,
@@ -20,7 +19,7 @@ import {
   SHARD_OWNER,
   type Startable,
 } from '@pinset/interface'
-import { cidKey, inBatches, listPublicRoots, parseCid } from '@pinset/model'
+import { cidKey, listPublicRoots } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
@@ -31,7 +30,7 @@ import { rootStateOf } from './root-state.ts'
 
 export interface NodeAccessComponents {
   readonly consensus: FeedSource &
-    Pick<Consensus & ExtensionHost, 'all' | 'hasShards' | 'isDiverged' | 'isOnHold' | 'ready'>
+    Pick<Consensus & ExtensionHost, 'all' | 'isDiverged' | 'isOnHold' | 'ready'>
   readonly ipfs: Pick<IpfsCopies, 'apply'>
   readonly access: Pick<IpfsAccess, 'beginRoots' | 'resume' | 'setDenyRows'>
   readonly watch: Pick<IpfsWatch, 'check' | 'instance' | 'onCheck'>
@@ -44,8 +43,6 @@ interface Session {
   /** `seeking`: the feed is moving to the position of the node. `reset`: the node has to forget its public pins. */
   phase: 'seeking' | 'reset' | 'catching-up' | 'open'
   denyRows: ReadonlyMap<string, string>
-  /** The deny rules under which it has got the sharded pins. */
-  shardRules: Denylist | undefined
   /** The revision of its last position, and the number of changes since then. */
   revision: number
   changes: number
@@ -247,7 +244,7 @@ export class NodeAccess implements Startable {
     if (item.kind === 'changes' && item.source === 'live') {
       this.#queue(item.changes)
     } else if (item.kind === 'changes') {
-      const roots = item.changes.map((change) => this.#toRoot(change))
+      const roots = item.changes.map(toRoot)
       this.#page = item.source === 'log' ? roots : roots.filter(isPublic)
     } else if (this.#session !== undefined && (this.#session.phase === 'seeking' || !item.isReplaced)) {
       this.#session.phase = 'reset'
@@ -265,7 +262,7 @@ export class NodeAccess implements Startable {
     }
 
     for (const change of changes) {
-      const root = this.#toRoot(change)
+      const root = toRoot(change)
       if (isWithoutEffect(change, root)) continue
 
       const key = cidKey(root.cid)
@@ -285,15 +282,6 @@ export class NodeAccess implements Startable {
     this.#urgent.clear()
     this.#newPins.clear()
     this.#worker.wake()
-  }
-
-  /** The node applies the deny rules along links, but no link leads from a root to its shards. */
-  #toRoot({ cid, record, before }: PinChange): IpfsRoot {
-    const root: IpfsRoot = { cid, state: rootStateOf(record?.pin, before?.pin), mode: record?.pin.mode ?? 'recursive' }
-    if (record === undefined || !isPublic(root) || !isRootOrShard(record)) return root
-
-    const isAllowed = listPublicRoots(record, readDenylist(this.#components.consensus)).length > 0
-    return isAllowed ? root : { ...root, state: 'not-public' }
   }
 
   /** Sends everything that cannot wait, and one page of missed changes. */
@@ -316,11 +304,8 @@ export class NodeAccess implements Startable {
 
     // The node must get all changes from before the end of the hold first.
     const isResumed = this.#isOnHold && !consensus.isOnHold()
-    const denylist = readDenylist(consensus)
     await this.#sendDenyRules(session, signal)
     await this.#sendWaiting(signal)
-    if (denylist !== session.shardRules && consensus.hasShards()) await this.#sendSharded(signal)
-    session.shardRules = denylist
     if (session !== this.#session || consensus.isDiverged()) return this.#worker.wake()
 
     if (session.phase === 'catching-up' && !this.#feed.isBehind) {
@@ -359,23 +344,6 @@ export class NodeAccess implements Startable {
     }
   }
 
-  /** Call this after `#sendWaiting`, because a waiting change may rest on older deny rules. */
-  async #sendSharded(signal: AbortSignal): Promise<void> {
-    const { consensus } = this.#components
-    await using view = await consensus.state({ signal })
-    const requests = view.requests({ by: 'owner', owner: SHARD_OWNER }, { signal })
-
-    for await (const batch of inBatches(requests, BATCH_ROOTS / 2)) {
-      const parents = Array.from(new Set(batch.map(({ name }) => name)), (name) => parseCid(name))
-      const cids = [...parents, ...batch.map(({ cid }) => cid)]
-      const { records } = await consensus.find(cids, { signal })
-      await this.#send(
-        { roots: cids.map((cid, at) => this.#toRoot({ cid, record: records[at] })), part: 'next' },
-        signal,
-      )
-    }
-  }
-
   /** A node that has started gets all rules before it serves a public pin. */
   async #sendDenyRules(session: Session, signal: AbortSignal): Promise<void> {
     const { access, consensus } = this.#components
@@ -399,7 +367,14 @@ export class NodeAccess implements Startable {
 }
 
 function createSession(instance: string): Session {
-  return { instance, phase: 'seeking', denyRows: new Map(), shardRules: undefined, revision: 0, changes: Infinity }
+  return { instance, phase: 'seeking', denyRows: new Map(), revision: 0, changes: Infinity }
+}
+
+function toRoot({ cid, record, before }: PinChange): IpfsRoot {
+  const root: IpfsRoot = { cid, state: rootStateOf(record?.pin, before?.pin), mode: record?.pin.mode ?? 'recursive' }
+  if (record === undefined || !isPublic(root) || !isRootOrShard(record)) return root
+
+  return { ...root, top: record.pin.shards?.[0], isShard: !cid.equals(listPublicRoots(record)[0]) }
 }
 
 /** Most new pins are not public, and most reports only add a size. */

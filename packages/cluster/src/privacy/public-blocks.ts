@@ -8,16 +8,18 @@
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
-import { type Consensus, INTERNAL_OWNER, type IpfsContent, type Pin, type PinsetView } from '@pinset/interface'
+import { type Consensus, INTERNAL_OWNER, type IpfsContent, type Pin, type PinRecord, type PinsetView } from '@pinset/interface'
 import { findRequests, visibilityOf } from '@pinset/model'
 import { pause, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { readDenylist } from '../deny/deny-table.ts'
+import type { PublicModes } from './public-modes.ts'
 
 export interface PublicBlocksComponents {
   readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'state'>
   readonly content: Pick<IpfsContent, 'open'>
+  readonly modes: Pick<PublicModes, 'find'>
 }
 
 export interface WalkLimits {
@@ -135,10 +137,15 @@ export class PublicBlocks {
   }
 
   async #walkPins(scope: WalkScope, work: Work, signal: AbortSignal): Promise<void> {
-    const { consensus } = this.#components
+    const { consensus, modes } = this.#components
+    const roots: CID[] = []
+    const addRoot = async (record: PinRecord | undefined): Promise<void> => {
+      if (record !== undefined && (await modes.find(record, { signal })) === 'recursive') roots.push(record.pin.cid)
+    }
+
     this.#wasWhole = false
     const { records } = await consensus.find(this.#changed.splice(0).toReversed(), { signal })
-    const roots = records.flatMap((record) => (record && isWalked(record.pin) ? record.pin.cid : []))
+    for (const record of records) await addRoot(record)
 
     let internal: CID[] = []
     let hasAllPins = false
@@ -146,9 +153,9 @@ export class PublicBlocks {
       await using view = await consensus.state({ signal })
       internal = await findInternalRoots(view, signal)
       hasAllPins = view.count <= this.#limits.maxPins
-      for await (const { pin } of hasAllPins ? view.pins({ signal }) : []) {
+      for await (const record of hasAllPins ? view.pins({ signal }) : []) {
         work.pins += 1
-        if (isWalked(pin)) roots.push(pin.cid)
+        await addRoot(record)
         await pause()
       }
     }

@@ -22,7 +22,7 @@ import {
   type ReadOptions,
   type Startable,
 } from '@pinset/interface'
-import { bothVersionsOf, cidKey, listPublicRoots, parseCid } from '@pinset/model'
+import { bothVersionsOf, cidKey, parseCid } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
@@ -34,12 +34,12 @@ import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MemberSearch, type MemberSearchComponents, type Search } from './member-search.ts'
 import type { NodeAccess } from './node-access.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
-import { PublicTops } from './public-tops.ts'
+import { PublicModes } from './public-modes.ts'
 
 export interface PublicContentComponents extends MemberSearchComponents {
   readonly consensus: Pick<
     Consensus & ExtensionHost,
-    'all' | 'events' | 'find' | 'hasShards' | 'isDiverged' | 'ready' | 'state' | 'status'
+    'all' | 'events' | 'find' | 'isDiverged' | 'ready' | 'state' | 'status'
   >
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
@@ -75,7 +75,7 @@ const PROBE = parseCid('bafkqaaa')
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents
   readonly #blocks: PublicBlocks
-  readonly #tops: PublicTops
+  readonly #modes: PublicModes
   readonly #members: MemberSearch
   readonly #ends: (() => void)[] = []
   readonly #limit = pLimit(MAX_NODE_LOOKUPS)
@@ -91,8 +91,8 @@ export class PublicContent implements Startable {
 
   constructor(components: PublicContentComponents, limits?: Partial<WalkLimits>) {
     this.#components = components
-    this.#blocks = new PublicBlocks(components, limits)
-    this.#tops = new PublicTops(components, this.#stopped.signal)
+    this.#modes = new PublicModes(components, this.#stopped.signal)
+    this.#blocks = new PublicBlocks({ ...components, modes: this.#modes }, limits)
     this.#members = new MemberSearch(components)
   }
 
@@ -121,7 +121,7 @@ export class PublicContent implements Startable {
       watchDenylist(consensus, () => {
         this.#denyChanges += 1
         this.#blocks.forget()
-        this.#tops.forget()
+        this.#modes.forget()
         invalidate()
       }),
       consensus.events.on('status:change', onStatus),
@@ -294,19 +294,13 @@ export class PublicContent implements Startable {
    * @param earlier - pins that are known to contain it.
    */
   async #findKnownPin(cid: CID, options: AbortOptions, earlier: readonly CID[] = []): Promise<CID | undefined> {
-    const { access, consensus } = this.#components
+    const { access } = this.#components
     const remembered = await this.#findRecursive([...this.#blocks.pinsAbove(cid), ...earlier], options)
     if (remembered !== undefined || access === undefined) return remembered
 
     // With older rules, the node may name a pin above a denied block, and the cache would keep it.
     if ((await this.#components.roots?.hasDenyRules()) === false) throw stillSearching()
-    const indexed = await this.#findRecursive(await this.#limit(() => access.publicPins(cid, options)), options)
-    if (indexed !== undefined || cid.code === RAW || !consensus.hasShards()) return indexed
-
-    const withBytes = await this.#limit(() => access.publicPins(CID.createV1(RAW, cid.multihash), options))
-    const roots = await this.#tops.rootsAbove(cid, withBytes, options)
-    if (roots === undefined) throw stillSearching()
-    return await this.#findRecursive(roots, options)
+    return await this.#findRecursive(await this.#limit(() => access.publicPins(cid, options)), options)
   }
 
   async #findRecursive(pins: readonly CID[], options: AbortOptions): Promise<CID | undefined> {
@@ -318,12 +312,13 @@ export class PublicContent implements Startable {
   async #widest(cids: readonly CID[], options: AbortOptions): Promise<Grant | undefined> {
     if (cids.length === 0) return undefined
 
-    const { consensus } = this.#components
-    const { records } = await consensus.find(cids, options)
-    const denylist = readDenylist(consensus)
-    const pins = records.flatMap((record) => (record && listPublicRoots(record, denylist).length > 0 ? record.pin : []))
-    const pin = pins.find(({ mode }) => mode === 'recursive') ?? pins[0]
-    return pin && { cid: pin.cid, mode: pin.mode }
+    const { records } = await this.#components.consensus.find(cids, options)
+    const grants: Grant[] = []
+    for (const record of records.filter((each) => each !== undefined)) {
+      const mode = await this.#modes.find(record, options)
+      if (mode !== undefined) grants.push({ cid: record.pin.cid, mode })
+    }
+    return grants.find(({ mode }) => mode === 'recursive') ?? grants[0]
   }
 }
 

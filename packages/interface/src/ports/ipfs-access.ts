@@ -16,6 +16,10 @@ export interface IpfsRoot {
   readonly cid: CID
   readonly state: 'public' | 'private' | 'unpinned' | 'foreign' | 'not-public'
   readonly mode: PinMode
+  /** For a public pin with shards: its first shard, which has the blocks above the pieces. */
+  readonly top?: CID | undefined
+  /** The pin is public only as a shard of other pins. */
+  readonly isShard?: boolean | undefined
 }
 
 /**

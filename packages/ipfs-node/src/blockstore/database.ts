@@ -15,7 +15,7 @@ import { setImmediate } from 'node:timers/promises'
 import { NodeError } from '../errors.ts'
 
 /** An index with another number is rebuilt. */
-const FORMAT = 5
+const FORMAT = 6
 const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE;
   PRAGMA auto_vacuum = INCREMENTAL;
@@ -76,10 +76,22 @@ const SCHEMA = `
     codec REAL NOT NULL,
     kind TEXT NOT NULL,
     isRecursive INTEGER NOT NULL,
-    isForeign INTEGER NOT NULL
+    isForeign INTEGER NOT NULL,
+    isShard INTEGER NOT NULL,
+    top BLOB,
+    isLinked INTEGER NOT NULL DEFAULT 0
   );
   CREATE INDEX IF NOT EXISTS rootsByMultihash ON roots (multihash);
   CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (kind, id) WHERE kind <> 'public';
+  CREATE INDEX IF NOT EXISTS shardedRoots ON roots (isLinked) WHERE top IS NOT NULL;
+  CREATE TABLE IF NOT EXISTS topBlocks (id INTEGER PRIMARY KEY, multihash BLOB, codec REAL, UNIQUE (multihash, codec));
+  CREATE TABLE IF NOT EXISTS topLinks (
+    multihash BLOB,
+    codec REAL,
+    parent INTEGER,
+    PRIMARY KEY (multihash, codec, parent)
+  ) WITHOUT ROWID;
+  CREATE INDEX IF NOT EXISTS topLinksByParent ON topLinks (parent);
   CREATE TABLE IF NOT EXISTS rootsPosition (id INTEGER PRIMARY KEY, history TEXT NOT NULL, revision INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, ms INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS pinChanges (

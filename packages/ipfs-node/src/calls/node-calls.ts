@@ -125,12 +125,18 @@ export function createSwarmHandlers(
 }
 
 export function createAccessHandlers(node: IpfsNode): Handlers<AccessCalls> {
-  const { access, store } = node
+  const { access, store, tops } = node
   return {
     beginRoots: () => access.beginRoots(),
     resume: () => access.resume(),
     setDenyRows: ({ rows }) => access.changeDenyRows(rows),
-    publicPins: ({ cid }) => access.publicPins(cid),
+    async publicPins({ cid }) {
+      const pins = access.publicPins(cid)
+      if (pins.length > 0) return pins
+
+      await tops.settle()
+      return access.publicPins(cid)
+    },
     takeSearchRequests: (_, { signal }) => access.searchRequests.take(signal),
     permitSearch: ({ cids }) => access.permitSearch(cids),
     markForeign: ({ cids }) => store.markForeign(cids),

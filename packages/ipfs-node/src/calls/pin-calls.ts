@@ -73,10 +73,11 @@ function updatePermits({ access }: IpfsNode, { fetches, sources }: CallRequest<'
   }
 }
 
-function changeAccess({ access, reprovider }: IpfsNode, changes: AccessChanges, revision: number | undefined): void {
+function changeAccess({ access, reprovider, tops }: IpfsNode, changes: AccessChanges, revision: number | undefined): void {
   const { roots, part, isOnHold = false, position } = changes
   if (isOnHold) access.hold()
   access.changeRoots(roots, part, position, revision)
+  if (roots.some(({ top }) => top !== undefined)) tops.wake()
 
   // The pins of a listing are not new, and are announced with all others.
   if (part !== 'changes') return

@@ -9,6 +9,7 @@ import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import type { Access } from '../access.ts'
+import type { TopLinks } from '../top-links.ts'
 
 const MAX_ANNOUNCED = 8
 const MAX_WAITING = 10_000
@@ -21,6 +22,8 @@ export interface ReproviderComponents {
   readonly libp2p: { readonly contentRouting: Pick<ContentRouting, 'provide' | 'cancelReprovide'> }
   /** The pins of the node. `get` returns undefined for other CIDs. */
   readonly table: { get(cid: CID): unknown; list(): Iterable<CID> }
+  /** No node pins the root of a sharded pin, but readers search only for this CID. */
+  readonly tops: Pick<TopLinks, 'hasRoot' | 'listRoots' | 'settle'>
   readonly access: Pick<Access, 'isOnHold' | 'isPublic'>
   readonly logger: Logger
 }
@@ -32,11 +35,12 @@ export class Reprovider {
 
   constructor(components: ReproviderComponents) {
     this.#components = components
-    const { access, table, logger } = components
+    const { access, table, tops, logger } = components
     const worker = new Worker({ task: 'announce the pins', logger, firstAfterMs: FIRST_MS }, async () => {
       if (access.isOnHold) return FIRST_MS
 
       // Announce one old pin at a time, so that a new pin does not wait for all of them.
+      for (const cid of tops.listRoots()) await this.#provide(cid)
       for (const cid of table.list()) await this.#provide(cid)
       return REPEAT_MS
     })
@@ -45,7 +49,7 @@ export class Reprovider {
 
   /** Announces a new pin in the background. If the queue is full, the pin waits for the next round. */
   announce(cid: CID): void {
-    if (this.#limit.pendingCount >= MAX_WAITING || this.#components.table.get(cid) === undefined) return
+    if (this.#limit.pendingCount >= MAX_WAITING || !this.#isHeld(cid)) return
     void this.#limit(() => this.#provide(cid))
   }
 
@@ -53,12 +57,20 @@ export class Reprovider {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
   }
 
+  #isHeld(cid: CID): boolean {
+    const { table, tops } = this.#components
+    return table.get(cid) !== undefined || tops.hasRoot(cid)
+  }
+
   async #provide(cid: CID): Promise<void> {
     if (this.#stopped.signal.aborted) return
 
-    const { libp2p, table, access, logger } = this.#components
+    const { libp2p, tops, access, logger } = this.#components
     try {
-      if (!access.isPublic(cid) || table.get(cid) === undefined) return
+      // A new shard may need the links of its root to be public.
+      await tops.settle()
+      if (!access.isPublic(cid) || !this.#isHeld(cid)) return
+
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(TIMEOUT_MS)])
       try {
         await libp2p.contentRouting.provide(cid, { signal })
