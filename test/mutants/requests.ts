@@ -172,8 +172,8 @@ export const requestMutants: readonly Mutant[] = [
   {
     id: 'q-quota-forbids-changes',
     file: `${machine}/owner-table.ts`,
-    find: 'needed > 0 && bytes + metadataBytes + needed',
-    replace: 'bytes + metadataBytes + needed',
+    find: 'needed > 0 && usedBytes + needed',
+    replace: 'usedBytes + needed',
     harm: 'A user over the quota cannot give a pin an expiry, or let retention remove old versions.',
   },
 ]

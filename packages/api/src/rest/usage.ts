@@ -43,8 +43,8 @@ export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
  */
 async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usage> {
   const unnamed = new Map<string, Sum>()
-  for await (const { owner, pins, bytes, metadataBytes = 0, unknownSizes } of view.usages({ signal })) {
-    unnamed.set(owner, { pins, bytes: bytes - metadataBytes, unknownSizes })
+  for await (const { owner, pins, bytes, metadataBytes = 0, sharedBytes = 0, unknownSizes } of view.usages({ signal })) {
+    unnamed.set(owner, { pins, bytes: bytes - metadataBytes + sharedBytes, unknownSizes })
   }
 
   let line: (Sum & { readonly name: string; readonly owner: string }) | undefined

@@ -24,6 +24,7 @@ const ownerRow = createCodec(
     settings: field.int(),
     cids: field.int(),
     metadataBytes: field.int(),
+    sharedBytes: field.int(),
   }),
 )
 type OwnerRow = ValueOf<typeof ownerRow>
@@ -38,6 +39,7 @@ const UNUSED: OwnerRow = Object.freeze({
   settings: 0,
   cids: 0,
   metadataBytes: 0,
+  sharedBytes: 0,
 })
 /** How far creation times may run ahead of the leader's clock to stay unique. */
 const MAX_AHEAD_MS = 10_000
@@ -64,15 +66,40 @@ export const OWNERS: Table<OwnerRow> = {
  * @throws {CorruptError} when the bytes are no row of an owner.
  */
 export function decodeUsage(key: Uint8Array, value: Uint8Array | undefined): OwnerUsage {
-  const { pins, bytes, metadataBytes, unknownSizes, maxPins, maxBytes } =
+  const { pins, bytes, metadataBytes, sharedBytes, unknownSizes, maxPins, maxBytes } =
     value === undefined ? UNUSED : ownerRow.decode(value)
-  const usage = { owner: Buffer.from(key).toString(), pins, bytes, unknownSizes, maxPins, maxBytes }
-  return metadataBytes === 0 ? usage : { ...usage, bytes: addBytes(bytes, metadataBytes), metadataBytes }
+  return {
+    owner: Buffer.from(key).toString(),
+    pins,
+    bytes: addBytes(bytes - sharedBytes, metadataBytes),
+    unknownSizes,
+    maxPins,
+    maxBytes,
+    ...(metadataBytes > 0 && { metadataBytes }),
+    ...(sharedBytes > 0 && { sharedBytes }),
+  }
 }
 
 export function setQuota(rows: Rows, owner: string, { maxPins, maxBytes }: QuotaChange): void {
   if (maxPins !== undefined) rows.set(OWNERS, owner, { ...readOwner(rows, owner), maxPins })
   if (maxBytes !== undefined) rows.set(OWNERS, owner, { ...readOwner(rows, owner), maxBytes })
+}
+
+/**
+ * Records how many bytes the sizes of an owner's pins count repeatedly. The quota leaves these bytes out.
+ *
+ * @returns false, and changes nothing, if the sum of these sizes is no longer `ifBytes`.
+ */
+export function setSharedBytes(
+  rows: Rows,
+  owner: string,
+  { sharedBytes, ifBytes }: Readonly<Record<'sharedBytes' | 'ifBytes', number>>,
+): boolean {
+  const row = readOwner(rows, owner)
+  if (row.bytes !== ifBytes || sharedBytes > ifBytes) return false
+
+  rows.set(OWNERS, owner, { ...row, sharedBytes })
+  return true
 }
 
 /**
@@ -94,7 +121,7 @@ export function findQuotaRefusal(
   before: PinRecord | undefined,
   after: PinRecord,
 ): string | null {
-  const { pins, bytes, metadataBytes, maxPins, maxBytes } = readOwner(rows, owner)
+  const { pins, bytes, metadataBytes, sharedBytes, maxPins, maxBytes } = readOwner(rows, owner)
   if (maxPins === null && maxBytes === null) return null
   const [old, next] = [ownedBy(before, owner), ownedBy(after, owner)]
   const more = difference(old, next)
@@ -102,7 +129,8 @@ export function findQuotaRefusal(
   // Content of unknown size needs at least one byte.
   const contentBytes = old?.pin.mode === next?.pin.mode ? more.bytes : Math.max(more.bytes, 1)
   const needed = contentBytes + more.metadataBytes
-  return maxBytes !== null && needed > 0 && bytes + metadataBytes + needed > maxBytes ? REFUSALS.byteQuota : null
+  const usedBytes = bytes - sharedBytes + metadataBytes
+  return maxBytes !== null && needed > 0 && usedBytes + needed > maxBytes ? REFUSALS.byteQuota : null
 }
 
 /** Counts a change of a pin. A new size or new allocations count for all its owners. */
@@ -128,6 +156,8 @@ export function countUsage(
       cids: row.cids + Number(next !== undefined) - Number(old !== undefined),
       bytes: addBytes(row.bytes, more.bytes),
       metadataBytes: addBytes(row.metadataBytes, more.metadataBytes),
+      // Other pins may have all blocks of a removed pin. So its bytes are free only after the next measurement.
+      sharedBytes: addBytes(row.sharedBytes, Math.min(0, more.bytes)),
       unknownSizes: row.unknownSizes + more.unknownSizes,
     })
   }

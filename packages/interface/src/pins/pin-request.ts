@@ -182,6 +182,8 @@ export interface OwnerUsage extends SizeSum {
   readonly owner: string
   /** The part of `bytes` that is large metadata of the requests, and not content. Missing: none. */
   readonly metadataBytes?: number
+  /** What `bytes` leaves out because the pins share blocks. Missing: nothing, or nobody has measured it. */
+  readonly sharedBytes?: number
   /** The number of requests. */
   readonly pins: number
   /** Null: no limit. */

@@ -1,5 +1,5 @@
 /** The sources that the leader keeps reading, and what it has learned from them. */
-import { type Extension, refused, setQuota } from '@pinset/consensus/internal'
+import { type Extension, refused, setQuota, setSharedBytes } from '@pinset/consensus/internal'
 import { type Follow, followOwner } from '@pinset/endpoints'
 import { type ChangeOutcome, REQUEST_LIMITS } from '@pinset/interface'
 import { createCodec, field, type ValueOf } from '@pinset/protocol'
@@ -99,6 +99,7 @@ const followChange = field.oneof({
   prove: z.object({ name, revision, cid: id, proof }),
   unlist: unlisted.extend({ name, revision, ids }),
   forget: z.object({ name, ids }),
+  measure: z.object({ name, sharedBytes: field.int(), ifBytes: field.int() }),
 })
 export type FollowChange = ValueOf<typeof followChange>
 
@@ -157,6 +158,9 @@ function changeFollow(change: FollowChange, context: ApplyContext): ChangeOutcom
     case 'remove':
       // The quota stays, because the peers still fetch the incomplete pins.
       rows.set(FOLLOWS, name, undefined)
+      break
+    case 'measure':
+      if (!setSharedBytes(rows, followOwner(present), change)) return refused('the pins of the follow have changed')
       break
     case 'see':
       rows.set(FOLLOWS, name, { ...present, seen: change.seen })

@@ -31,6 +31,7 @@ import { jobResults, LeaderJobs, MAX_PROBLEM_CHARACTERS } from '../leader-jobs.t
 import { parseListPath } from '../public-list/list-paths.ts'
 import { FOLLOW_EXTENSION, FOLLOW_LIMITS, FOLLOWS, PROOFS, type StoredFollow, UNLISTED } from './follow-table.ts'
 import { listGateways, resolveSource, withoutQuery } from './name-source.ts'
+import { OverlapMeter } from './overlap-meter.ts'
 import { pollList } from './poll-list.ts'
 import { findNewest, pollName } from './poll-name.ts'
 import { forgetRows, Poll, readRows, type RowScope } from './poll.ts'
@@ -63,6 +64,7 @@ type FollowOptions = Omit<StoredFollow, 'isPublicList' | 'revision' | 'seen'>
 interface Job {
   readonly name: string
   readonly meter: QuotaMeter
+  readonly overlap: OverlapMeter
   readonly volunteer: Volunteer
   /** The count of `Poll.hidden` at the last complete poll. */
   hiddenPins: number
@@ -79,7 +81,7 @@ export class Follows implements Startable {
       table: FOLLOWS,
       results: RESULTS,
       createRound: (name) => {
-        const job = { name, meter: new QuotaMeter(), volunteer: new Volunteer(peer, name), hiddenPins: 0 }
+        const job = { name, meter: new QuotaMeter(), overlap: new OverlapMeter(), volunteer: new Volunteer(peer, name), hiddenPins: 0 }
         return (signal) => this.#poll(job, signal)
       },
       takeOverMs: this.#takeOverMs.bind(this),
@@ -244,7 +246,7 @@ export class Follows implements Startable {
 
   /** Polls the source once, and reports the result. Returns the pause before the next poll. */
   async #poll(job: Job, signal: AbortSignal): Promise<number> {
-    const { name, meter, volunteer } = job
+    const { name, meter } = job
     const { consensus, logger } = this.#peer
     // A new leader may not have applied the newest records yet.
     await consensus.find([], { consistency: 'linearizable', signal })
@@ -264,7 +266,7 @@ export class Follows implements Startable {
     const failures: string[] = []
     let pauseMs = follow.everyMs
     try {
-      pauseMs = await pollSource(poll, volunteer)
+      pauseMs = await pollSource(poll, job)
       lastSuccessMs = Date.now()
       logHidden(job, poll)
     } catch (error) {
@@ -300,10 +302,16 @@ function logHidden(job: Job, { hidden, owner, peer }: Poll): void {
 }
 
 /** Returns the pause before the next poll. */
-async function pollSource(poll: Poll, volunteer: Volunteer): Promise<number> {
+async function pollSource(poll: Poll, { overlap, volunteer }: Job): Promise<number> {
   const { follow } = poll
+  const shared = await overlap.update(poll)
+
   if (follow.isPublicList) {
-    await volunteer.run(poll)
+    // With the full sizes, the volunteer would remove pins that fit.
+    if (shared === undefined) {
+      throw new RefusedError('a member with pins of this follow does not respond; `pinset cluster status` names it')
+    }
+    await volunteer.run(poll, shared)
     return volunteer.pauseMs
   }
 

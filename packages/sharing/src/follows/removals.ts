@@ -3,9 +3,10 @@
  * volunteer needs its space. Nothing is removed after the source went back.
  */
 import { type IndexedRequest, RefusedError } from '@pinset/interface'
-import { cidKey, type FoundRequest, inBatches, requestIdOf } from '@pinset/model'
+import { cidKey, cidText, type FoundRequest, inBatches, requestIdOf } from '@pinset/model'
 
 import type { Amount } from '../public-list/share.ts'
+import { BlockCounter, type SharedGroup } from '../public-list/shared-blocks.ts'
 import { FOLLOW_LIMITS, UNLISTED } from './follow-table.ts'
 import { forgetRows, type Poll, readRows, type RowScope } from './poll.ts'
 
@@ -58,7 +59,7 @@ export async function removeUnlisted(
  * @param surplus - the pins outside of the share. Later entries are kept before earlier entries.
  * @param room - the part of the quota that is left for these pins.
  */
-export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], room: Amount): IndexedRequest[] {
+export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], room: Amount, shared: readonly SharedGroup[]): IndexedRequest[] {
   if (poll.seen.wentBack) return []
 
   const { copied = [], lacking = [] } = Object.groupBy(surplus.toReversed(), ({ record }) =>
@@ -66,10 +67,12 @@ export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], ro
   )
 
   const free = { ...room }
+  const counter = countAllExcept(surplus, shared)
   const evicted: IndexedRequest[] = []
   for (const { request, record } of [...copied, ...lacking]) {
-    const { bytes = 0 } = record.pin
+    const bytes = counter.addedBytes(cidText(request.cid), record.pin.bytes ?? 0)
     if (free.pins > 0 && bytes <= free.bytes) {
+      counter.count(cidText(request.cid))
       free.pins -= 1
       free.bytes -= bytes
     } else {
@@ -78,6 +81,22 @@ export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], ro
   }
 
   return evicted
+}
+
+/** The bytes that the removal of all these pins would free. */
+export function sumSurplusBytes(surplus: readonly FoundRequest[], shared: readonly SharedGroup[]): number {
+  const counter = countAllExcept(surplus, shared)
+  let sum = 0
+  for (const { request, record } of surplus) {
+    sum += counter.addedBytes(cidText(request.cid), record.pin.bytes ?? 0)
+    counter.count(cidText(request.cid))
+  }
+  return sum
+}
+
+function countAllExcept(surplus: readonly FoundRequest[], shared: readonly SharedGroup[]): BlockCounter {
+  const cids = new Set(surplus.map(({ request }) => cidText(request.cid)))
+  return new BlockCounter(shared, (cid) => !cids.has(cid))
 }
 
 /**

@@ -29,10 +29,11 @@ import { diffLists, LIST_LIMITS, type ListChanges } from '../public-list/list-da
 import { parseListPath } from '../public-list/list-paths.ts'
 import { type ListVersion, ListVersions } from '../public-list/list-versions.ts'
 import { type Amount, Share } from '../public-list/share.ts'
+import { type SharedGroup, sumRepeatedBytes } from '../public-list/shared-blocks.ts'
 import { listGateways, openBlocks, resolveSource } from './name-source.ts'
 import { findChange, type Poll } from './poll.ts'
 import { keepProof } from './proofs.ts'
-import { chooseEvictions, removeUnlisted, unpin } from './removals.ts'
+import { chooseEvictions, removeUnlisted, sumSurplusBytes, unpin } from './removals.ts'
 import { alignPause, SCHEDULE_HEADER } from './schedule.ts'
 
 /** Even the smallest quota allows a list of this size. */
@@ -44,6 +45,8 @@ interface Plan {
   readonly denylist: Denylist
   /** Undefined: the follow has no quota. */
   readonly share: Share | undefined
+  /** The measurement with which the share was chosen. */
+  readonly shared: readonly SharedGroup[]
   /** The CIDs in the share that may have no pin. */
   readonly wanted: Set<string>
   /** The CIDs outside of the share that may have a pin, in the order in which they have left it. */
@@ -82,10 +85,10 @@ export class Volunteer {
    *
    * @throws {SourceError} when the source fails, or its list is old, malformed, too large or has become empty.
    */
-  async run(poll: Poll): Promise<void> {
+  async run(poll: Poll, shared: readonly SharedGroup[]): Promise<void> {
     const { unknownSizes } = await poll.usage()
     const stored = await this.#versions.newest(poll.signal)
-    if (stored && !this.#findPlan(poll, stored.root)) await this.#resume(poll, stored)
+    if (stored && !this.#findPlan(poll, stored.root)) await this.#resume(poll, stored, shared)
 
     const { root, records } = await this.#resolve(poll)
     const isStored = stored !== undefined && root.equals(stored.root)
@@ -95,7 +98,7 @@ export class Volunteer {
     // Steps 1 to 4. Their order makes a crash safe.
     const list = isStored ? unchanged(stored) : await this.#store(poll, root, stored)
     await poll.see({ records: accepted })
-    const plan = await this.#recordPins(poll, list)
+    const plan = await this.#recordPins(poll, list, shared)
     await keepProof(poll, list.index, records)
 
     const surplus = await readSurplus(poll, plan)
@@ -108,9 +111,9 @@ export class Volunteer {
    * Repeats step 3 for the stored list, before the source is asked. So a new leader, a new quota and new deny rules
    * take effect even if the source is down.
    */
-  async #resume(poll: Poll, stored: ListVersion): Promise<void> {
+  async #resume(poll: Poll, stored: ListVersion, shared: Plan['shared']): Promise<void> {
     this.#plan = undefined
-    const plan = await createPlan(poll, unchanged(stored))
+    const plan = await createPlan(poll, unchanged(stored), shared)
 
     const evicted = await findEvictions(poll, plan)
     if (evicted.length === 0) {
@@ -155,11 +158,11 @@ export class Volunteer {
   }
 
   /** Step 3: frees the space that the share needs, and records its pins. */
-  async #recordPins(poll: Poll, list: StoredList): Promise<Plan> {
+  async #recordPins(poll: Poll, list: StoredList, shared: Plan['shared']): Promise<Plan> {
     const before = this.#findPlan(poll, list.base)
     this.#plan = undefined
-    const updated = before && (await updatePlan(before, list))
-    const plan = updated ?? (await createPlan(poll, list))
+    const updated = before && (await updatePlan(before, list, shared))
+    const plan = updated ?? (await createPlan(poll, list, shared))
 
     await unpin(poll, await findEvictions(poll, plan))
     this.#plan = await pinWanted(poll, plan)
@@ -186,18 +189,20 @@ async function pinWanted(poll: Poll, plan: Plan): Promise<Plan> {
 /** Returns the requests that must be removed so that the whole share fits. */
 async function findEvictions(poll: Poll, plan: Plan): Promise<readonly IndexedRequest[]> {
   if (plan.share === undefined) return []
-  return chooseEvictions(poll, await readSurplus(poll, plan), plan.share.room)
+  return chooseEvictions(poll, await readSurplus(poll, plan), plan.share.room, plan.shared)
 }
 
 /** Removes only as much of the surplus as the quota demands if the follow gets no new pins. */
 async function shrinkToQuota(poll: Poll, plan: Plan): Promise<void> {
   const surplus = await readSurplus(poll, plan)
-  const surplusBytes = surplus.reduce((sum, { record }) => sum + (record.pin.bytes ?? 0), 0)
+  const { pins, bytes, sharedBytes = 0 } = await poll.usage()
+  // The pinset may have refused the last measurement.
+  const usedBytes = bytes + sharedBytes - sumRepeatedBytes(plan.shared)
 
   const quota = quotaOf(poll.follow)
-  const { pins, bytes } = await poll.usage()
-  const room = { pins: quota.pins - pins + surplus.length, bytes: quota.bytes - bytes + surplusBytes }
-  await unpin(poll, chooseEvictions(poll, surplus, room))
+  const surplusBytes = sumSurplusBytes(surplus, plan.shared)
+  const room = { pins: quota.pins - pins + surplus.length, bytes: quota.bytes - usedBytes + surplusBytes }
+  await unpin(poll, chooseEvictions(poll, surplus, room, plan.shared))
 }
 
 /** Removes the pins that have left the list long enough ago, and the listed surplus that has no copy. */
@@ -222,14 +227,14 @@ function unchanged(version: ListVersion): StoredList {
 }
 
 /** Compares the whole list with the pinset. */
-async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, changes }: StoredList): Promise<Plan> {
+async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, changes }: StoredList, shared: Plan['shared']): Promise<Plan> {
   const { cluster, consensus } = peer
   using stored = await cluster.content.open(root, { offline: true, signal })
   const all = base === undefined ? changes : await diffLists(undefined, { root, get: stored.getBlock })
 
   const quota = quotaOf(follow)
   const share = follow.maxBytes || follow.maxPins ? new Share(consensus.status().clusterId ?? '', quota) : undefined
-  const chosen = (await share?.update(all)) ?? all
+  const chosen = (await share?.update(all, shared)) ?? all
   const wanted = new Set(chosen.keys())
 
   const surplus: string[] = []
@@ -244,6 +249,7 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
     root,
     denylist: readDenylist(consensus),
     share,
+    shared,
     unfitting,
     wanted,
     surplus: new Set(surplus.toReversed()),
@@ -252,9 +258,10 @@ async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, c
 }
 
 /** Applies the changes of the list to the sets of `plan`. Returns undefined if the share needs the whole list. */
-async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefined> {
+async function updatePlan(plan: Plan, list: StoredList, shared: Plan['shared']): Promise<Plan | undefined> {
   const { share, wanted, surplus, unlisted } = plan
-  const changes = share === undefined || list.changes.size === 0 ? list.changes : await share.update(list.changes)
+  const isSame = list.changes.size === 0 && shared === plan.shared
+  const changes = share === undefined || isSame ? list.changes : await share.update(list.changes, shared)
   if (changes === undefined) return undefined
   // Only the whole list tells how many pins do not fit.
   if (share?.isEmpty === true && list.changes.size > 0) return undefined
@@ -270,7 +277,7 @@ async function updatePlan(plan: Plan, list: StoredList): Promise<Plan | undefine
     else unlisted.delete(cid)
   }
 
-  return { ...plan, root: list.root, unfitting: share?.isEmpty === true ? plan.unfitting : undefined }
+  return { ...plan, root: list.root, shared, unfitting: share?.isEmpty === true ? plan.unfitting : undefined }
 }
 
 /** Returns the requests outside of the share. Deletes the CIDs that have no request any more from the plan. */

@@ -4,11 +4,15 @@
  * Rendezvous hashing (Thaler and Ravishankar, 1998) gives each volunteer its own random order of the pins. In this
  * order, the volunteer takes each pin that still fits. So volunteers cover the list evenly, and a change of the list
  * moves few pins.
+ *
+ * A pin that has arrived costs only the blocks that no earlier chosen pin has. Its cost never depends on a later pin,
+ * so the share settles.
  */
 import { isSliceOver, pause } from '@pinset/resources'
 import { hash } from 'node:crypto'
 
 import type { ListChanges } from './list-dag.ts'
+import { BlockCounter, type SharedGroup } from './shared-blocks.ts'
 
 const BUCKETS = 256
 /** Only the first pins in the order can be chosen, up to this many times the budget. */
@@ -49,7 +53,7 @@ export class Share {
    *
    * @returns undefined if the choice needs forgotten pins. Then begin again with a new `Share`.
    */
-  async update(changes: ListChanges): Promise<ListChanges | undefined> {
+  async update(changes: ListChanges, shared: readonly SharedGroup[] = []): Promise<ListChanges | undefined> {
     for (const [cid, bytes] of changes) {
       const digest = hash('sha256', this.#volunteerId + cid, 'buffer')
       const bucket = this.#buckets[digest.readUint8(0)]
@@ -61,17 +65,20 @@ export class Share {
     const chosen: ListChanges = new Map()
     const result: ListChanges = new Map()
     const room = { ...this.#budget }
+    const counter = new BlockCounter(shared)
     const seen = { bytes: 0, pins: 0 }
     const hasSeen = (budgets: number): boolean =>
       seen.bytes > budgets * this.#budget.bytes || seen.pins > budgets * this.#budget.pins
 
     for (const [at, bucket] of this.#buckets.entries()) {
       for (const [cid, { bytes }] of [...bucket].sort(([, one], [, other]) => one.rank - other.rank)) {
-        seen.bytes += bytes
+        const addedBytes = counter.addedBytes(cid, bytes)
+        seen.bytes += addedBytes
         seen.pins += 1
-        if (bytes > room.bytes || room.pins === 0 || hasSeen(CONSIDERED)) continue
+        if (addedBytes > room.bytes || room.pins === 0 || hasSeen(CONSIDERED)) continue
 
-        room.bytes -= bytes
+        counter.count(cid)
+        room.bytes -= addedBytes
         room.pins -= 1
         chosen.set(cid, bytes)
         if (!this.#chosen.delete(cid)) result.set(cid, bytes)
