@@ -264,4 +264,20 @@ export const releaseMutants: readonly Mutant[] = [
     harm: 'A dead peer with the only copy looks like a peer without any.',
     test: { file: 'packages/cluster/test/never-found.test.ts' },
   },
+  {
+    id: 'content-version-needs-one-copy',
+    file: 'packages/cluster/src/release/verify-copies.ts',
+    find: 'needsOneCopy === true ? 1 : Math.max(1, wanted)',
+    replace: '1',
+    harm: 'A version with one copy replaces a version with two copies.',
+    test: oldVersions,
+  },
+  {
+    id: 'content-version-accepts-an-old-check',
+    file: 'packages/cluster/src/release/verify-copies.ts',
+    find: 'maxAgeMs: part.release.ageMs()',
+    replace: 'maxAgeMs: 600_000',
+    harm: 'A version that was damaged after its last check replaces a sound version.',
+    test: oldVersions,
+  },
 ]

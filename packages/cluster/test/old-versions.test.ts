@@ -18,7 +18,7 @@ describe('releaseOldVersions', () => {
   let consensus: SoloConsensus
   /** The responses of the holder about the new version. It has verified everything else. */
   let reported: () => PinStatus
-  let checked: () => PinStatus | Promise<PinStatus>
+  let checked: (maxAgeMs: number) => PinStatus | Promise<PinStatus>
 
   beforeEach(async () => {
     consensus = await startConsensus()
@@ -40,10 +40,9 @@ describe('releaseOldVersions', () => {
    * Whether the old version is there after a whole round. Other versions are released twice, so the first round has
    * ended.
    */
-  async function keepsOldVersion(): Promise<boolean> {
-    const rpc = new FakeRpc()
+  async function keepsOldVersion(rpc = new FakeRpc()): Promise<boolean> {
     rpc.respond(HOLDER.peerId, STATUS, ({ cids }) => Promise.all(cids.map((cid) => responseOf(cid, reported))))
-    rpc.respond(HOLDER.peerId, VERIFY_COPIES, (items) => Promise.all(items.map(({ cid }) => responseOf(cid, checked))))
+    rpc.respond(HOLDER.peerId, VERIFY_COPIES, (items) => Promise.all(items.map(({ cid, maxAgeMs }) => responseOf(cid, () => checked(maxAgeMs)))))
     const leading = new AbortController()
     const task = releaseOldVersions({ consensus, rpc, logger: silentLogger })({ term: 1, signal: leading.signal })
     try {
@@ -99,6 +98,25 @@ describe('releaseOldVersions', () => {
     await replace('old', 'new')
     checked = () => 'pinning'
     expect(await keepsOldVersion()).toBe(true)
+  })
+
+  it('keeps the old version if the new one was last read before the release', async () => {
+    const checkedMs = performance.now()
+    await replace('old', 'new')
+    checked = (maxAgeMs) => (performance.now() - checkedMs < maxAgeMs ? 'pinned' : 'pinning')
+    expect(await keepsOldVersion()).toBe(true)
+  })
+
+  it('keeps the old version while the new one has only one of two copies', async () => {
+    const second = memberOf('second')
+    consensus.members.push(second)
+    await replace('old', 'new')
+
+    const rpc = new FakeRpc()
+    const lackNew = async (cid: CID) => ({ ...(await responseOf(cid, () => 'pinning')), ipfsPeerId: 'second' })
+    rpc.respond(second.peerId, STATUS, ({ cids }) => Promise.all(cids.map(lackNew)))
+    rpc.respond(second.peerId, VERIFY_COPIES, (items) => Promise.all(items.map(({ cid }) => lackNew(cid))))
+    expect(await keepsOldVersion(rpc)).toBe(true)
   })
 
   it.each([{ isPartial: true }, { mode: 'direct' }] as const)(
