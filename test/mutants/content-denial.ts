@@ -20,4 +20,20 @@ export const denialMutants: readonly Mutant[] = [
     harm: 'A visitor gets a denied file through its folder.',
     test: { file, name: 'hides an inner block' },
   },
+  {
+    id: 'content-deny-node-trusts-shards',
+    file: 'packages/ipfs-node/src/access.ts',
+    find: "hasRules ? 'AND NOT isShard' : ''",
+    replace: "''",
+    harm: 'Bitswap serves the files of a denied folder of a sharded pin.',
+    test: { file: 'test/rules/shard-sharing.test.ts', name: 'hides the files of a denied inner folder' },
+  },
+  {
+    id: 'content-deny-gateway-trusts-shards',
+    file: 'packages/cluster/src/privacy/public-modes.ts',
+    find: "return 'direct'",
+    replace: "return 'recursive'",
+    harm: 'The CAR file of a shard has the files of a denied folder.',
+    test: { file: 'test/rules/shard-sharing.test.ts', name: 'hides the files of a denied inner folder' },
+  },
 ]

@@ -198,4 +198,12 @@ export const followMutants: readonly Mutant[] = [
     harm: 'A user sees the follows and the IPNS names of all owners.',
     test: { file: 'packages/peer/test/owners-routes.test.ts', name: 'follows tells nothing' },
   },
+  {
+    id: 'content-follow-keeps-shared-bytes-of-removed-pins',
+    file: 'packages/consensus/src/machine/owner-table.ts',
+    find: 'Math.min(0, more.bytes)',
+    replace: '0',
+    harm: 'A source removes its versions, and then fills the disk beyond its quota.',
+    test: { file: 'test/rules/shared-blocks.test.ts', name: 'a box' },
+  },
 ]

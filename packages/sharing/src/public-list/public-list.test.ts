@@ -114,6 +114,25 @@ describe('Share', () => {
     await fc.assert(property, { numRuns: 50 })
   })
 
+  it('counts the shared blocks of its pins once, settles, and never exceeds its budget', async () => {
+    const versions = CIDS.slice(0, 20)
+    const list = new Map([...range(0, 20, 101), ...range(20, 23, 60)])
+
+    for (const id of CIDS.slice(0, 10)) {
+      const share = new Share(id, { bytes: 250, pins: Infinity })
+      let kept: ListChanges = new Map()
+      let changes = (await share.update(list)) as ListChanges
+      for (let poll = 0; poll < 50 && changes.size > 0; poll += 1) {
+        kept = apply(kept, changes)
+        const pins = versions.filter((cid) => kept.has(cid))
+        expect((pins.length > 0 ? 100 : 0) + pins.length + 60 * (kept.size - pins.length)).toBeLessThanOrEqual(250)
+        changes = (await share.update(new Map(), pins.length > 1 ? [{ pins, bytes: 100 }] : [])) as ListChanges
+      }
+      expect(changes.size).toBe(0)
+      expect(share.room.bytes).toBeLessThan(101)
+    }
+  })
+
   it('covers a list evenly with many volunteers', async () => {
     const shares = await Promise.all(
       CIDS.slice(0, 200).map((id) => new Share(id, { bytes: 250, pins: Infinity }).update(range(0, 100, 10))),
