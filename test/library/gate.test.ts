@@ -242,6 +242,16 @@ describe('a node that has no right to respond', { timeout: 60_000 }, () => {
     await expect(node.get(ACCOUNTS, ['ann'])).rejects.toHaveProperty('diagnosis.code', 'not-joined')
   })
 
+  it('says that it was removed when it starts again to join', async () => {
+    const { node: first } = await launch(REPLICA, { mode: { kind: 'found' } })
+    const { node, restart } = await launch(REPLICA, { mode: { kind: 'join', addresses: first.addresses, vote: 'off' } })
+    await node.ready()
+    await first.rmPeer(node.peerId)
+    await node.stop()
+
+    await expect((await restart()).ready()).rejects.toHaveProperty('diagnosis.code', 'removed')
+  })
+
   it('ends a running watch when it is removed', async () => {
     const start = createCluster()
     const [a, b] = [await start('a', bank), await start('b', bank)]

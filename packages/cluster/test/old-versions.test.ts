@@ -42,7 +42,9 @@ describe('releaseOldVersions', () => {
    */
   async function keepsOldVersion(rpc = new FakeRpc()): Promise<boolean> {
     rpc.respond(HOLDER.peerId, STATUS, ({ cids }) => Promise.all(cids.map((cid) => responseOf(cid, reported))))
-    rpc.respond(HOLDER.peerId, VERIFY_COPIES, (items) => Promise.all(items.map(({ cid, maxAgeMs }) => responseOf(cid, () => checked(maxAgeMs)))))
+    rpc.respond(HOLDER.peerId, VERIFY_COPIES, (items) =>
+      Promise.all(items.map(({ cid, maxAgeMs }) => responseOf(cid, () => checked(maxAgeMs)))),
+    )
     const leading = new AbortController()
     const task = releaseOldVersions({ consensus, rpc, logger: silentLogger })({ term: 1, signal: leading.signal })
     try {

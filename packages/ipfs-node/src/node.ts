@@ -169,10 +169,12 @@ export async function openNode(components: NodeComponents, settings: Omit<NodeSe
     const pins: Pins = new Pins(
       { store, bitswap, dagTransfer, gateways, origins },
       {
-onPin: (cid) => {
-tops.pinAdded(cid)
-reprovider?.announce(cid)
-}, onUnpin: () => garbage.pinRemoved() },
+        onPin: (cid) => {
+          tops.pinAdded(cid)
+          reprovider?.announce(cid)
+        },
+        onUnpin: () => garbage.pinRemoved(),
+      },
     )
     const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, tops, access, logger }) : undefined
     closers.push(() => reprovider?.stop())

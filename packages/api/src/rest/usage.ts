@@ -43,7 +43,9 @@ export const USAGE_HANDLERS: Handlers<typeof USAGE> = {
  */
 async function* byName(view: PinsetView, { signal }: Caller): AsyncGenerator<Usage> {
   const unnamed = new Map<string, Sum>()
-  for await (const { owner, pins, bytes, metadataBytes = 0, sharedBytes = 0, unknownSizes } of view.usages({ signal })) {
+  for await (const { owner, pins, bytes, metadataBytes = 0, sharedBytes = 0, unknownSizes } of view.usages({
+    signal,
+  })) {
     unnamed.set(owner, { pins, bytes: bytes - metadataBytes + sharedBytes, unknownSizes })
   }
 

@@ -19,7 +19,7 @@ import {
   SHARD_OWNER,
   type Startable,
 } from '@pinset/interface'
-import { cidKey, listPublicRoots } from '@pinset/model'
+import { cidKey, listPublicRoots, shardsOf } from '@pinset/model'
 import { waitBriefly, Worker } from '@pinset/resources'
 
 import { readDenylist, watchDenylist } from '../deny/deny-table.ts'
@@ -29,8 +29,7 @@ import { splitList } from '../rpc/methods.ts'
 import { rootStateOf } from './root-state.ts'
 
 export interface NodeAccessComponents {
-  readonly consensus: FeedSource &
-    Pick<Consensus & ExtensionHost, 'all' | 'isDiverged' | 'isOnHold' | 'ready'>
+  readonly consensus: FeedSource & Pick<Consensus & ExtensionHost, 'all' | 'isDiverged' | 'isOnHold' | 'ready'>
   readonly ipfs: Pick<IpfsCopies, 'apply'>
   readonly access: Pick<IpfsAccess, 'beginRoots' | 'resume' | 'setDenyRows'>
   readonly watch: Pick<IpfsWatch, 'check' | 'instance' | 'onCheck'>
@@ -374,7 +373,7 @@ function toRoot({ cid, record, before }: PinChange): IpfsRoot {
   const root: IpfsRoot = { cid, state: rootStateOf(record?.pin, before?.pin), mode: record?.pin.mode ?? 'recursive' }
   if (record === undefined || !isPublic(root) || !isRootOrShard(record)) return root
 
-  return { ...root, top: record.pin.shards?.[0], isShard: !cid.equals(listPublicRoots(record)[0]) }
+  return { ...root, top: shardsOf(record.pin)?.[0], isShard: !cid.equals(listPublicRoots(record)[0]) }
 }
 
 /** Most new pins are not public, and most reports only add a size. */

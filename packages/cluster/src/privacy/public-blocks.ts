@@ -8,7 +8,14 @@
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { dagKey, LinkCache, RAW, readableLinks } from '@pinset/dag'
-import { type Consensus, INTERNAL_OWNER, type IpfsContent, type Pin, type PinRecord, type PinsetView } from '@pinset/interface'
+import {
+  type Consensus,
+  INTERNAL_OWNER,
+  type IpfsContent,
+  type Pin,
+  type PinRecord,
+  type PinsetView,
+} from '@pinset/interface'
 import { findRequests, visibilityOf } from '@pinset/model'
 import { pause, waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'

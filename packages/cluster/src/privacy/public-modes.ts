@@ -5,7 +5,7 @@
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { type GetBlock, RAW, READABLE_CODECS, readableLinks } from '@pinset/dag'
 import type { AbortOptions, Consensus, IpfsContent, PinMode, PinRecord } from '@pinset/interface'
-import { cidKey, listPublicRoots } from '@pinset/model'
+import { cidKey, listPublicRoots, shardsOf } from '@pinset/model'
 import { pause } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
@@ -45,7 +45,7 @@ export class PublicModes {
     if (denylist.rows.size === 0 || record.pin.cid.equals(roots[0])) return record.pin.mode
 
     for (const root of (await consensus.find(roots, options)).records) {
-      const top = root?.pin.shards?.[0]
+      const top = root && shardsOf(root.pin)?.[0]
       // Visitors share a check, so the signal ends only the wait.
       if (top !== undefined && (await raceSignal(this.#checkOnce(top), options.signal))) return 'recursive'
     }

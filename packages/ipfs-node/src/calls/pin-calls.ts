@@ -73,7 +73,11 @@ function updatePermits({ access }: IpfsNode, { fetches, sources }: CallRequest<'
   }
 }
 
-function changeAccess({ access, reprovider, tops }: IpfsNode, changes: AccessChanges, revision: number | undefined): void {
+function changeAccess(
+  { access, reprovider, tops }: IpfsNode,
+  changes: AccessChanges,
+  revision: number | undefined,
+): void {
   const { roots, part, isOnHold = false, position } = changes
   if (isOnHold) access.hold()
   access.changeRoots(roots, part, position, revision)

@@ -81,7 +81,13 @@ export class Follows implements Startable {
       table: FOLLOWS,
       results: RESULTS,
       createRound: (name) => {
-        const job = { name, meter: new QuotaMeter(), overlap: new OverlapMeter(), volunteer: new Volunteer(peer, name), hiddenPins: 0 }
+        const job = {
+          name,
+          meter: new QuotaMeter(),
+          overlap: new OverlapMeter(),
+          volunteer: new Volunteer(peer, name),
+          hiddenPins: 0,
+        }
         return (signal) => this.#poll(job, signal)
       },
       takeOverMs: this.#takeOverMs.bind(this),

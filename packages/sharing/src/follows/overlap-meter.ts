@@ -4,7 +4,7 @@
  */
 import { askOverlap } from '@pinset/cluster'
 import { MAX_OVERLAP_ROOTS, type OverlapGroup, type OwnerUsage, type Pin, type PinsetView } from '@pinset/interface'
-import { cidText, ownedBy, parseCid } from '@pinset/model'
+import { cidText, ownedBy, parseCid, shardsOf } from '@pinset/model'
 
 import { type SharedGroup, sumRepeatedBytes } from '../public-list/shared-blocks.ts'
 import { FOLLOW_EXTENSION } from './follow-table.ts'
@@ -75,7 +75,7 @@ async function listParts(view: PinsetView, { owner, signal }: Poll): Promise<Par
 
   const parts = new Map<string, string[]>()
   for (const pin of pins) {
-    for (const part of (pin.shards?.slice(1) ?? [pin.cid]).map(cidText)) {
+    for (const part of (shardsOf(pin)?.slice(1) ?? [pin.cid]).map(cidText)) {
       if (!parts.has(part) && parts.size < MAX_OVERLAP_ROOTS) parts.set(part, [])
       parts.get(part)?.push(cidText(pin.cid))
     }

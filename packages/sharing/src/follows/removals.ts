@@ -59,7 +59,12 @@ export async function removeUnlisted(
  * @param surplus - the pins outside of the share. Later entries are kept before earlier entries.
  * @param room - the part of the quota that is left for these pins.
  */
-export function chooseEvictions(poll: Poll, surplus: readonly FoundRequest[], room: Amount, shared: readonly SharedGroup[]): IndexedRequest[] {
+export function chooseEvictions(
+  poll: Poll,
+  surplus: readonly FoundRequest[],
+  room: Amount,
+  shared: readonly SharedGroup[],
+): IndexedRequest[] {
   if (poll.seen.wentBack) return []
 
   const { copied = [], lacking = [] } = Object.groupBy(surplus.toReversed(), ({ record }) =>

@@ -227,7 +227,11 @@ function unchanged(version: ListVersion): StoredList {
 }
 
 /** Compares the whole list with the pinset. */
-async function createPlan({ peer, follow, owner, signal }: Poll, { root, base, changes }: StoredList, shared: Plan['shared']): Promise<Plan> {
+async function createPlan(
+  { peer, follow, owner, signal }: Poll,
+  { root, base, changes }: StoredList,
+  shared: Plan['shared'],
+): Promise<Plan> {
   const { cluster, consensus } = peer
   using stored = await cluster.content.open(root, { offline: true, signal })
   const all = base === undefined ? changes : await diffLists(undefined, { root, get: stored.getBlock })
