@@ -125,8 +125,8 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-direct-pin-publishes-its-links',
     file: `${node}/access.ts`,
-    find: 'condition} AND isRecursive AND',
-    replace: 'condition} AND',
+    find: 'condition} AND isRecursive LIMIT',
+    replace: 'condition} LIMIT',
     harm: 'A public pin of one block publishes all private blocks below it.',
     test: access,
   },

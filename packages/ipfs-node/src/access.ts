@@ -127,13 +127,7 @@ export class Access {
   /** Whether outsiders get the block, because a public pin contains it. Reads only the index rows above this block. */
   isPublic(cid: CID): boolean {
     if (this.#isOnHold) return false
-    if (!this.#init.isPrivate) return true
-    if (this.#denyRows.size === 0) return this.#isInPublicPin(cid)
-    if (!this.#isCurrent || this.#isDenied(cid)) return false
-
-    const sql = `SELECT 1 FROM roots WHERE multihash = ? AND ${IS_PUBLIC} AND NOT isShard AND NOT isDenied(multihash, codec)`
-    const { bytes } = cid.multihash
-    return this.#store.db.get(sql, bytes) !== undefined || this.#findPinsAbove(bytes, raw.code, 1).length > 0
+    return !this.#init.isPrivate || (this.#denyRows.size === 0 ? this.#isInPublicPin(cid) : this.#isAllowed(cid))
   }
 
   /**
@@ -305,6 +299,15 @@ export class Access {
     db.run('DELETE FROM roots')
     db.run('DELETE FROM rootsPosition')
     for (const row of remembered) db.run(INSERT_ROOT, db.nextId(), ...Object.values(row))
+  }
+
+  /** Like `#isInPublicPin`, but obeys the deny rules. */
+  #isAllowed(cid: CID): boolean {
+    if (!this.#isCurrent || this.#isDenied(cid)) return false
+
+    const sql = `SELECT 1 FROM roots WHERE multihash = ? AND ${IS_PUBLIC} AND NOT isShard AND NOT isDenied(multihash, codec)`
+    const { bytes } = cid.multihash
+    return this.#store.db.get(sql, bytes) !== undefined || this.#findPinsAbove(bytes, raw.code, 1).length > 0
   }
 
   /** An old double hash depends on the codec, so the stored codecs count, and not the codec of the request. */
