@@ -119,17 +119,18 @@ describe('Share', () => {
     const list = new Map([...range(0, 20, 101), ...range(20, 23, 60)])
 
     for (const id of CIDS.slice(0, 10)) {
-      const share = new Share(id, { bytes: 250, pins: Infinity })
-      let kept: ListChanges = new Map()
-      let changes = (await share.update(list)) as ListChanges
-      for (let poll = 0; poll < 50 && changes.size > 0; poll += 1) {
-        kept = apply(kept, changes)
-        const pins = versions.filter((cid) => kept.has(cid))
-        expect((pins.length > 0 ? 100 : 0) + pins.length + 60 * (kept.size - pins.length)).toBeLessThanOrEqual(250)
-        changes = (await share.update(new Map(), pins.length > 1 ? [{ pins, bytes: 100 }] : [])) as ListChanges
+      const sizes: number[] = []
+      let pins: readonly string[] = []
+      for (let poll = 0; poll < 30; poll += 1) {
+        const share = new Share(id, { bytes: 250, pins: Infinity })
+        const kept = (await share.update(list, pins.length > 1 ? [{ pins, bytes: 100 }] : [])) as ListChanges
+        pins = versions.filter((cid) => kept.has(cid))
+        sizes.push((pins.length > 0 ? 100 : 0) + pins.length + 60 * (kept.size - pins.length))
       }
-      expect(changes.size).toBe(0)
-      expect(share.room.bytes).toBeLessThan(101)
+
+      expect(Math.max(...sizes)).toBeLessThanOrEqual(250)
+      expect(new Set(sizes.slice(-5)).size).toBe(1)
+      expect(sizes.at(-1)).toBeGreaterThan(250 - 101)
     }
   })
 
