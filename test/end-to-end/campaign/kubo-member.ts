@@ -25,7 +25,7 @@ export class KuboMember {
   async damage({ fault, random }: Round): Promise<void> {
     const files = shuffled(random, listKuboFiles(this.directory))
     if (fault === 'rot') {
-      for (const file of files.slice(0, 20)) writeFileSync(file, readFileSync(file).reverse())
+      for (const file of files.slice(0, 20)) writeFileSync(file, readFileSync(file).toReversed())
     } else if (fault === 'cut a pack' || fault === 'wipe the blocks of a running node') {
       for (const file of files.slice(0, fault === 'cut a pack' ? 20 : Infinity)) rmSync(file, { force: true })
     } else {

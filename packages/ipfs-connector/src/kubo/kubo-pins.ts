@@ -131,8 +131,9 @@ export class KuboPins {
 
     if (root === undefined) throw this.#notArrived(cid, options)
     // This call fails with Kubo's own reason.
-    if (root === 'missing')
+    if (root === 'missing') {
       await this.#rpc.value('block/stat', { query: { arg: cid.toString(), offline: true }, signal })
+    }
     return typeof root === 'string' ? undefined : root
   }
 
