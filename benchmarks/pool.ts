@@ -130,8 +130,9 @@ async function addVersion(bench: Bench, title: string, written: number, replaced
   const beforeBytes = storedBytesOf(asked)
   const cost = await measure(bench, async () => {
     root = (await asked.must('add', '--quieter', '--wait', '--keep=1', `--replication=${COPIES}`, bench.folder)).trim()
-    if (replaced !== undefined)
+    if (replaced !== undefined) {
       await until('the old version is gone', async () => !(await asked.pins()).has(replaced), WAIT)
+    }
   })
 
   const newBytes = written * fileBytes
@@ -242,8 +243,9 @@ async function finishStep(bench: Bench, title: string, cost: StepCost, least: By
   row.push(...[peakBytes / 1e6, median(pinsMs), Math.max(...pinsMs)].map((figure) => figure.toFixed(0)))
   rows.push(row)
 
-  if (peakBytes > MAX_MEMORY_BYTES)
+  if (peakBytes > MAX_MEMORY_BYTES) {
     problems.push(`${title}: a machine has needed ${toMegabytes(peakBytes)} MB of memory`)
+  }
   if (pinsMs.includes(Infinity)) problems.push(`${title}: a small pin has failed`)
 
   await bench.cluster.peer(1).client.collectGarbage()

@@ -70,8 +70,9 @@ export class StepMeter {
   /** Counts at the receivers, so that the bytes from a removed member count too. */
   async #countBytes(peers: readonly TestPeer[]): Promise<Bytes> {
     const bytes = { read: 0, sent: 0 }
-    for (const name of readdirSync(this.#counters))
+    for (const name of readdirSync(this.#counters)) {
       bytes.read += Number(readFileSync(join(this.#counters, name), 'utf8'))
+    }
 
     for (const peer of peers) {
       const traffic = (await (await peer.fetch('/health/bandwidth')).json()) as Record<string, { total_in: number }>

@@ -46,11 +46,12 @@ const [container] = statefulSet.spec.template.spec.containers as [Container]
 
 /** The pods of the StatefulSet. `publish` writes their addresses into the DNS. */
 function createPods(cluster: MachineCluster, variables: Variables = {}) {
-  const pods = [0, 1, 2].map((ordinal) => cluster.addMachine(`${statefulSet.metadata.name}-${ordinal}`))
+  const addPod = (ordinal: number): TestPeer => cluster.addMachine(`${statefulSet.metadata.name}-${ordinal}`)
+  const pods = [addPod(0), addPod(1), addPod(2)] as const
   const publish = (): void =>
     cluster.setNames({
       ...Object.fromEntries(pods.map((pod) => [`${pod.name}.${headless.metadata.name}`, cluster.addressOf(pod)])),
-      'pinset-api': cluster.addressOf(pods[1] as TestPeer),
+      'pinset-api': cluster.addressOf(pods[1]),
     })
 
   const secret = newSecret()
@@ -62,7 +63,7 @@ function createPods(cluster: MachineCluster, variables: Variables = {}) {
     }
     return pod.start(env, container.command.slice(1))
   }
-  return { pods: pods as [TestPeer, TestPeer, TestPeer], publish, start }
+  return { pods, publish, start }
 }
 
 async function isGuardReady({ host }: TestPeer): Promise<boolean> {

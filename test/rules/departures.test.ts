@@ -12,12 +12,16 @@ describe('a departure @long', { timeout: 180_000 }, () => {
     await using cluster = await startCluster(3)
     const [peer] = cluster.peers
     await untilYes(peer, '/may-go?any=true')
-    await peer.ask('root', `POST /pins/${cidOf('absent').toString()}?replication=1`)
+    const absent = await cidOf('absent')
+    expect((await peer.ask('root', `POST /pins/${absent.toString()}?replication=1`)).status).toBe(200)
 
     const done = new AbortController()
     let count = 0
     const write = async (): Promise<void> => {
-      while (!done.signal.aborted) await peer.add('root', '', { file: String((count += 1)) })
+      while (!done.signal.aborted) {
+        count += 1
+        await peer.add('root', '', { file: String(count) })
+      }
     }
     const writers = Promise.all([write(), write()])
     await until(() => count > 10)
@@ -59,8 +63,9 @@ describe('a departure @long', { timeout: 180_000 }, () => {
 
     const { members, tolerates } = await peer.admin.departures()
     expect(tolerates.copies).toBe(0)
-    for (const { peerId, allocatedPins } of peer.cluster.clusterStatus().members) {
-      if (allocatedPins > 0) expect(members).toContainEqual(expect.objectContaining({ peerId, verdict: 'last-copy' }))
+    const holders = peer.cluster.clusterStatus().members.filter(({ allocatedPins }) => allocatedPins > 0)
+    for (const { peerId } of holders) {
+      expect(members).toContainEqual(expect.objectContaining({ peerId, verdict: 'last-copy' }))
     }
   })
 

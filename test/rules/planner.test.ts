@@ -53,6 +53,7 @@ describe('an upload @long', { timeout: 240_000 }, () => {
 
     await until(() => pool.peers.toSpliced(at, 1).every(({ node }) => node.store.isComplete(CID.parse(root))))
     await peer.untilPinned(root)
+    expect(countCopies(pool.peers, files)).toBe(2)
   })
 
   it('deletes nothing if its changed files do not fit', async () => {

@@ -156,8 +156,9 @@ describe('Allocator: pins of known size', () => {
     const leader = await leaderOf({ a: { free: 80, used: 20 }, b: { free: 15 } })
     const root = { cid: cidOf('root'), bytes: 20 * GB, shards: [] as Unit[] }
     const shard = { root, needsRoom: true, min: 2, max: 2, userAllocations: [], present: [idOf('a')], bytes: 10 * GB }
-    root.shards.push({ ...shard, cid: cidOf('first') }, { ...shard, cid: cidOf('second') })
-    expect(() => leader.allocator.allocate(root.shards[0] as Unit)).toThrow('b has room for 15')
+    const first = { ...shard, cid: cidOf('first') }
+    root.shards.push(first, { ...shard, cid: cidOf('second') })
+    expect(() => leader.allocator.allocate(first)).toThrow('b has room for 15')
     expect(await leader.freeOf('b')).toBe(15)
   })
 

@@ -88,6 +88,7 @@ export type {
   PinRecord,
   PinRequest,
   PinRequestId,
+  Placement,
   RefusedOutcome,
   ReplicationFactors,
   StoredRequest,

@@ -138,7 +138,7 @@ async function listGroups(sums: ReadonlyMap<string, number>): Promise<readonly O
 
 function listBits(bits: bigint): number[] {
   const digits = bits.toString(2)
-  return Array.from(digits.matchAll(/1/gu), ({ index }) => digits.length - 1 - index).reverse()
+  return Array.from(digits.matchAll(/1/gu), ({ index }) => digits.length - 1 - index).toReversed()
 }
 
 function tooLarge(): InvalidRequestError {

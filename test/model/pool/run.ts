@@ -51,7 +51,7 @@ async function takeStep(pool: Pool, step: Step, taken: Taken<Step>[]): Promise<v
 /** Every request ends, and is refused only for a reason. */
 async function send(kind: Kind, request: Request): ReturnType<Request['send']> {
   const late = Promise.withResolvers<void>()
-  using _ = setTimeout(late.resolve, MAX_REQUEST_MS)
+  using _ = setTimeout(() => late.resolve(), MAX_REQUEST_MS)
   const refusal = await Promise.race([request.send(), late.promise.then(() => assert.fail(`${kind} does not end`))])
 
   if (refusal !== undefined) assert(findReason(request.mayRefuse), `${kind} must succeed: ${refusal}`)

@@ -158,8 +158,9 @@ async function* findRootsOutOfReach(
   await using view = await cluster.state({ signal })
   for await (const { pin } of view.pins({ select: { by: 'sharded' }, signal })) {
     const shards = await view.find(shardsOf(pin) ?? [])
-    if (shards.some((shard) => shard !== undefined && isOutOfReach(unfinished, allocationsOf(shard.pin))))
+    if (shards.some((shard) => shard !== undefined && isOutOfReach(unfinished, allocationsOf(shard.pin)))) {
       yield cidText(pin.cid)
+    }
   }
 }
 

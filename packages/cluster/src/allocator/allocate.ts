@@ -121,7 +121,7 @@ export function countReclaimableBytes({ roomBytes = 0, unusedBytes = 0 }: Candid
 }
 
 /** Whether the unit fits into the free space. True if either size is unknown. */
-export function hasRoom(candidate: Candidate, unit: Unit): boolean {
+function hasRoom(candidate: Candidate, unit: Unit): boolean {
   return countLackingBytes(candidate, unit) <= (candidate.freeBytes ?? Infinity)
 }
 

@@ -396,8 +396,8 @@ export class Allocator {
 
   /** Without such a member, the versions of the pin are not worth a measurement. */
   #hasSpare(pin: Pin, stuck: readonly StuckPin[]): boolean {
-    const tried = [...allocationsOf(pin), ...this.#avoided(pin, stuck)]
-    return this.#placer.recentCandidates().some(({ peerId, problem }) => problem === null && !tried.includes(peerId))
+    const tried = new Set([...allocationsOf(pin), ...this.#avoided(pin, stuck)])
+    return this.#placer.recentCandidates().some(({ peerId, problem }) => problem === null && !tried.has(peerId))
   }
 
   /** Returns the stuck copies of each pin, by `cidKey`. */
@@ -473,7 +473,9 @@ export class Allocator {
     return this.#reachablePeers().find((peerId) => holders.includes(peerId))
   }
 
-  /** Allocates the pin again. Returns why this failed, or undefined. The reason is empty if the pin waits for its cut. */
+  /**
+   * Allocates the pin again. Returns why this failed, or undefined. The reason is empty if the pin waits for its cut.
+   */
   async #move(record: PinRecord, move: Move, signal: AbortSignal): Promise<string | undefined> {
     const { consensus, clock, rpc } = this.#components
     const { pin, modifiedIndex } = record

@@ -146,7 +146,9 @@ export class Placer {
     this.#uploads.end(uploadId)
   }
 
-  /** Decides on a pin that moves. The first version that moves reserves the room for its group, and the others follow. */
+  /**
+   * Decides on a pin that moves. The first version that moves reserves the room for its group, and the others follow.
+   */
   choose(pin: Pin, move: Move): Choice {
     const { group, planned, avoided = [], mayCut = false, needsRoom = false } = move
     if (pin.placement.kind !== 'peers') return { kind: 'peers', allocations: [] }
@@ -232,7 +234,9 @@ export class Placer {
     return { kind: 'peers', allocations: this.#acceptMove({ kind: 'placed', peers: [planned], reserved }, group) }
   }
 
-  /** Lost peers stay in the place of the other missing copies, so that the pin is found again. Undefined: no copy fits. */
+  /**
+   * Lost peers stay in the place of the other missing copies, so that the pin is found again. Undefined: no copy fits.
+   */
   #addFittingCopies(unit: Unit, group: Move['group'], candidates: readonly Candidate[]): readonly PeerId[] | undefined {
     const members = candidates.filter(({ peerId }) => unit.present.includes(peerId))
     for (let min = unit.min - 1; min > members.filter(mayStay).length; min -= 1) {

@@ -69,8 +69,9 @@ function planWhole(unit: Unit, members: readonly Candidate[]): Decision {
     const reserved = new Map<PeerId, number>()
     for (const member of unit.bytes === undefined ? [] : members) {
       const { peerId } = member
-      if (peers.includes(peerId) && !unit.present.includes(peerId))
+      if (peers.includes(peerId) && !unit.present.includes(peerId)) {
         reserved.set(peerId, countLackingBytes(member, unit))
+      }
     }
     return { kind: 'placed', peers: [peers], reserved }
   } catch (error) {

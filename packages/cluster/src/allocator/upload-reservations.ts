@@ -50,7 +50,9 @@ export class UploadReservations {
     this.#byUpload.delete(uploadId)
   }
 
-  /** Hands the plan for this root and its room over to the pin. The empty entry stays, so a renewal reserves nothing. */
+  /**
+   * Hands the plan for this root and its room over to the pin. The empty entry stays, so a renewal reserves nothing.
+   */
   take(root: CID): (FinalPlan & { readonly shares: Shares }) | undefined {
     for (const reservation of this.#byUpload.values()) {
       const { final, shares } = reservation

@@ -92,7 +92,9 @@ export class VersionGroups {
     return createFinder(search)
   }
 
-  /** For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls. */
+  /**
+   * For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls.
+   */
   createSearch({ members, signal }: GroupOptions): (records: readonly PinRecord[]) => Promise<FindGroup> {
     const { clock } = this.#components
     const search: Search = { groups: new Map(), responding: new Set(members), timeoutMs: REPAIR_MS, signal }
@@ -166,7 +168,9 @@ export class VersionGroups {
     return records
   }
 
-  /** Each member sees only what it stores, so the largest overlap of a pin counts. In a move, any member may have it. */
+  /**
+   * Each member sees only what it stores, so the largest overlap of a pin counts. In a move, any member may have it.
+   */
   async #compare(pins: readonly Pin[], search: Search): Promise<Sharing> {
     const best: Sharing = new Map()
     const total = (shared: Map<Pin, number> | undefined): number => sum(shared?.values() ?? [], Number)

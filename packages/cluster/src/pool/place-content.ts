@@ -172,9 +172,9 @@ function orderHolders(
   at = 0,
 ): readonly PeerId[] {
   const planned = plan.peers[at] ?? []
-  const reachable = [members.self, ...content.listReachable()]
+  const reachable = new Set([members.self, ...content.listReachable()])
   const storedOn = (peerId: PeerId): number => parts.find((each) => each.peerId === peerId)?.storedBytes ?? 0
-  const gathering = planned.filter((peerId) => reachable.includes(peerId)).sort((a, b) => storedOn(b) - storedOn(a))
+  const gathering = planned.filter((peerId) => reachable.has(peerId)).sort((a, b) => storedOn(b) - storedOn(a))
 
   const ordered = new Set([...planned.filter((peerId) => related.includes(peerId)), ...related, ...gathering])
   return [...ordered].filter((peerId) => plan.writers.includes(peerId))
@@ -366,7 +366,7 @@ async function hasForeignTop(
 }
 
 /** A block counts once for each piece that has it. */
-export function sizeOf({ pieces, top }: Cut): number {
+function sizeOf({ pieces, top }: Cut): number {
   return sumBytes(pieces) + sum(top, ({ bytes }) => bytes.length)
 }
 

@@ -152,8 +152,9 @@ export class PoolPlans implements Startable {
       maxBytes: findMaxBytes(copies, candidates),
       unusedBytes: Math.min(Number.MAX_SAFE_INTEGER, ...unused),
     }
-    if (decision.kind === 'refused')
+    if (decision.kind === 'refused') {
       return { ...common, kind: `lacks-${decision.lacks}`, reason: decision.reason, reserved: [] }
+    }
 
     const reserved = Array.from(decision.reserved, ([peerId, bytes]) => ({ peerId, bytes: Math.ceil(bytes) }))
     return { ...common, kind: decision.kind, reason: '', reserved }

@@ -1,7 +1,7 @@
 /** Compares `overlap` with a model that walks each root by itself. */
 import type { Block } from '@pinset/dag'
 import type { IpfsConnector } from '@pinset/interface'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { must } from '../samples.ts'
