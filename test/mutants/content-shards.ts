@@ -81,8 +81,8 @@ export const shardMutants: readonly Mutant[] = [
   {
     id: 'content-repair-never-cuts',
     file: `${pool}/pool.ts`,
-    find: 'if (record !== undefined) this.#oversized.add(record.pin)',
-    replace: '',
+    find: 'this.#oversized.request(record.pin)',
+    replace: 'true',
     harm: 'A pin stays at one copy beside empty peers.',
     test: { file: 'test/rules/planner.test.ts', name: 'return as shards' },
   },

@@ -3,6 +3,7 @@ import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
@@ -74,6 +75,55 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(countCopies(pool.peers, removed)).toBeGreaterThanOrEqual(2)
   })
 
+  it('is refused if only the asked peer has room for the new version, also when its blocks are stored', async () => {
+    await using pool = await startPool([20, 2])
+    const [peer] = pool.peers
+    const files = randomFiles(15, FILE_BYTES)
+    const folder = await peer.writeFiles(files)
+    await add(peer, folder, '--name', 'data')
+    await rewrite(folder, Object.keys(files).slice(0, 12), FILE_BYTES)
+
+    await expect(
+      peer.must(['add', '--no-wait', '--no-preserve', '--cid-version', '1', '--name', 'data', folder]),
+    ).rejects.toThrow('cannot fit')
+  })
+
+  it('leaves the full peer of the pin that it updates', async () => {
+    await using pool = await startPool([2, 1.8])
+    const [first, second] = pool.peers as [TestPeer, TestPeer]
+    const { '': old } = await first.add('root', 'replication=1', randomFiles(14, FILE_BYTES))
+    await first.untilPinned(old)
+
+    const { '': root } = await first.add('root', `replication=1&pin-update=${old}`, randomFiles(14, FILE_BYTES))
+
+    expect((await first.admin.get(root)).pin.placement).toEqual({ kind: 'peers', peers: [second.peerId] })
+  })
+
+  it('stays whole if all peers have its previous version', async () => {
+    await using pool = await startPool([2, 2, 2])
+    const [peer] = pool.peers
+    const files = randomFiles(14, FILE_BYTES)
+    await peer.untilPinned((await peer.add('root', 'name=data', files))[''])
+
+    const { '': root } = await peer.add('root', 'name=data&replication=2', { ...files, ...randomFiles(1, FILE_BYTES) })
+
+    expect(await findShards(peer, root)).toEqual([])
+  })
+
+  it('deletes nothing if too few peers can write', async () => {
+    await using pool = await startPool([3, 3])
+    const [peer, broken] = pool.peers as [TestPeer, TestPeer]
+    const removed = randomFiles(20, FILE_BYTES)
+    await addAndRemove(peer, removed)
+    broken.breakWrites()
+    await peer.add('root', '', { note: 'for all peers' })
+    await until(async () => (await broken.admin.id()).writeError !== undefined)
+
+    await expect(peer.add('root', 'replication=2', randomFiles(20, FILE_BYTES))).rejects.toThrow()
+
+    expect(countCopies([peer], removed)).toBe(1)
+  })
+
   it('replaces removed content if its changed files fit', async () => {
     await using pool = await startPool([4, 4])
     const [peer] = pool.peers
@@ -84,6 +134,33 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     await peer.untilPinned((await peer.add('root', 'name=data', files))[''])
 
     expect(countCopies(pool.peers, files)).toBe(2)
+  })
+
+  it('replaces removed content also if it is too long to be read ahead', async () => {
+    await using pool = await startPool([50, 1])
+    const [peer] = pool.peers
+    await peer.add('root', 'name=data&replication=1', randomFiles(1, MB))
+    const { '': removed } = await peer.add('root', 'replication=1', randomFiles(45, MB))
+    await peer.untilPinned(removed)
+    await peer.cluster.unpin(CID.parse(removed))
+
+    await peer.untilPinned((await peer.add('root', 'name=data', randomFiles(40, MB)))[''])
+  })
+
+  it('reserves no more than the quota of its owner', async () => {
+    await using pool = await startPool([3, 3])
+    const [peer] = pool.peers
+    await peer.must(['users', 'set', 'alice', '--max-bytes', '200kB'])
+    const body = new PassThrough()
+    body.write(blocksToCar([], (await folderToCar(randomFiles(1, FILE_BYTES))).blocks))
+    const headers = { authorization: `Bearer ${peer.tokens.alice}`, 'content-type': 'application/vnd.ipld.car' }
+    const url = `${peer.urls.api}/add?format=car&replication=2&expected-bytes=${2.9 * MB}`
+    const slow = fetch(url, { method: 'POST', headers, body, duplex: 'half' })
+    await until(() => bytesOnDisk(...pool.peers) > 0)
+
+    await peer.add('root', 'replication=2', randomFiles(20, FILE_BYTES)).finally(() => body.end())
+
+    await (await slow).text()
   })
 
   it('gets no room that a parallel upload needs', async () => {
@@ -127,6 +204,17 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
     await untilShardsComplete(peer, root)
     expect(countCopies(pool.peers.slice(0, 3), files)).toBe(2)
     expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+
+  it('move as shards before its removal', async () => {
+    await using pool = await startPool([2.4, 2.4, 6])
+    const [peer] = pool.peers
+    const files = randomFiles(30, FILE_BYTES)
+    await peer.untilPinned((await peer.add('root', 'replication=1', files))[''])
+
+    await peer.must(['peers', 'rm', 'p2'])
+
+    expect(countCopies(pool.peers.slice(0, 2), files)).toBe(1)
   })
 
   it('keep the versions of a sharded name together, and so does a rebalance after a join', async () => {

@@ -237,8 +237,8 @@ async function logWholeOrSharded(
     if (plan === undefined) throw refusal
     if (plan === 'placed') return await gate.logPin(request, options, pool.storedPins)
 
-    const write = ({ shards, ...placed }: StoredContent): ReturnType<Consensus['logPin']> =>
-      gate.logPin({ ...request, ...placed }, { ...options, holder: undefined, shards })
+    const write = ({ shards, holder, isPlanned, ...placed }: StoredContent): ReturnType<Consensus['logPin']> =>
+      gate.logPin({ ...request, ...placed }, { ...options, holder, isPlanned, shards })
 
     return await pool.withPlacement(request, write, options).catch((err: unknown) => {
       throw err instanceof IncompleteDagError ? refusal : err

@@ -8,7 +8,7 @@ import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import type { Unit } from '../src/allocator/allocate.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
 import { findRemovalRefusal } from '../src/allocator/removal-trial.ts'
-import { INFO, OVERLAP, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { CUT, INFO, OVERLAP, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { startConsensus } from './solo-consensus.ts'
@@ -154,11 +154,10 @@ describe('Allocator: pins of known size', () => {
 
   it('reserves nothing for the shards of a refused pin', async () => {
     const leader = await leaderOf({ a: { free: 80, used: 20 }, b: { free: 15 } })
-    const root = { cid: cidOf('root'), bytes: 20 * GB, shards: [] as Unit[] }
+    const root = { cid: cidOf('root'), bytes: 20 * GB }
     const shard = { root, needsRoom: true, min: 2, max: 2, userAllocations: [], present: [idOf('a')], bytes: 10 * GB }
-    const first = { ...shard, cid: cidOf('first') }
-    root.shards.push(first, { ...shard, cid: cidOf('second') })
-    expect(() => leader.allocator.allocate(first)).toThrow('b has room for 15')
+    const shards = ['first', 'second'].map((text) => ({ ...shard, cid: cidOf(text) }))
+    expect(() => leader.allocator.allocateAll(shards)).toThrow('b has room for 15')
     expect(await leader.freeOf('b')).toBe(15)
   })
 
@@ -414,6 +413,37 @@ describe('Allocator: moves', () => {
     await leader.put(3, 10, 'removed', { name: 'site' })
     await leader.pass(34)
     expect(await leader.placements()).toEqual({ a: 3 })
+  })
+
+  it('keeps versions that nobody can compare together, and says so in a rebalance', async () => {
+    const leader = await leaderOf({ a: { free: 100 }, b: { free: 100 }, c: { free: 100 } })
+    for (const name of ['a', 'b', 'c'])
+      leader.rpc.respond(idOf(name), OVERLAP, () => Promise.reject(new Error('too large')))
+    await leader.put(4, 10, 'a,removed', { name: 'site' })
+    await leader.pass(3)
+
+    await expect(leader.allocator.rebalance(false, signal)).rejects.toThrow('4 pins did not move')
+    expect(Object.values(await leader.placements())).toEqual([4])
+  })
+
+  it('waits for a slow cut, and takes a peer without room only after the cut has failed', async () => {
+    const leader = await leaderOf({ a: { free: 90, used: 10 }, b: { free: 8, used: 50 }, c: { free: 8, used: 60 } })
+    leader.rpc.respond(idOf('a'), CUT, () => true)
+    await leader.put(1, 10, 'a,removed')
+    await leader.pass(130)
+    expect(await leader.placements()).toEqual({ 'a,removed': 1 })
+
+    leader.rpc.respond(idOf('a'), CUT, () => false)
+    await leader.pass(65)
+    expect(await leader.placements()).not.toHaveProperty('a,removed')
+  })
+
+  it('leaves the room of an upload alone in a rebalance', async () => {
+    const leader = await leaderOf({ a: { free: 10, used: 90 }, added: { free: 100 } })
+    await leader.put(9, 10, 'a')
+    await leader.admit({ bytes: 90 * GB }, 'upload')
+
+    expect(await leader.rebalance()).toMatchObject({ pins: 0 })
   })
 
   it('compares no versions that no peer can take', async () => {

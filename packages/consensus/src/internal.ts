@@ -5,6 +5,7 @@
  */
 export { ChangeFeed, type FeedItem, type FeedSource, followChanges } from './change-feed.ts'
 export { OPERATION_VERSION } from './codec/limits.ts'
+export type { AllocateAll } from './machine/complete-pin.ts'
 export { createPinsetMachine } from './machine/machine.ts'
 export { PinsetConsensus, type PinsetConsensusComponents } from './pinset-consensus.ts'
 export { type PinsetPage, pinsetPages } from './pinset-pages.ts'

@@ -34,7 +34,7 @@ import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-code
 import { expiry } from './expiry.ts'
 import { type AppliedChange, changesToEvents } from './machine/applied-change.ts'
 import type { CommandOutcome } from './machine/apply-command.ts'
-import type { Allocate } from './machine/complete-pin.ts'
+import type { Allocate, AllocateAll } from './machine/complete-pin.ts'
 import { DEFAULTS, rowToDefaults } from './machine/defaults-table.ts'
 import { type Extension, type ExtensionHost, findReferences, toExtensionRequest } from './machine/extension.ts'
 import { HOLD_EXTENSION, isEpochOnHold } from './machine/hold-table.ts'
@@ -52,6 +52,8 @@ const MAX_CHANGED_PINS = 100_000
 export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'machine'> {
   /** @default all peers keep every pin */
   readonly allocate?: Allocate | undefined
+  /** By default, `allocate` gets each shard alone. */
+  readonly allocateAll?: AllocateAll | undefined
   /** @default accepts every pin */
   readonly admit?: Admit | undefined
   /** More tables with their commands. Every peer needs the same list. */
@@ -70,10 +72,19 @@ export class PinsetConsensus
   readonly #storage: ReplicaComponents['storage']
   #unapplied: Promise<UnappliedEntries> | undefined
 
-  constructor({ allocate, admit, extensions = [], ...components }: PinsetConsensusComponents, init: ReplicaInit) {
+  constructor(
+    { allocate, allocateAll, admit, extensions = [], ...components }: PinsetConsensusComponents,
+    init: ReplicaInit,
+  ) {
     // The machine reports changes while it applies an entry. Listeners get them later, when they can be read.
     const changes: AppliedChange[] = []
-    const machine = createPinsetMachine({ allocate, admit, extensions, onChange: (change) => changes.push(change) })
+    const machine = createPinsetMachine({
+      allocate,
+      allocateAll,
+      admit,
+      extensions,
+      onChange: (change) => changes.push(change),
+    })
     super({ ...components, machine }, init)
 
     this.#extensions = extensions

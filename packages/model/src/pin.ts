@@ -23,8 +23,8 @@ export function toPlacement(lists: {
 }
 
 /** The peers that were chosen for this pin. To learn why there are none, read `placement.kind`. */
-export function allocationsOf(pin: Pick<Pin, 'placement'> | undefined): readonly PeerId[] {
-  return pin?.placement.kind === 'peers' ? pin.placement.peers : []
+export function allocationsOf(pin: Partial<Pick<Pin, 'placement'>> | undefined): readonly PeerId[] {
+  return pin?.placement?.kind === 'peers' ? pin.placement.peers : []
 }
 
 /** The top and the other shards. Undefined unless there is a pin, and it is sharded. */

@@ -2,7 +2,7 @@
 import { mdns } from '@libp2p/mdns'
 import type { StartWait } from '@pinset/api'
 import type { Allocate } from '@pinset/consensus'
-import { createPinsetMachine, PinsetConsensus } from '@pinset/consensus/internal'
+import { type AllocateAll, createPinsetMachine, PinsetConsensus } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
 import type { AbortOptions, Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
@@ -27,6 +27,7 @@ interface CoreComponents extends Pick<CoreStartOptions, 'onWaiting'> {
   readonly uploadLimit: UploadLimit | undefined
   /** Chooses the peers for a pin, on the leader. */
   readonly allocate: Allocate
+  readonly allocateAll: AllocateAll
   /** Called when this peer may create the cluster. */
   readonly onMayCreateCluster: () => void
 }
@@ -55,7 +56,7 @@ export interface CoreStartOptions {
  * @param owned - gets each part that has to be stopped.
  */
 export async function createCore(
-  { environment, uploadLimit, allocate, onMayCreateCluster, onWaiting }: CoreComponents,
+  { environment, uploadLimit, allocate, allocateAll, onMayCreateCluster, onWaiting }: CoreComponents,
   options: PeerOptions,
   owned: Owned,
 ): Promise<Core> {
@@ -106,6 +107,7 @@ export async function createCore(
       logger,
       admit,
       allocate,
+      allocateAll,
       extensions: EXTENSIONS,
       saveOutvoted,
     },

@@ -89,6 +89,7 @@ export async function createPeer(options: PeerOptions, owned: Owned, start: Core
       environment,
       uploadLimit,
       allocate: (pin) => allocator.allocate(pin),
+      allocateAll: (shards) => allocator.allocateAll(shards),
       onMayCreateCluster: () => ended.resolve('founds'),
       onWaiting: start.onWaiting,
     },

@@ -18,6 +18,7 @@ const MIN_FILES = 8
 const MAX_GROWTH = 8
 /** A prime, so that the rewritten files are in different folders. */
 const CHANGE_DISTANCE = 997
+export const MAY_NOT_FIT = 'the copies may not fit'
 
 /** The message of a refusal. Nothing: the request has succeeded. */
 type Refusal = string | void
@@ -268,7 +269,7 @@ function planRemoval(pool: Pool, version: Version, { peer }: Choices): Request {
 }
 
 function lacksRoom({ model, disks }: Pool, added: readonly Version[]): Reasons {
-  return { 'the copies may not fit': !model.fits(disks, added) }
+  return { [MAY_NOT_FIT]: !model.fits(disks, added) }
 }
 
 function findRefusal(response: RawResponse): string | undefined {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 
 import { describeError, findReason, type Run, type Taken } from '../run.ts'
-import { ACTIONS, type Request } from './actions.ts'
+import { ACTIONS, MAY_NOT_FIT, type Request } from './actions.ts'
 import { checkCopies, findSafeVersions } from './checks.ts'
 import { countCopies, describe } from './model.ts'
 import { Pool } from './pool.ts'
@@ -48,13 +48,20 @@ async function takeStep(pool: Pool, step: Step, taken: Taken<Step>[]): Promise<v
   }
 }
 
+/** A command prints no error code. */
+const ABOUT_ROOM = /\bfit\b|\bfull\b|room for|not enough peers|cannot keep/u
+
 /** Every request ends, and is refused only for a reason. */
 async function send(kind: Kind, request: Request): ReturnType<Request['send']> {
   const late = Promise.withResolvers<void>()
   using _ = setTimeout(() => late.resolve(), MAX_REQUEST_MS)
   const refusal = await Promise.race([request.send(), late.promise.then(() => assert.fail(`${kind} does not end`))])
 
-  if (refusal !== undefined) assert(findReason(request.mayRefuse), `${kind} must succeed: ${refusal}`)
+  if (refusal === undefined) return
+
+  const reason = findReason(request.mayRefuse)
+  assert(reason, `${kind} must succeed: ${refusal}`)
+  assert(reason !== MAY_NOT_FIT || ABOUT_ROOM.test(refusal), `${kind} fails for another reason than room: ${refusal}`)
   return refusal
 }
 

@@ -72,7 +72,7 @@ export interface Layout {
   readonly copies: Readonly<Record<Choices['name'], number>>
 }
 
-/** Of each twenty seeds, the first four begin with a case that random steps seldom build. */
+/** Of each twenty seeds, the first five begin with a case that random steps seldom build. */
 const OPENINGS: Readonly<Record<number, Pick<Layout, 'megabytes'> & { readonly steps: readonly Step[] }>> = {
   // The member with the most room cannot write.
   1: {
@@ -107,6 +107,14 @@ const OPENINGS: Readonly<Record<number, Pick<Layout, 'megabytes'> & { readonly s
       { kind: 'add', name: 'music', files: 4 },
       { kind: 'remove', name: 'music' },
       { kind: 'addByHttp', files: 84, changes: 38, keep: 1 },
+    ],
+  },
+  // The new blocks of a version fit only on the asked peer.
+  5: {
+    megabytes: [6, 2, 0.3],
+    steps: [
+      { kind: 'add', files: 30, keep: 1 },
+      { kind: 'add', files: 30, changes: 24, keep: 1 },
     ],
   },
 }

@@ -138,7 +138,11 @@ function pinMethods(owned: Owned, { scope, visibility }: Caller): ClusterPins {
     content: ownContent(owned, scope),
     async *createImportStream(source, options = {}) {
       using meter = await createQuotaMeter(cluster, owner, options)
-      yield* cluster.createImportStream(source, { ...options, meter: (chunks) => meter.count(chunks) })
+      yield* cluster.createImportStream(source, {
+        ...options,
+        maxNewBytes: meter.maxNewBytes,
+        meter: (chunks) => meter.count(chunks),
+      })
     },
     setReplication: needsAdmin,
     setDefaultVisibility: needsAdmin,

@@ -40,12 +40,12 @@ export function createRootPinner(call: Pick<Call, 'cluster' | 'actor' | 'default
 
   const pinRoot = async (...[root, options]: Parameters<RootPinner>): Promise<PinnedRoot> => {
     const { path, placement, ...checks } = options ?? {}
-    const { shards, ...placed } = placement ?? {}
+    const { shards, holder, isPlanned, ...placed } = placement ?? {}
     const paths = [root.source, path].filter((known) => known !== undefined)
 
     const { outcome } = await cluster.addVersion(
       { ...root, ...placed, mode: 'recursive' },
-      { ...checks, paths, shards, holder: placement?.holders[0], actor, signal, defaultVisibility, isUpload: true },
+      { ...checks, paths, shards, holder, isPlanned, actor, signal, defaultVisibility, isUpload: true },
     )
 
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, root.cid)

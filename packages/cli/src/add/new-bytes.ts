@@ -1,6 +1,6 @@
 import { type Block, multihashKey } from '@pinset/dag'
 
-/** More than a refused request has sent in vain. */
+/** Remember this many blocks, so that a block of a refused request does not count twice. */
 const RECENT_BLOCKS = 32_768
 
 /** Sums the blocks that the cluster has lacked, over all attempts. A block that comes again soon counts once. */

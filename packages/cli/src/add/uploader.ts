@@ -82,6 +82,8 @@ type Sent = Omit<Uploaded, 'originals'>
 
 /** The state of an upload that outlives an attempt. */
 interface Upload {
+  /** Stays after a refusal, so that the peer knows what it has stored. The end of a broken attempt may come late. */
+  id: string
   readonly paths: readonly Found[]
   readonly cache: StatCache
   readonly optionsOf: (counts: Counts) => ClientAddOptions
@@ -158,6 +160,7 @@ export class Uploader {
     const key = [paths.map(({ source }) => resolve(toText(source))), resolveOptions(this.#init.unixfs)]
     const cache = new StatCache(isSmall ? null : cacheDirectoryOf(io.env), key)
     const upload: Upload = {
+      id: randomUUID(),
       paths,
       cache,
       optionsOf,
@@ -194,6 +197,7 @@ export class Uploader {
         this.#note(LOST_BLOCKS)
         await this.#retrying({
           ...upload,
+          id: randomUUID(),
           print: undefined,
           optionsOf: (counts) => ({ ...optionsOf(counts), noPin: true }),
         })
@@ -213,6 +217,7 @@ export class Uploader {
         upload.size = 'counted'
       } catch (error) {
         signal.throwIfAborted()
+        if (!(error instanceof NoSpaceError)) upload.id = randomUUID()
 
         const smaller = PART_BYTES.find((bytes) => bytes < this.#partBytes)
         if (error instanceof ApiError && error.status === 413 && smaller !== undefined) {
@@ -251,7 +256,7 @@ export class Uploader {
       return result
     }
 
-    const uploadId = randomUUID()
+    const { id: uploadId } = upload
     let estimatedBytes: number | undefined
     const sender = new BlockSender({
       client: this.#context.client,

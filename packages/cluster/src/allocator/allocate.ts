@@ -10,15 +10,17 @@ import type { CID } from 'multiformats/cid'
 /** How much of a unit one member has. */
 export interface Part {
   readonly peerId: PeerId
-  /** The bytes that its other pins contain. With a number, the member is preferred. */
+  /** The bytes that its other pins contain. */
   readonly pinnedBytes?: number | undefined
+  /** It keeps the previous version, so it is preferred, also if no shared bytes were found. */
+  readonly hasPrevious?: boolean | undefined
   /** The bytes on its disk, with or without a pin. */
   readonly storedBytes?: number | undefined
 }
 
 /** What is placed as a whole: a pin, a shard, or versions that share blocks. */
 export interface Unit extends AllocationRequest {
-  /** Other members have nothing of it. Missing: nobody has measured this, so a related peer needs no room. */
+  /** Other members have nothing of it. Missing: nobody has measured this. */
   readonly parts?: readonly Part[] | undefined
 }
 
@@ -55,6 +57,8 @@ export interface Candidate {
   readonly isLost: boolean
 }
 
+/** A larger upload is compared with its previous version before its pin. */
+export const SMALL_VERSION_BYTES = 256 << 10
 /** A pin that needs more than this share of the free space is too large to be placed by chance. */
 const LARGE_SHARE = 0.01
 /** A disk that is fuller by this share of its capacity has e times less chance to get a small pin. */
@@ -178,10 +182,12 @@ export function mayStay({ problem, isLost }: Candidate): boolean {
   return problem === null || !isLost
 }
 
-/** A related peer needs little space, because it has most blocks. */
+/** A related peer has the blocks, and needs no room. Nobody has compared a small version, so this counts in full. */
 function mayFit(candidate: Candidate, request: Unit): boolean {
   const { peerId } = candidate
-  return hasRoom(candidate, request) || peerId === request.holder || request.related?.includes(peerId) === true
+  const { bytes = 0, holder, parts, related } = request
+  if (hasRoom(candidate, request) || peerId === holder) return true
+  return related?.includes(peerId) === true && (parts !== undefined || bytes > SMALL_VERSION_BYTES)
 }
 
 /** Chooses one peer after the other, because each chosen peer counts for the next choice. */
@@ -217,7 +223,8 @@ function preferences(candidate: Candidate, chosen: readonly Candidate[], request
     isIn(request.present),
     Number(!request.present.includes(peerId) && !mayFit(candidate, request)),
     countSame('site'),
-    -(part?.pinnedBytes ?? -1),
+    -(part?.pinnedBytes ?? 0),
+    Number(part?.hasPrevious !== true),
     isIn(request.related),
     -Math.floor((4 * (part?.storedBytes ?? 0)) / (request.bytes || Infinity)), // a few stored blocks do not count
     Number(deletesWithoutNeed(candidate, request)),

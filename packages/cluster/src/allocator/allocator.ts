@@ -25,12 +25,12 @@ import {
 import { allocationsOf, cidKey, countText, nameOf, rootsOfShard } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
-import { LRUCache } from 'lru-cache'
 
 import { CUT, type PinsLeft } from '../rpc/methods.ts'
 import { type Candidate, findExcludedPeers } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
-import { isWorthCutting, type Move, Placer } from './placer.ts'
+import { type Move, Placer } from './placer.ts'
+import { isWorthCutting } from './plan-move.ts'
 import { Rebalancer } from './rebalance.ts'
 import { findRemovalRefusal } from './removal-trial.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
@@ -92,6 +92,8 @@ type FindMove = (record: PinRecord) => Move | null
 /** Called for each page of pins. */
 type PrepareMoves = (records: readonly PinRecord[]) => FindMove | Promise<FindMove>
 
+type Outcome = { readonly kind: 'moved' | 'waits-for-cut' } | { readonly kind: 'failed'; readonly reason: string }
+
 interface MoveResult {
   /** How many pins could not be reallocated. */
   readonly failures: number
@@ -123,8 +125,6 @@ export class Allocator {
   #stuck: StuckPins
   #cutsLeft = 0
   #surveyedMs = -Infinity
-  /** The pins that wait for their cut since the last attempt, by `cidKey`. The next attempt takes any peer. */
-  readonly #cutting = new LRUCache<string, true>({ max: MAX_CUTS })
   /** The signal of the running leader task. */
   #leadership: AbortSignal | null = null
 
@@ -142,6 +142,11 @@ export class Allocator {
   /** See {@link Placer.allocate}. */
   allocate(asked: AllocationRequest): readonly PeerId[] {
     return this.#placer.allocate(asked)
+  }
+
+  /** See {@link Placer.allocateAll}. */
+  allocateAll(shards: readonly AllocationRequest[]): readonly (readonly PeerId[])[] {
+    return this.#placer.allocateAll(shards)
   }
 
   /** Plans content before it has a pin. */
@@ -212,7 +217,7 @@ export class Allocator {
       )
     }
 
-    const groupOf = await this.#groups.findAll({ members: this.#reachablePeers(), signal })
+    const groupOf = await this.#groups.findAll({ listMembers: () => this.#reachablePeers(), signal })
     const { rebalancer, revision } = await this.#createRebalancer(groupOf, signal)
     const plan = await rebalancer.plan(signal)
     if (!dryRun && plan.pins > 0) {
@@ -226,6 +231,11 @@ export class Allocator {
       signal.throwIfAborted()
       if (failures > 0) throw new RefusedError(`${countText(failures, 'pin')} could not be moved: ${problem}`)
     }
+    if (!dryRun && rebalancer.uncomparedPins > 0) {
+      throw new RefusedError(
+        `${countText(rebalancer.uncomparedPins, 'pin')} did not move, because no peer could compare their versions; the other pins are balanced. The log of the leader has their names`,
+      )
+    }
     return plan
   }
 
@@ -234,7 +244,8 @@ export class Allocator {
     signal: AbortSignal,
   ): Promise<{ rebalancer: Rebalancer; revision: number }> {
     const stuck = await this.#survey(signal)
-    const candidates = this.#candidates()
+    this.#placer.forgetCandidates()
+    const candidates = this.#placer.recentCandidates()
     const rebalancer = new Rebalancer(candidates)
 
     await using view = await this.#components.consensus.state({ signal })
@@ -322,7 +333,7 @@ export class Allocator {
       return
     }
 
-    const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
+    const findGroups = this.#groups.createSearch({ listMembers: () => this.#reachablePeers(), signal })
     const mustMove = ({ pin }: PinRecord): boolean => leaves || this.#lacksCopies(pin)
     const canMove = ({ pin }: PinRecord): boolean => healthy.some((member) => !allocationsOf(pin).includes(member))
 
@@ -379,15 +390,15 @@ export class Allocator {
       if (this.#lacksCopies(due.record.pin, stuckPeers) && this.#hasSpare(due.record.pin, [due])) replaceable.push(due)
     }
 
-    const findGroups = this.#groups.createSearch({ members: this.#reachablePeers(), signal })
+    const findGroups = this.#groups.createSearch({ listMembers: () => this.#reachablePeers(), signal })
     const groupOf = await findGroups(replaceable.map(({ record }) => record))
     let moved = 0
     for (const stuck of replaceable) {
       const { record, holders } = stuck
       const needsRoom = rootsOfShard(record).length > 0
       const move = { needsRoom, avoided: this.#avoided(record.pin, [stuck]), holders, group: groupOf(record) }
-      const failure = await this.#move(record, move, signal)
-      if (failure === undefined) moved += 1
+      const { kind } = await this.#move(record, move, signal)
+      if (kind === 'moved') moved += 1
     }
 
     const { logger } = this.#components
@@ -446,10 +457,10 @@ export class Allocator {
         return move === null ? [] : this.#move(record, move, signal)
       })
 
-      const failed = (await Promise.all(moves)).filter((failure) => failure !== undefined)
+      const failed = (await Promise.all(moves)).filter(({ kind }) => kind !== 'moved')
       moved += moves.length - failed.length
       failures += failed.length
-      problem = failed.findLast(Boolean) ?? problem
+      problem = failed.findLast((each) => each.kind === 'failed')?.reason ?? problem
 
       // Leave half of the time to the requests of users.
       await delay(clock, clock.nowMs() - sinceMs, signal)
@@ -469,41 +480,45 @@ export class Allocator {
 
   /** The member that could cut this pin. Undefined: the pin stays whole. */
   #findCutter(record: PinRecord, { holders = allocationsOf(record.pin), planned }: Move): PeerId | undefined {
-    if (this.#cutsLeft <= 0 || planned !== undefined || !isWorthCutting(record)) return undefined
+    if (planned !== undefined || !isWorthCutting(record)) return undefined
     return this.#reachablePeers().find((peerId) => holders.includes(peerId))
   }
 
-  /**
-   * Allocates the pin again. Returns why this failed, or undefined. The reason is empty if the pin waits for its cut.
-   */
-  async #move(record: PinRecord, move: Move, signal: AbortSignal): Promise<string | undefined> {
-    const { consensus, clock, rpc } = this.#components
+  /** Returns false if the last cut has failed. Beyond the limit of a round, the pin waits for the next attempt. */
+  async #askForCut(cutter: PeerId, { cid }: Pin, signal: AbortSignal): Promise<boolean> {
+    if (this.#cutsLeft === 0) return true
+
+    this.#cutsLeft -= 1
+    return await this.#components.rpc.call(cutter, CUT, cid, { signal }).catch(() => false)
+  }
+
+  /** Allocates the pin again. */
+  async #move(record: PinRecord, move: Move, signal: AbortSignal): Promise<Outcome> {
+    const { consensus, clock } = this.#components
     const { pin, modifiedIndex } = record
     const cutter = this.#findCutter(record, move)
-    const mayCut = cutter !== undefined && !this.#cutting.has(cidKey(pin.cid))
 
     for (;;) {
       try {
-        const choice = this.#placer.choose(pin, { ...move, mayCut })
+        let chosen = this.#placer.choose(pin, { ...move, mayCut: cutter !== undefined })
         // Without room, only the holder can tell whether the pin shares enough with the shards of other versions.
-        if (cutter !== undefined && (choice.kind === 'cut' || choice.lacksRoom === true)) {
-          this.#cutsLeft -= 1
-          await rpc.call(cutter, CUT, pin.cid, { signal }).catch(() => {}) // the next attempt asks again
-        }
-        if (choice.kind === 'cut') {
-          this.#cutting.set(cidKey(pin.cid), true)
-          return ''
+        const needsCut =
+          chosen.kind === 'cut' || (chosen.kind === 'short' && chosen.lacks === 'room' && chosen.reserved.size === 0)
+        if (needsCut && cutter !== undefined) {
+          if (await this.#askForCut(cutter, pin, signal)) return { kind: 'waits-for-cut' }
+          chosen = this.#placer.choose(pin, move)
         }
 
-        const { allocations, problem } = choice
-        if (problem !== undefined && allocations.join() === allocationsOf(pin).join()) return problem
+        const { peers: allocations } = chosen
+        const outcome: Outcome = chosen.kind === 'short' ? { kind: 'failed', reason: chosen.reason } : { kind: 'moved' }
+        if (chosen.kind === 'short' && allocations.join() === allocationsOf(pin).join()) return outcome
 
         // Somebody may have changed the pin in the meantime. Then that change is right.
         await consensus.logUpdates([{ cid: pin.cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })
-        return problem
+        return outcome
       } catch (error) {
         signal.throwIfAborted()
-        if (!TEMPORARY_ERRORS.some((kind) => error instanceof kind)) return messageOf(error)
+        if (!TEMPORARY_ERRORS.some((kind) => error instanceof kind)) return { kind: 'failed', reason: messageOf(error) }
         await delay(clock, CHECK_MS, signal)
       }
     }

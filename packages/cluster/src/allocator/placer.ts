@@ -1,15 +1,17 @@
 /** Runs on the leader: gives the planner its facts about pins, uploads and moves, and reserves what it decides. */
 import type { AllocationRequest } from '@pinset/consensus'
-import { type Consensus, OverloadedError, type PeerId, type Pin, type PinRecord, RefusedError } from '@pinset/interface'
-import { allocationsOf, canBeSharded, cidKey, rootsOfShard } from '@pinset/model'
+import { type Consensus, OverloadedError, type PeerId, type Pin, RefusedError } from '@pinset/interface'
+import { allocationsOf, bytesText } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
-import { addLoad, type Candidate, mayStay, type Unit, withoutQueue } from './allocate.ts'
+import { addLoad, type Candidate, type Unit, withoutQueue } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
-import { type Decision, type Demand, MIN_SHARD_BYTES, plan, type Shares, works } from './plan.ts'
-import { type FinalPlan, RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
-import { lackingBytes, type VersionGroup } from './version-groups.ts'
+import { type MovePlan, type MoveRules, planMove, toMovingUnit } from './plan-move.ts'
+import { type Decision, type Demand, plan, type Shares, works } from './plan.ts'
+import { sum } from './sum.ts'
+import { RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
+import { lackingBytes } from './version-groups.ts'
 
 export interface PlacerComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state'>
@@ -37,26 +39,9 @@ export interface Admission {
   readonly candidates: readonly Candidate[]
 }
 
-export type Choice =
-  /** With a problem, copies are still missing. */
-  | {
-      readonly kind: 'peers'
-      readonly allocations: readonly PeerId[]
-      readonly problem?: string
-      readonly lacksRoom?: boolean
-    }
-  | { readonly kind: 'cut' }
-
 /** How the next allocation of a pin differs from the usual one. */
-export interface Move {
-  readonly group: VersionGroup | undefined
+export interface Move extends MoveRules {
   readonly avoided?: readonly PeerId[]
-  /** Peers that have a complete copy, so they need no room. */
-  readonly holders?: readonly PeerId[]
-  /** The pin may get shards, if it fits on too few peers. */
-  readonly mayCut?: boolean
-  /** Otherwise, a peer without room is the last resort, because other pins may have the blocks. */
-  readonly needsRoom?: boolean
   /** The allocations that a rebalance has chosen. */
   readonly planned?: readonly PeerId[]
 }
@@ -73,8 +58,6 @@ const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex:
 export class Placer {
   readonly #components: PlacerComponents
   readonly #uploads: UploadReservations
-  /** The peers of all shards, by `AllocationRequest.root`. */
-  readonly #plannedShards = new WeakMap<object, readonly (readonly PeerId[])[]>()
   #recent = NO_CANDIDATES
 
   constructor(components: PlacerComponents) {
@@ -86,16 +69,16 @@ export class Placer {
    * Returns the peers for a pin, and reserves its space on them. Consensus calls this before it proposes the pin. It
    * asks nobody.
    *
-   * @throws {RefusedError} when too few peers can hold the pin, or any shard of its root.
+   * @throws {RefusedError} when too few peers can hold the pin.
    * @throws {OverloadedError} when this leader is so new that it lacks the reports of the members.
    */
   allocate(asked: AllocationRequest): readonly PeerId[] {
-    const { root } = asked
-    if (root === undefined) return this.#place(asked)[0] ?? []
+    return this.#place({ kind: 'whole', unit: this.#replacePeers(asked) })[0] ?? []
+  }
 
-    const peers = this.#plannedShards.get(root) ?? this.#place(asked)
-    this.#plannedShards.set(root, peers)
-    return peers[root.shards.indexOf(asked)] ?? []
+  /** Like `allocate`, for all shards of a pin. After a refusal, nothing is reserved. */
+  allocateAll(shards: readonly AllocationRequest[]): readonly (readonly PeerId[])[] {
+    return this.#place({ kind: 'shards', units: shards.map((each) => this.#replacePeers(each)), topBytes: 0 })
   }
 
   /**
@@ -115,6 +98,9 @@ export class Placer {
       return { decision: plan(demand, candidates), candidates }
     }
 
+    // An upload may have several roots.
+    if (uploadId !== undefined && this.#uploads.get(uploadId)?.root?.equals(root) === false) this.release(uploadId)
+
     let admission = decide()
     if (isEstimate || !isSafe(admission)) {
       const revision = await this.#readRevision()
@@ -131,9 +117,10 @@ export class Placer {
     }
 
     const { decision, candidates } = admission
-    if (uploadId !== undefined && decision.kind !== 'refused') {
-      this.#uploads.set(uploadId, decision.reserved, candidates, root && toFinalPlan(root, demand, decision))
-    }
+    if (decision.kind === 'refused')
+      return { candidates, decision: { ...decision, reason: decision.reason + explainWaitingBytes(candidates) } }
+
+    if (uploadId !== undefined) this.#uploads.set(uploadId, decision.reserved, candidates, root)
     return admission
   }
 
@@ -142,36 +129,29 @@ export class Placer {
     if (!this.#uploads.renew(uploadId)) this.#uploads.set(uploadId, shares, this.#components.listCandidates())
   }
 
+  /** After its last plan, the room stays reserved until the reports contain the pin. */
   release(uploadId: string): void {
+    const reservation = this.#uploads.get(uploadId)
+    if (reservation?.root !== undefined) this.#reserve(reservation.shares)
     this.#uploads.end(uploadId)
   }
 
-  /**
-   * Decides on a pin that moves. The first version that moves reserves the room for its group, and the others follow.
-   */
-  choose(pin: Pin, move: Move): Choice {
-    const { group, planned, avoided = [], mayCut = false, needsRoom = false } = move
-    if (pin.placement.kind !== 'peers') return { kind: 'peers', allocations: [] }
-
+  /** Decides on a pin that moves. The first version that moves reserves the room for its group, and the others follow. */
+  choose(pin: Pin, move: Move): MovePlan {
+    const { group, planned, avoided = [] } = move
     const candidates = avoid(this.recentCandidates(), avoided)
-    if (planned !== undefined) return this.#follow(pin, planned, group, candidates)
+    const chosen =
+      planned === undefined
+        ? planMove(this.#replacePeers(toMovingUnit(pin, move)), move, candidates)
+        : followRebalance(pin, planned, group, candidates)
+    // The holder reserves the room for its shards.
+    if (chosen.kind === 'cut') return chosen
 
-    const unit = this.#replacePeers(toMovingUnit(pin, move))
-    if (group !== undefined) {
-      const parts = Array.from(group.lacking, ([peerId, bytes]) => ({ peerId, pinnedBytes: group.bytes - bytes }))
-      const together = plan({ kind: 'whole', unit: { ...unit, bytes: group.bytes, parts } }, candidates)
-      if (together.kind === 'placed') return { kind: 'peers', allocations: this.#acceptMove(together, group) }
+    this.#reserve(chosen.reserved)
+    for (const [peerId, bytes] of chosen.reserved) {
+      group?.lacking.set(peerId, Math.max(0, lackingBytes(group, peerId) - bytes))
     }
-
-    let decision = plan({ kind: 'whole', unit }, candidates)
-    if (decision.kind === 'refused') {
-      if (mayCut && plan({ kind: 'any', unit }, candidates.map(withoutQueue)).kind === 'cut') return { kind: 'cut' }
-      if (!needsRoom) decision = plan({ kind: 'whole', unit: { ...unit, needsRoom } }, candidates)
-    }
-    if (decision.kind !== 'refused') return { kind: 'peers', allocations: this.#acceptMove(decision, group) }
-
-    const allocations = this.#addFittingCopies(unit, group, candidates) ?? pin.placement.peers
-    return { kind: 'peers', allocations, problem: decision.reason, lacksRoom: decision.lacks === 'room' }
+    return chosen
   }
 
   /** The same list for a while, because every write needs it. A removed peer is out of it at once. */
@@ -201,62 +181,8 @@ export class Placer {
     return replaced.length === 0 ? peers : [...new Set(peers.map(findSuccessor))]
   }
 
-  /** The rules are checked again for a planned upload, but its peers come first, and have their room already. */
-  #place(asked: AllocationRequest): readonly (readonly PeerId[])[] {
-    const { root } = asked
-    const final = this.#uploads.take((root ?? asked).cid)
-    if (final !== undefined) this.#reserve(final.shares)
-
-    const toUnit = (request: AllocationRequest): Unit => {
-      const unit = this.#replacePeers(request)
-      const parts = final?.peers.get(cidKey(unit.cid))?.map((peerId) => ({ peerId, pinnedBytes: unit.bytes }))
-      return parts === undefined ? unit : { ...unit, parts }
-    }
-    const demand: Demand =
-      root === undefined
-        ? { kind: 'whole', unit: toUnit(asked) }
-        : { kind: 'shards', units: root.shards.map(toUnit), topBytes: 0 }
-    return this.#accept(plan(demand, this.recentCandidates()))
-  }
-
-  #follow(pin: Pin, planned: readonly PeerId[], group: Move['group'], candidates: readonly Candidate[]): Choice {
-    const present = allocationsOf(pin)
-    const added = planned.filter((peerId) => !present.includes(peerId))
-    if (!added.every((peer) => candidates.some(({ peerId, problem }) => peerId === peer && problem === null))) {
-      return {
-        kind: 'peers',
-        allocations: present,
-        problem: 'a peer has failed or become full during the rebalance; run it again',
-      }
-    }
-
-    const reserved = new Map(added.map((peerId) => [peerId, group ? lackingBytes(group, peerId) : (pin.bytes ?? 0)]))
-    return { kind: 'peers', allocations: this.#acceptMove({ kind: 'placed', peers: [planned], reserved }, group) }
-  }
-
-  /**
-   * Lost peers stay in the place of the other missing copies, so that the pin is found again. Undefined: no copy fits.
-   */
-  #addFittingCopies(unit: Unit, group: Move['group'], candidates: readonly Candidate[]): readonly PeerId[] | undefined {
-    const members = candidates.filter(({ peerId }) => unit.present.includes(peerId))
-    for (let min = unit.min - 1; min > members.filter(mayStay).length; min -= 1) {
-      const decision = plan({ kind: 'whole', unit: { ...unit, min } }, candidates)
-      if (decision.kind !== 'placed') continue
-
-      const peers = [...this.#acceptMove(decision, group), ...members.map(({ peerId }) => peerId), ...unit.present]
-      return [...new Set(peers)].slice(0, Math.max(unit.min, unit.present.length)).sort()
-    }
-    return undefined
-  }
-
-  #acceptMove(decision: Exclude<Decision, { kind: 'refused' }>, group: Move['group']): readonly PeerId[] {
-    for (const [peerId, bytes] of decision.reserved) {
-      group?.lacking.set(peerId, Math.max(0, lackingBytes(group, peerId) - bytes))
-    }
-    return this.#accept(decision)[0] ?? []
-  }
-
-  #accept(decision: Decision): readonly (readonly PeerId[])[] {
+  #place(demand: Demand): readonly (readonly PeerId[])[] {
+    const decision = plan(demand, this.recentCandidates())
     if (decision.kind === 'refused') throw new RefusedError(decision.reason)
 
     this.#reserve(decision.reserved)
@@ -288,17 +214,21 @@ export class Placer {
   }
 }
 
-/** Whether shards could help a pin that moves. */
-export function isWorthCutting(record: PinRecord): boolean {
-  return (record.pin.bytes ?? 0) > MIN_SHARD_BYTES && canBeSharded(record.pin) && rootsOfShard(record).length === 0
-}
+function followRebalance(
+  pin: Pin,
+  peers: readonly PeerId[],
+  group: Move['group'],
+  candidates: readonly Candidate[],
+): MovePlan {
+  const present = allocationsOf(pin)
+  const added = peers.filter((peerId) => !present.includes(peerId))
+  if (!added.every((peer) => candidates.some(({ peerId, problem }) => peerId === peer && problem === null))) {
+    const reason = 'a peer has failed or become full during the rebalance; run it again'
+    return { kind: 'short', reason, lacks: 'peers', peers: present, reserved: new Map() }
+  }
 
-/** A peer with other versions of the group lacks at most the rest of the group. */
-export function toMovingUnit(pin: Pin, { group, holders = [] }: Move): Unit {
-  const { cid, bytes, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
-  const lacking = [...holders.map((peerId) => [peerId, 0] as const), ...(group?.lacking ?? [])]
-  const parts = lacking.map(([peerId, rest]) => ({ peerId, pinnedBytes: Math.max(0, (bytes ?? 0) - rest) }))
-  return { cid, bytes, min, max, userAllocations, privacy: pin, present: allocationsOf(pin), parts, needsRoom: true }
+  const reserved = new Map(added.map((peerId) => [peerId, group ? lackingBytes(group, peerId) : (pin.bytes ?? 0)]))
+  return { kind: 'fits', peers, reserved }
 }
 
 function avoid(candidates: readonly Candidate[], avoided: readonly PeerId[]): readonly Candidate[] {
@@ -330,9 +260,7 @@ function toEmpty(candidate: Candidate): Candidate {
   return { ...addLoad(candidate, -loadBytes), problem: works(candidate) ? null : problem }
 }
 
-function toFinalPlan(root: CID, demand: Demand, decision: Decision): FinalPlan | undefined {
-  if (decision.kind !== 'placed') return undefined
-
-  const units = demand.kind === 'shards' ? demand.units : [demand.unit]
-  return { root, peers: new Map(units.map(({ cid }, at) => [cidKey(cid), decision.peers[at] ?? []])) }
+function explainWaitingBytes(candidates: readonly Candidate[]): string {
+  const bytes = sum(candidates, ({ roomBytes = 0, freeBytes }) => roomBytes - (freeBytes ?? 0))
+  return bytes > 0 ? ` (Running uploads and copies have reserved ${bytesText(bytes)}.)` : ''
 }

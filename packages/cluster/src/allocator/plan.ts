@@ -37,7 +37,9 @@ export interface Run {
   readonly unusedBytes: number
 }
 
-/** Until the shards are known, the rest stays free for the top, and because shards do not fill a disk exactly. */
+/** A node begins to delete removed content when less than this part of its space is unused. */
+const ALMOST_FULL_SHARE = 0.05
+/** Plan with 90 % of the free space. The top needs room, and shards do not fill a disk exactly. */
 const USABLE_SHARE = 0.9
 /** An average machine holds about this many shards, so that unequal disks can fill evenly. */
 const SHARDS_PER_MEMBER = 32
@@ -155,7 +157,7 @@ function placeInOrder(units: readonly Unit[], ordered: readonly Unit[], members:
   for (const member of members.filter((each) => mayStay(each) && each.isUnwritable !== true)) {
     let unpinnedBytes = countReclaimableBytes(member)
     for (const unit of units.filter(({ related }) => related?.includes(member.peerId))) {
-      const bytes = Math.min(countLackingBytes(member, unit), unit.parts === undefined ? Infinity : unpinnedBytes)
+      const bytes = Math.min(countLackingBytes(member, unit), unpinnedBytes)
       unpinnedBytes -= bytes
       stored.get(unit)?.set(member.peerId, bytes)
       charge(member.peerId, bytes)
@@ -198,13 +200,13 @@ export function listRuns(
 
   const runs: Run[] = []
   const sentTo = (peerId: PeerId): number => unit.parts?.find((each) => each.peerId === peerId)?.storedBytes ?? 0
-  const left = new Map(members.map((each) => [each.peerId, countUsableBytes(each, Infinity) - sentTo(each.peerId)]))
-  const unused = new Map(
-    members.map(({ peerId, unusedBytes = Number.MAX_SAFE_INTEGER }) => [
-      peerId,
-      Math.floor(unusedBytes * USABLE_SHARE),
+  const left = new Map(
+    members.map((each) => [
+      each.peerId,
+      countUsableBytes(each, Infinity) - Math.min(sentTo(each.peerId), countReclaimableBytes(each)),
     ]),
   )
+  const unused = new Map(members.map((each) => [each.peerId, countHarmlessBytes(each)]))
   const add = (peerId: PeerId, bytes: number): void => {
     if (bytes <= 0) return
     runs.push({ peerId, maxBytes: Math.ceil(bytes), unusedBytes: unused.get(peerId) ?? 0 })
@@ -232,6 +234,12 @@ export function listRuns(
   return runs
 }
 
+function countHarmlessBytes(member: Candidate): number {
+  const { unusedBytes = Number.MAX_SAFE_INTEGER, capacityBytes = 0 } = member
+  const keptBytes = countReclaimableBytes(member) > 0 ? ALMOST_FULL_SHARE * capacityBytes : 0
+  return Math.floor(Math.max(0, unusedBytes - keptBytes) * USABLE_SHARE)
+}
+
 /** The size of the largest new content whose copies fit as shards. */
 export function findMaxBytes(copies: number, members: readonly Candidate[]): number {
   const fits = (bytes: number): boolean =>
@@ -251,7 +259,7 @@ export function chooseShardBytes(members: readonly Candidate[]): number {
   return Math.floor(Math.max(MIN_SHARD_BYTES, Math.min(MAX_SHARD_BYTES, averageBytes / SHARDS_PER_MEMBER)))
 }
 
-/** Whether this member lacks nothing, or only room. */
+/** Whether this member is healthy. It may be full. */
 export function works({ problem, isFull, isLost }: Candidate): boolean {
   return problem === null || (isFull === true && !isLost)
 }

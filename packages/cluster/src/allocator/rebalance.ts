@@ -10,7 +10,7 @@ import { pause } from '@pinset/resources'
 
 import { averageOf, type Candidate } from './allocate.ts'
 import { plan, works } from './plan.ts'
-import type { VersionGroup } from './version-groups.ts'
+import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
 /** A move must leave its target emptier than its source was, by this part of the source's share. */
 const MIN_GAIN = 0.01
@@ -34,6 +34,7 @@ interface Disk {
 /** The options and the current allocations of a unit. Single pins share equal objects, to save memory. */
 interface Origin {
   readonly pin: Pin
+  readonly group: VersionGroup | undefined
   readonly avoided: Set<PeerId>
   /** The number of pins, by their joined allocations. */
   readonly placements: Map<string, number>
@@ -59,6 +60,8 @@ interface Limits {
 
 /** Call `add` for each pin, and then `plan` once. */
 export class Rebalancer {
+  /** The pins that stay, because a move could tear their versions apart. */
+  uncomparedPins = 0
   readonly #disks: readonly Disk[]
   readonly #units: Unit[] = []
   readonly #origins = new Map<string | VersionGroup, Origin>()
@@ -87,7 +90,15 @@ export class Rebalancer {
     const allocations = allocationsOf(pin)
     const originKey = group ?? [min, max, userAllocations, allocations, avoided].join('/')
     const known = this.#origins.get(originKey)
-    const origin = known ?? { pin, avoided: new Set(), placements: new Map(), pinsOn: new Map(), pins: 0, holders: [] }
+    const origin = known ?? {
+      pin,
+      group,
+      avoided: new Set(),
+      placements: new Map(),
+      pinsOn: new Map(),
+      pins: 0,
+      holders: [],
+    }
     if (known === undefined || group !== undefined) {
       this.#origins.set(originKey, origin)
       this.#addToOrigin(origin, allocations, avoided)
@@ -145,6 +156,10 @@ export class Rebalancer {
   #applyRules(unit: Unit): boolean {
     const { origin, holders } = unit
     if (this.#correct.has(origin)) return true
+    if (origin.group?.isUncompared === true) {
+      this.uncomparedPins += origin.pins
+      return false
+    }
 
     const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = origin.pin
     const allowed = this.#disks.filter(({ candidate }) => !origin.avoided.has(candidate.peerId))
@@ -268,7 +283,7 @@ export class Rebalancer {
       totals.pins += pins
       totals.copies += copies
       if (bytes === undefined) totals.unknownSizes += copies
-      else totals.bytes += Math.round((bytes * copies) / origin.pins)
+      else totals.bytes += Math.round(holders.reduce((sum, disk) => sum + bytes * lackingShare(origin, disk), 0))
 
       for (const peerId of allocations) addTo(changes, peerId, origin.pins)
       for (const [peerId, held] of origin.pinsOn) addTo(changes, peerId, -held)
@@ -288,9 +303,11 @@ function shareOf({ loadBytes, capacityBytes }: Disk, addedBytes: number): number
   return (loadBytes + addedBytes) / capacityBytes
 }
 
-/** The part of the pins that this disk would have to fetch. */
-function lackingShare({ pins, pinsOn }: Origin, { candidate }: Disk): number {
-  return 1 - (pinsOn.get(candidate.peerId) ?? 0) / pins
+/** The part of the bytes that this disk would have to fetch. Each missing pin needs at least one byte. */
+function lackingShare({ group, pins, pinsOn }: Origin, { candidate: { peerId } }: Disk): number {
+  const missingPins = pins - (pinsOn.get(peerId) ?? 0)
+  if (group === undefined || missingPins === 0) return missingPins
+  return Math.max(missingPins, lackingBytes(group, peerId)) / Math.max(1, group.bytes)
 }
 
 /** The highest number of copies that one of the pins has on these disks. */

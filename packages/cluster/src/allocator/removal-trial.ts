@@ -9,8 +9,8 @@ import { allocationsOf, bytesText, nameOf, take } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
 
 import { addLoad, type Candidate, withoutQueue } from './allocate.ts'
-import { isWorthCutting, toMovingUnit } from './placer.ts'
-import { plan, works } from './plan.ts'
+import { isWorthCutting, planMove, toMovingUnit } from './plan-move.ts'
+import { works } from './plan.ts'
 import { sum } from './sum.ts'
 import { isVersion, nameKey } from './version-groups.ts'
 
@@ -54,17 +54,16 @@ export async function findRemovalRefusal(
   let pins = 0
   for await (const { record, related } of listMoves(consensus, peerId, signal)) {
     const { bytes = 0 } = record.pin
-    const unit = { ...toMovingUnit(record.pin, { group: undefined, holders: related }), related: roomy }
-    const decision = plan({ kind: isWorthCutting(record) ? 'any' : 'whole', unit }, loaded)
-    if (decision.kind === 'refused') {
-      const lenient = plan({ kind: 'whole', unit: { ...unit, needsRoom: false } }, loaded)
-      if (lenient.kind === 'refused') return lenient.reason
+    const unit = { ...toMovingUnit(record.pin, { holders: related }), related: roomy }
+    const decision = planMove(unit, { mayCut: isWorthCutting(record) }, loaded)
+    if (decision.kind === 'short') return decision.reason
 
+    if (decision.kind === 'forced') {
       leavingBytes += bytes
       unplacedBytes += bytes
     } else {
       leavingBytes += Math.min(bytes, sum(decision.reserved.values(), Number))
-      loaded = loaded.map((each) => addLoad(each, decision.reserved.get(each.peerId) ?? 0))
+      loaded = loaded.map((each) => addPinned(each, decision.reserved.get(each.peerId) ?? 0))
     }
 
     pins += 1
@@ -79,6 +78,11 @@ export async function findRemovalRefusal(
     `${bytesText(leavingBytes)} must move, but ${bytesText(unplacedBytes)} of it cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
     'Add a peer, remove pins, or allow fewer copies with --replication'
   )
+}
+
+function addPinned(candidate: Candidate, bytes: number): Candidate {
+  const { roomBytes } = candidate
+  return { ...addLoad(candidate, bytes), roomBytes: roomBytes && Math.max(0, roomBytes - bytes) }
 }
 
 async function readAllocatedBytes(consensus: Pinset, peerId: PeerId): Promise<number> {

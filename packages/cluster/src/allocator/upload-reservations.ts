@@ -1,6 +1,4 @@
 /** Runs on the leader: keeps room for content that has no pin yet. The sender renews it, also at the next leader. */
-import type { PeerId } from '@pinset/interface'
-import { cidKey } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
@@ -11,16 +9,10 @@ import { sum } from './sum.ts'
 /** A reservation ends if it is not renewed in this time. */
 export const RESERVATION_MS = 8_000
 
-/** The last plan of an upload, which its pin will follow. */
-export interface FinalPlan {
-  readonly root: CID
-  /** By the `cidKey` of the root, or of each shard. */
-  readonly peers: ReadonlyMap<string, readonly PeerId[]>
-}
-
-interface Reservation {
-  shares: Shares
-  final: FinalPlan | undefined
+export interface Reservation {
+  readonly shares: Shares
+  /** The content that is about to get its pin. Undefined while its blocks arrive. */
+  readonly root: CID | undefined
   untilMs: number
   /** The members at its beginning. */
   readonly members: readonly Candidate[]
@@ -35,8 +27,8 @@ export class UploadReservations {
   }
 
   /** Replaces the reservation of this upload. */
-  set(uploadId: string, shares: Shares, members: readonly Candidate[], final?: FinalPlan): void {
-    this.#byUpload.set(uploadId, { shares, members, final, untilMs: this.#clock.nowMs() + RESERVATION_MS })
+  set(uploadId: string, shares: Shares, members: readonly Candidate[], root?: CID): void {
+    this.#byUpload.set(uploadId, { shares, members, root, untilMs: this.#clock.nowMs() + RESERVATION_MS })
   }
 
   /** Returns false if this upload has no reservation. */
@@ -50,19 +42,8 @@ export class UploadReservations {
     this.#byUpload.delete(uploadId)
   }
 
-  /**
-   * Hands the plan for this root and its room over to the pin. The empty entry stays, so a renewal reserves nothing.
-   */
-  take(root: CID): (FinalPlan & { readonly shares: Shares }) | undefined {
-    for (const reservation of this.#byUpload.values()) {
-      const { final, shares } = reservation
-      if (final === undefined || cidKey(final.root) !== cidKey(root)) continue
-
-      reservation.shares = new Map()
-      reservation.final = undefined
-      return { ...final, shares }
-    }
-    return undefined
+  get(uploadId: string): Reservation | undefined {
+    return this.#byUpload.get(uploadId)
   }
 
   /** The members with the load of all uploads, except this one. */

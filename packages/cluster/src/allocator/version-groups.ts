@@ -6,6 +6,7 @@
  */
 import {
   type Consensus,
+  type Logger,
   MAX_OVERLAP_ROOTS,
   MAX_SHARDS,
   type OverlapGroup,
@@ -16,7 +17,7 @@ import {
   type Rpc,
   SHARD_OWNER,
 } from '@pinset/interface'
-import { allocationsOf, cidKey, rootsOfShard, shardsOf, take } from '@pinset/model'
+import { allocationsOf, cidKey, isAllocatedTo, rootsOfShard, shardsOf, take } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
@@ -42,6 +43,7 @@ export interface VersionGroupsComponents {
   readonly consensus: Pick<Consensus, 'state'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly clock: Clock
+  readonly logger: Logger
 }
 
 /** Pins of one name that share blocks, and have the same factors and preferred peers. They move together. */
@@ -50,6 +52,8 @@ export interface VersionGroup {
   readonly bytes: number
   /** The bytes that each peer with some versions needs for the others. Whoever reserves them lowers this. */
   readonly lacking: Map<PeerId, number>
+  /** The comparison has failed, so the group has all pins of the name with the same peers, and its size is a guess. */
+  readonly isUncompared?: boolean
 }
 
 /** Undefined: the pin moves alone. */
@@ -57,17 +61,14 @@ export type FindGroup = (record: PinRecord) => VersionGroup | undefined
 
 export interface GroupOptions {
   /** The members that can be asked. */
-  readonly members: readonly PeerId[]
+  readonly listMembers: () => readonly PeerId[]
   readonly signal: AbortSignal
 }
 
-interface Search {
+interface Search extends GroupOptions {
   /** By `cidKey`. A pin with several names belongs to the first one. */
   readonly groups: Map<string, VersionGroup>
-  /** A member that fails is not asked again. */
-  readonly responding: Set<PeerId>
   readonly timeoutMs: number
-  readonly signal: AbortSignal
 }
 
 /** For each pin: its bytes that are in earlier pins of the list, by the first of these pins. */
@@ -86,18 +87,16 @@ export class VersionGroups {
   }
 
   /** Reads the index of names, and the pins of each name with several versions. */
-  async findAll({ members, signal }: GroupOptions): Promise<FindGroup> {
-    const search: Search = { groups: new Map(), responding: new Set(members), timeoutMs: REBALANCE_MS, signal }
+  async findAll({ listMembers, signal }: GroupOptions): Promise<FindGroup> {
+    const search: Search = { groups: new Map(), listMembers, timeoutMs: REBALANCE_MS, signal }
     for (const name of await this.#findRepeatedNames(signal)) await this.#group(name, search)
     return createFinder(search)
   }
 
-  /**
-   * For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls.
-   */
-  createSearch({ members, signal }: GroupOptions): (records: readonly PinRecord[]) => Promise<FindGroup> {
+  /** For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls. */
+  createSearch({ listMembers, signal }: GroupOptions): (records: readonly PinRecord[]) => Promise<FindGroup> {
     const { clock } = this.#components
-    const search: Search = { groups: new Map(), responding: new Set(members), timeoutMs: REPAIR_MS, signal }
+    const search: Search = { groups: new Map(), listMembers, timeoutMs: REPAIR_MS, signal }
     const seen = new Set<string>()
     let waitedMs = 0
 
@@ -145,7 +144,16 @@ export class VersionGroups {
       const open = records.map(({ pin }) => pin).filter((pin) => isComparable(pin) && !groups.has(cidKey(pin.cid)))
       for (const pins of Map.groupBy(open, rulesKey).values()) {
         if (pins.length < 2) continue
-        for (const [{ cid }, group] of joinPins(pins, await this.#compare(pins, search))) groups.set(cidKey(cid), group)
+
+        const sharing = await this.#compare(pins, search)
+        if (sharing === undefined) {
+          this.#components.logger.warn('No peer could compare the versions of a name', {
+            owner: name.owner,
+            name: name.name,
+          })
+        }
+        const found = sharing === undefined ? guessGroups(pins, versions[0]?.pin) : joinPins(pins, sharing)
+        for (const [{ cid }, group] of found) groups.set(cidKey(cid), group)
       }
     }
   }
@@ -170,8 +178,10 @@ export class VersionGroups {
 
   /**
    * Each member sees only what it stores, so the largest overlap of a pin counts. In a move, any member may have it.
+   *
+   * @returns undefined if all asked peers of some pin have failed.
    */
-  async #compare(pins: readonly Pin[], search: Search): Promise<Sharing> {
+  async #compare(pins: readonly Pin[], search: Search): Promise<Sharing | undefined> {
     const best: Sharing = new Map()
     const total = (shared: Map<Pin, number> | undefined): number => sum(shared?.values() ?? [], Number)
 
@@ -179,27 +189,42 @@ export class VersionGroups {
     const older = splitList(pins.slice(MAX_SHARDS), MAX_OVERLAP_ROOTS - MAX_SHARDS)
     for (const page of older.length === 0 ? [[]] : older) {
       const asked = [...pins.slice(0, MAX_SHARDS), ...page]
-      for (const peerId of new Set([...asked.flatMap(allocationsOf), ...search.responding])) {
-        const overlap = await this.#ask(peerId, asked, search)
-        for (const [pin, shared] of toSharing(asked, overlap)) {
-          if (total(shared) > total(best.get(pin))) best.set(pin, shared)
-        }
+      const responses = await this.#askAll(asked, search)
+      for (const pin of asked) {
+        const own = [...responses].filter(([peerId]) => isAllocatedTo(pin, peerId))
+        if (own.length > 0 && own.every(([, overlap]) => overlap === undefined)) return undefined
+      }
 
-        const storedBytes = sum(overlap, ({ roots, bytes }) => roots.length * bytes)
-        if (storedBytes >= sum(asked, ({ bytes = 0 }) => bytes)) break
+      for (const [pin, shared] of [...responses.values()].flatMap((overlap = []) => [...toSharing(asked, overlap)])) {
+        if (total(shared) > total(best.get(pin))) best.set(pin, shared)
       }
     }
     return best
   }
 
+  /** One member is enough if it has all pins. */
+  async #askAll(pins: readonly Pin[], search: Search): Promise<Map<PeerId, readonly OverlapGroup[] | undefined>> {
+    const members = search.listMembers()
+    const responses = new Map<PeerId, readonly OverlapGroup[] | undefined>()
+    const ask = async (peerId: PeerId): Promise<void> =>
+      void responses.set(peerId, await this.#ask(peerId, pins, search))
+
+    const first = members.find((peerId) => pins.every((pin) => isAllocatedTo(pin, peerId)))
+    if (first !== undefined) {
+      await ask(first)
+      const storedBytes = sum(responses.get(first) ?? [], ({ roots, bytes }) => roots.length * bytes)
+      if (storedBytes >= sum(pins, ({ bytes = 0 }) => bytes)) return responses
+    }
+    await Promise.all(members.filter((peerId) => peerId !== first).map(ask))
+    return responses
+  }
+
   async #ask(
     peerId: PeerId,
     pins: readonly Pin[],
-    { responding, timeoutMs, signal }: Search,
-  ): Promise<readonly OverlapGroup[]> {
+    { timeoutMs, signal }: Search,
+  ): Promise<readonly OverlapGroup[] | undefined> {
     const { clock, rpc } = this.#components
-    if (!responding.has(peerId)) return []
-
     const late = new AbortController()
     const cancel = clock.setTimer(timeoutMs, () => late.abort())
     const inTime = AbortSignal.any([signal, late.signal])
@@ -212,8 +237,7 @@ export class VersionGroups {
     cancel()
 
     signal.throwIfAborted()
-    if (overlap === undefined) responding.delete(peerId)
-    return overlap ?? []
+    return overlap
   }
 }
 
@@ -258,6 +282,17 @@ function* joinPins(pins: readonly Pin[], sharing: Sharing): Generator<readonly [
   for (const family of new Set(families.values())) {
     if (family.length < 2) continue
     const group = toGroup(family, addedBytes)
+    for (const pin of family) yield [pin, group]
+  }
+}
+
+/** Pins with the same peers stay together, and count like their part of the newest version. */
+function* guessGroups(pins: readonly Pin[], newest: Pin | undefined): Generator<readonly [Pin, VersionGroup]> {
+  const newestShards = new Set(shardsOf(newest)?.map(cidKey))
+  for (const family of Map.groupBy(pins, (pin) => allocationsOf(pin).join()).values()) {
+    const newestBytes = sum(family, ({ cid, bytes = 0 }) => (newestShards.has(cidKey(cid)) ? bytes : 0))
+    const bytes = family.reduce((most, pin) => Math.max(most, pin.bytes ?? 0), newestBytes)
+    const group = { bytes, lacking: new Map(allocationsOf(family[0]).map((peerId) => [peerId, 0])), isUncompared: true }
     for (const pin of family) yield [pin, group]
   }
 }

@@ -13,7 +13,12 @@ const uploadId = field.text({ max: 4096 })
 
 const shares = list(z.object({ peerId, bytes: count }), PIN_LIMITS.maxReplicationFactor)
 const parts = list(
-  z.object({ peerId, pinnedBytes: z.optional(count), storedBytes: z.optional(count) }),
+  z.object({
+    peerId,
+    hasPrevious: z.optional(z.boolean()),
+    pinnedBytes: z.optional(count),
+    storedBytes: z.optional(count),
+  }),
   PIN_LIMITS.maxReplicationFactor,
 )
 
@@ -27,6 +32,7 @@ const planRequest = z.object({
   units: list(unit, MAX_SHARDS),
   topBytes: count,
   copies: count,
+  maxCopies: count,
   userAllocations: peers,
   needsRoom: z.boolean(),
   avoided: peers,

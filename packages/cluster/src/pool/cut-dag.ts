@@ -23,7 +23,7 @@ export interface Piece {
   /** The members that have all its blocks, sorted. Empty: it comes from outside of the cluster. */
   readonly holders: readonly PeerId[]
   /** The pin of the previous version that has the most of its bytes. */
-  readonly base?: { readonly pin: Pin; readonly bytes: number } | undefined
+  readonly base?: { readonly pin: Pin; readonly keepers: readonly PeerId[]; readonly bytes: number } | undefined
 }
 
 /** Each block of the DAG is in the top or in a piece. The root is always in the top. */

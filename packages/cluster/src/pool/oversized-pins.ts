@@ -35,6 +35,8 @@ export class OversizedPins implements Startable {
   readonly #waiting = new Map<string, CID>()
   /** By CID: the size at which the last cut stopped. The next cut waits until room and quota allow this size. */
   readonly #exceededBytes = new Map<string, number>()
+  /** The pins that the leader has asked for. */
+  readonly #requested = new Set<string>()
 
   constructor(context: PoolContext) {
     this.#context = context
@@ -60,6 +62,18 @@ export class OversizedPins implements Startable {
 
     this.#waiting.set(cidKey(pin.cid), pin.cid)
     this.#worker.wake()
+  }
+
+  /** Like `add`, for the leader. Returns false if its last request has ended, and the pin is still whole. */
+  request(pin: Pin): boolean {
+    const key = cidKey(pin.cid)
+    if (!canBeSharded(pin) || this.#waiting.has(key)) return true
+    if (this.#requested.delete(key)) return false
+
+    if (this.#requested.size >= MAX_WAITING) this.#requested.clear()
+    this.#requested.add(key)
+    this.add(pin)
+    return true
   }
 
   async #shard(cid: CID, signal: AbortSignal): Promise<void> {
@@ -89,7 +103,13 @@ export class OversizedPins implements Startable {
 
     using stored = await content.openStored(cid, { signal })
     const earlier = await readEarlierShards(previous, stored.getBlock)
-    const packing = { copies, maxPieceBytes: plan.shardBytes, earlier, needsRoom: true }
+    const packing = {
+      copies,
+      maxCopies: pin.replicationFactorMax,
+      maxPieceBytes: plan.shardBytes,
+      earlier,
+      needsRoom: true,
+    }
     const cut = await this.#cut(record, { ...packing, roomBytes: plan.maxBytes }, reader.getBlock, signal)
     if (cut === undefined) return
 

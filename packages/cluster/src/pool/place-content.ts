@@ -25,7 +25,7 @@ import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
 import type { PoolComponents, PoolMembers, UploadOptions } from './pool-members.ts'
 import { isRefused, toRefusal } from './pool-plans.ts'
 import { type EarlierShards, packShards, packTop, readShardList, sumBytes } from './shard-lists.ts'
-import { findBases, sumParts } from './shared-bytes.ts'
+import { findBases, listKeepers, sumParts } from './shared-bytes.ts'
 import { mayBeSpread, type Survey } from './survey.ts'
 
 export interface PoolContext extends PoolComponents {
@@ -36,6 +36,8 @@ export interface PoolContext extends PoolComponents {
 /** What decides where content goes. */
 export interface Wish {
   readonly copies: number
+  /** Up to this many, where they fit. */
+  readonly maxCopies?: number | undefined
   readonly userAllocations: readonly PeerId[]
   /** The newest version of its name. */
   readonly previous?: Pin | undefined
@@ -51,6 +53,8 @@ interface TopOptions extends AbortOptions {
 /** How content gets its shards. */
 export interface Packing {
   readonly copies: number
+  /** Up to this many, where they fit. */
+  readonly maxCopies?: number | undefined
   readonly maxPieceBytes: number
   readonly earlier: EarlierShards
   /** False: keep the stored copies, also if further copies do not fit. */
@@ -102,7 +106,7 @@ export async function placeContent(
 
 async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: UploadOptions): Promise<StoredContent> {
   const { consensus, content, members } = context
-  const { copies } = wish
+  const { copies, maxCopies } = wish
   const [record] = (await consensus.find([root], { signal: options.signal })).records
   const isSharded = record?.pin.placement.kind === 'shards'
   // An existing pin keeps its form if it can, because it may have other owners.
@@ -128,18 +132,44 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
   if (!needsShards) {
     const unit = await measureWhole(context, root, { pin: record?.pin, earlier, cut }, options)
     const plan = await members.plans.ask(
-      { kind: 'whole', units: [unit], copies, uploadId: options.uploadId, root },
+      { kind: 'whole', units: [unit], copies, maxCopies, uploadId: options.uploadId, root },
       options,
     )
     // The pin may have peers that are off. Only its write can tell whether they are enough.
     if (plan.kind === 'placed' || (plan.kind === 'lacks-peers' && unit.related.length > 0)) {
-      return await keepWhole(context, root, orderHolders(context, unit, plan), options)
+      const stored = await keepWhole(context, root, orderHolders(context, unit, plan), options)
+      return plan.peers[0] === undefined ? stored : { ...stored, holders: plan.peers[0], isPlanned: true }
     }
   }
 
   // A pin that waits for its blocks was admitted before.
   const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
-  return await keepShards(context, await cut(), { copies, maxPieceBytes, earlier, needsRoom }, options)
+  return await keepShards(context, await cut(), { copies, maxCopies, maxPieceBytes, earlier, needsRoom }, options)
+}
+
+/** @throws {NoSpaceError} when the named peers of a new version lack room for its new blocks. */
+export async function checkNamedRoom(
+  context: PoolContext,
+  root: CID,
+  wish: Wish,
+  options: AbortOptions,
+): Promise<void> {
+  const { content, members } = context
+  const { copies, previous, userAllocations } = wish
+  // A peer that is off cannot tell which blocks it has.
+  const reachable = [members.self, ...content.listReachable()]
+  if (previous === undefined || !userAllocations.every((peerId) => reachable.includes(peerId))) return
+
+  using reader = await content.openStored(root, options)
+  const getBlock: GetBlock = (cid) => reader.getBlock(cid).catch(explainMissing)
+  const earlier = await readEarlierShards(previous, getBlock)
+  const { shardBytes: maxPieceBytes } = await members.plans.askSizes(copies, options)
+  const cut = (): Promise<Cut> =>
+    cutDag(root, { locate: (cids) => members.locate(cids, options), getBlock, maxPieceBytes, earlier })
+  const unit = await measureWhole(context, root, { pin: undefined, earlier, cut }, options)
+
+  const plan = await members.plans.ask({ kind: 'whole', units: [unit], copies, userAllocations }, options)
+  if (plan.kind === 'lacks-room') throw toRefusal(plan)
 }
 
 /** Cuts the content only if no member can compare all of it with the previous version. */
@@ -155,7 +185,7 @@ async function measureWhole(
 ): Promise<PlannedUnit> {
   const [whole] = await context.members.locate([root], options)
   const related = whole?.holders ?? []
-  const keepers = allocationsOf(earlier.pin)
+  const keepers = listKeepers(context.consensus, earlier.pin)
   const isComparable = keepers.length === 0 || related.some((peerId) => keepers.includes(peerId))
   const measured = whole !== undefined && isComparable ? { top: [], pieces: [whole] } : await cut()
 
@@ -191,7 +221,12 @@ function orderHolders(
 export async function shardInPlace(
   context: PoolContext,
   root: CID,
-  { copies, previous, mayLackBlocks = false }: Pick<Wish, 'copies' | 'previous'> & { readonly mayLackBlocks?: boolean },
+  {
+    copies,
+    maxCopies,
+    previous,
+    mayLackBlocks = false,
+  }: Pick<Wish, 'copies' | 'maxCopies' | 'previous'> & { readonly mayLackBlocks?: boolean },
   options: UploadOptions,
 ): Promise<StoredContent | undefined> {
   const { consensus, content, members, survey } = context
@@ -199,6 +234,7 @@ export async function shardInPlace(
   using reader = await content.openStored(root, options)
   const packing = {
     copies,
+    maxCopies,
     needsRoom: false,
     maxPieceBytes: shardBytes,
     earlier: await readEarlierShards(previous, reader.getBlock),
@@ -287,7 +323,7 @@ async function cutStored(
 export async function keepShards(
   context: PoolContext,
   cut: Cut,
-  { copies, maxPieceBytes, earlier, needsRoom }: Packing,
+  { copies, maxCopies, maxPieceBytes, earlier, needsRoom }: Packing,
   options: UploadOptions & TopOptions,
 ): Promise<StoredContent> {
   const { consensus, content, members, privateContent } = context
@@ -305,7 +341,7 @@ export async function keepShards(
     return present.length >= copies ? [] : { cid, bytes, present, related, parts: sumParts(pieces) }
   })
   const plan = await members.plans.ask(
-    { kind: 'shards', units, topBytes: top.bytes, copies, needsRoom, uploadId, root: cut.top[0]?.cid },
+    { kind: 'shards', units, topBytes: top.bytes, copies, maxCopies, needsRoom, uploadId, root: cut.top[0]?.cid },
     options,
   )
   if (isRefused(plan)) throw toRefusal(plan)
@@ -339,7 +375,12 @@ export async function keepShards(
   await Promise.allSettled(holds)
   await Promise.all(holds)
 
-  return { bytes: sizeOf(cut), holders: [], shards: shards.map(({ cid, bytes, holders }) => ({ cid, bytes, holders })) }
+  const peers = new Map(units.map(({ cid }, at) => [cid, plan.peers[at]]))
+  return {
+    bytes: sizeOf(cut),
+    holders: [],
+    shards: shards.map(({ cid, bytes, holders }) => ({ cid, bytes, holders: peers.get(cid) ?? holders })),
+  }
 }
 
 /**
@@ -377,11 +418,12 @@ export async function keepWhole(
   holders: readonly PeerId[],
   options: UploadOptions,
 ): Promise<StoredContent> {
-  await members.hold(holders[0] ?? members.self, [root], [], options)
+  const [holder = members.self] = holders
+  await members.hold(holder, [root], [], options)
 
   const [whole] = await members.locate([root], options)
   if (whole === undefined) throw new IncompleteDagError('the peer that has the content no longer responds; try again')
-  return { bytes: whole.bytes, holders }
+  return { bytes: whole.bytes, holders, holder }
 }
 
 /** Leaves out a shard whose list is lost. Its pieces get new shards. */

@@ -26,10 +26,12 @@ export interface PlanComponents {
   readonly rpc: Rpc
 }
 
-type Question = Pick<PlanRequest, 'copies' | 'kind' | 'units'> & Partial<PlanRequest>
+type Question = Pick<PlanRequest, 'copies' | 'kind' | 'units'> &
+  Partial<Omit<PlanRequest, 'maxCopies'>> & { readonly maxCopies?: number | undefined }
 
 interface Upload {
   readonly failed: Set<PeerId>
+  reserved?: Plan['reserved']
   renewal?: NodeJS.Timeout
 }
 
@@ -39,6 +41,8 @@ const PLAN_PAUSE_MS = 250
 const MAX_UPLOADS = 1024
 
 export class PoolPlans implements Startable {
+  /** By upload: what its earlier requests have stored on each member, also if they were refused. */
+  readonly sentBytes = new LRUCache<string, ReadonlyMap<PeerId, number>>({ max: MAX_UPLOADS })
   readonly #components: PlanComponents
   readonly #self: PeerId
   readonly #uploads = new LRUCache<string, Upload>({
@@ -73,22 +77,36 @@ export class PoolPlans implements Startable {
    *
    * @throws {NoLeaderError} when no leader has responded for some seconds.
    */
-  async ask(question: Question, options: AbortOptions): Promise<Plan> {
-    const { consensus, rpc } = this.#components
+  async ask(question: Question, options: AbortOptions & { readonly isAdvancing?: () => boolean }): Promise<Plan> {
     const { uploadId } = question
     const failed = uploadId === undefined ? [] : this.failedMembers(uploadId)
     const avoided = [...new Set([...(question.avoided ?? []), ...failed])]
-    const plan = await this.#call({ topBytes: 0, userAllocations: [], needsRoom: true, ...question, avoided }, options)
+    const maxCopies = Math.max(question.copies, question.maxCopies ?? 0)
+    const plan = await this.#call(
+      { topBytes: 0, userAllocations: [], needsRoom: true, ...question, maxCopies, avoided },
+      options,
+    )
     if (uploadId === undefined || isRefused(plan)) return plan
 
     const upload = this.#uploads.get(uploadId)
     if (upload === undefined) return plan // it has ended meanwhile
 
-    const renew = (): void =>
-      void rpc.call(consensus.leader() ?? this.#self, RENEW, { uploadId, reserved: plan.reserved }).catch(() => {})
-    clearInterval(upload.renewal)
-    upload.renewal = setInterval(renew, RESERVATION_MS / 4).unref()
+    upload.reserved = plan.reserved
+    this.resume(uploadId, options.isAdvancing)
     return plan
+  }
+
+  /** Renews the last reservation of this upload regularly, while `isAdvancing` agrees. */
+  resume(uploadId: string, isAdvancing = (): boolean => true): void {
+    const { consensus, rpc } = this.#components
+    const upload = this.#uploads.get(uploadId)
+    const reserved = upload?.reserved
+    if (upload === undefined || reserved === undefined) return
+
+    clearInterval(upload.renewal)
+    upload.renewal = setInterval(() => {
+      if (isAdvancing()) rpc.call(consensus.leader() ?? this.#self, RENEW, { uploadId, reserved }).catch(() => {})
+    }, RESERVATION_MS / 4).unref()
   }
 
   /** The sizes that suit the members now. */
@@ -106,7 +124,7 @@ export class PoolPlans implements Startable {
     return this.#open(uploadId).failed
   }
 
-  /** The reservation ends in some seconds, unless the next request of this upload comes. */
+  /** The reservation ends in some seconds, unless `resume` or a new plan follows. */
   pause(uploadId: string): void {
     clearInterval(this.#uploads.get(uploadId)?.renewal)
   }
@@ -170,10 +188,19 @@ export function toRefusal({ kind, reason }: Plan): Error {
   return kind === 'lacks-room' ? new NoSpaceError(reason) : new RefusedError(reason)
 }
 
-function toDemand({ kind, units, topBytes, copies, userAllocations, needsRoom, root: cid }: PlanRequest): Demand {
-  const rules = { min: copies, max: copies, userAllocations, needsRoom, needsNamedPeers: true }
+function toDemand({
+  kind,
+  units,
+  topBytes,
+  copies,
+  maxCopies,
+  userAllocations,
+  needsRoom,
+  root: cid,
+}: PlanRequest): Demand {
+  const rules = { min: copies, max: maxCopies, userAllocations, needsRoom, needsNamedPeers: true }
   if (kind === 'shards') {
-    const root = cid && { cid, bytes: sum(units, ({ bytes }) => bytes), shards: [] }
+    const root = cid && { cid, bytes: sum(units, ({ bytes }) => bytes) }
     return { kind, topBytes, units: units.map((unit) => ({ ...unit, ...rules, root })) }
   }
 

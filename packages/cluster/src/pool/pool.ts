@@ -48,8 +48,7 @@ export class Pool implements Startable {
       tracker.onNoSpace((pin) => this.#oversized.add(pin)),
       rpc.handle(CUT, async (cid, { signal }) => {
         const [record] = (await consensus.find([cid], { signal })).records
-        if (record !== undefined) this.#oversized.add(record.pin)
-        return null
+        return record === undefined || this.#oversized.request(record.pin)
       }),
     )
   }
@@ -116,6 +115,7 @@ export class Pool implements Startable {
     const newest = await findNewestVersion(this.#context.consensus, request, { signal })
     const wish = {
       copies: Math.max(1, this.storedPins.countCopies(request)),
+      maxCopies: request.replicationFactorMax,
       userAllocations,
       previous: newest?.record.pin,
     }

@@ -24,13 +24,17 @@ import { allocationsOf, bytesText, cidKey, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
+import { SMALL_VERSION_BYTES } from '../allocator/allocate.ts'
 import type { Run } from '../allocator/plan.ts'
+import { sum } from '../allocator/sum.ts'
 import { explainNoLeader } from '../catch-up.ts'
+import { askStat } from '../members/member-copies.ts'
 import type { UploadRoute } from '../pins/import-entries.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import { chooseUpdated } from '../versions/read-name.ts'
 import type { Plan } from './calls.ts'
 import {
+  checkNamedRoom,
   findNewestVersion,
   keepWhole,
   placeContent,
@@ -41,12 +45,13 @@ import {
 import { isMemberFailure, type PoolMembers, type UploadOptions } from './pool-members.ts'
 import { isRefused, toRefusal } from './pool-plans.ts'
 import { SectionReader } from './section-reader.ts'
+import { listKeepers } from './shared-bytes.ts'
 import { skipStored } from './skip-stored.ts'
 
 /** An upload up to this share of the last known free space skips the checks of the space. */
 const CHECKED_SHARE = 0.001
-/** A larger new version gets a plan, also if it stays on this peer. */
-const PLANNED_SHARE = 0.01
+/** A slower upload loses its reservation, until it is faster again. */
+const MIN_PROGRESS = { bytes: 1 << 20, withinMs: 60_000 }
 /** How far an upload is read ahead to learn its size. */
 const MEASURED_BYTES = 32 << 20
 
@@ -95,10 +100,34 @@ export class PooledUpload implements UploadRoute {
 
     try {
       const imported = await this.#send(upload, importHere)
-      return await this.#placeRoots(upload.roots(), imported)
+      return await (this.isSpread ? this.#placeRoots(upload.roots(), imported) : this.#placeLocal(upload, imported))
     } catch (err) {
       if (this.isSpread || plans.has(this.#uploadId)) await this.end()
       throw err
+    }
+  }
+
+  /** The last request of a version may be empty. So its measured size decides whether it needs a plan. */
+  async #placeLocal(upload: BlockImport, imported: ImportedBlocks): Promise<ImportedBlocks> {
+    const { consensus, members, rpc } = this.#context
+    const roots = upload.roots()
+    const isSmall = upload.isComplete && imported.blockBytes <= SMALL_VERSION_BYTES
+    const hasOthers = consensus.peers().membership.members.length > 1
+    members.plans.pause(this.#uploadId)
+    if (isSmall || !hasOthers || roots.length === 0) return imported
+
+    let result: ImportedBlocks | undefined
+    try {
+      const isVersion = (await this.#findWish())?.previous !== undefined
+      const { results = [] } = isVersion
+        ? await askStat(rpc, members.self, roots, { needs: 'size', signal: this.#options.signal })
+        : {}
+      this.isSpread = results.some((stat) => (stat?.bytes ?? 0) > SMALL_VERSION_BYTES)
+      result = await this.#placeRoots(roots, imported)
+      return result
+    } finally {
+      // The holders of a plan have their own leases.
+      if (result !== imported) await imported.lease?.release()
     }
   }
 
@@ -109,6 +138,7 @@ export class PooledUpload implements UploadRoute {
       return imported
     }
 
+    this.#context.members.plans.resume(this.#uploadId)
     const options = { uploadId: this.#uploadId, signal: this.#options.signal }
     for (const root of roots) this.#placements.set(cidKey(root), await this.#place(root, wish, options))
     return { ...imported, lease: { roots, release: () => this.end(), abandon: () => {} } }
@@ -128,6 +158,7 @@ export class PooledUpload implements UploadRoute {
     const { consensus, members } = this.#context
     const [record] = (await consensus.find([root], { signal: options.signal })).records
     if (record?.pin.placement.kind === 'shards') throw shardsOnNamedPeers()
+    await checkNamedRoom(this.#context, root, wish, options)
 
     const [whole] = await members.locate([root], options)
     const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
@@ -146,13 +177,24 @@ export class PooledUpload implements UploadRoute {
     const size = { bytes: upload.expectedBytes ?? 0, mayReclaim: false }
     const stream: Stream = { reader, total, size, sentBytes: new Map(), full: new Set() }
 
-    for (let legs: Legs = this.#listLegs(stream); ;) {
-      try {
-        return await this.#follow(legs, stream, upload, importHere)
-      } catch (err) {
-        legs = await this.#recover(stream, err, upload.signal)
+    try {
+      for (let legs: Legs = this.#listLegs(stream); ;) {
+        try {
+          return await this.#follow(legs, stream, upload, importHere)
+        } catch (err) {
+          legs = await this.#recover(stream, err, upload.signal)
+        }
       }
+    } finally {
+      if (this.isSpread) this.#context.members.plans.sentBytes.set(this.#uploadId, this.#sumSentBytes(stream))
     }
+  }
+
+  /** With the earlier requests of this upload. */
+  #sumSentBytes({ sentBytes }: Stream): ReadonlyMap<PeerId, number> {
+    const sums = new Map(this.#context.members.plans.sentBytes.get(this.#uploadId))
+    for (const [peerId, bytes] of sentBytes) sums.set(peerId, (sums.get(peerId) ?? 0) + bytes)
+    return sums
   }
 
   async #follow(first: Legs, stream: Stream, upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
@@ -251,7 +293,8 @@ export class PooledUpload implements UploadRoute {
     const exactBytes = await reader.measure(MEASURED_BYTES)
     // An estimate leaves out the size of the previous version.
     const { expectedBytes = -Infinity } = this.#options
-    const bytes = exactBytes ?? expectedBytes + (wish.previous?.bytes ?? 0)
+    const earlierBytes = sum(this.#context.members.plans.sentBytes.get(this.#uploadId)?.values() ?? [], Number)
+    const bytes = exactBytes === undefined ? expectedBytes + (wish.previous?.bytes ?? 0) : earlierBytes + exactBytes
     if (exactBytes === undefined && bytes < reader.bytes + MEASURED_BYTES) return undefined
 
     const size = { bytes, mayReclaim: true }
@@ -286,8 +329,8 @@ export class PooledUpload implements UploadRoute {
   async #findUnusedBytes(): Promise<number> {
     const wish = await this.#findWish()
     if (wish === undefined || wish.userAllocations.length > 0) return Infinity
-    // Unchanged blocks must stay with their shards.
-    if (wish.previous?.placement.kind === 'shards') return 0
+    // Unchanged blocks must stay with their peers, and must not count as new.
+    if (wish.previous !== undefined) return 0
 
     return (await this.#context.members.plans.askSizes(wish.copies, this.#options)).unusedBytes
   }
@@ -344,7 +387,11 @@ export class PooledUpload implements UploadRoute {
     return members.flatMap((member) => (peerIds.includes(member.peerId) ? nameOf(member) : [])).join(' or ')
   }
 
-  /** @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs. */
+  /**
+   * Nothing follows a leg without a limit, or the legs of a plan.
+   *
+   * @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs.
+   */
   async *#listLegs(stream: Stream): AsyncGenerator<Leg, never> {
     const { bytes: expectedBytes } = stream.size
     const { members, watch } = this.#context
@@ -356,10 +403,6 @@ export class PooledUpload implements UploadRoute {
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
     if (beginsHere && watch.writeError === undefined && !(await this.#avoidsOwnNode())) {
-      if (expectedBytes > (watch.storage?.freeBytes ?? Infinity) * PLANNED_SHARE) {
-        const { previous, userAllocations } = (await this.#findWish()) ?? {}
-        this.isSpread ||= previous !== undefined && userAllocations?.length === 0
-      }
       yield { peerId: self, maxBytes: smallBytes, mayReclaim: true }
     }
 
@@ -370,17 +413,19 @@ export class PooledUpload implements UploadRoute {
       yield { peerId, maxBytes: Infinity, mayReclaim: true }
     }
 
+    const isAlone = this.#context.consensus.peers().membership.members.length === 1
     if (wish !== undefined) {
       const isWhole = this.#options.isCounted === true || wish.previous === undefined
-      const isAlone = this.#context.consensus.peers().membership.members.length === 1
       stream.size = { bytes: expectedBytes, mayReclaim: isAlone || (isWhole && !beginsHere && expectedBytes > 0) }
       const plan = await this.#plan(wish, stream)
-      if (plan.kind !== 'lacks-peers') yield* this.#toLegs(plan, stream)
+      const isSmall = !beginsHere && expectedBytes <= smallBytes
+      const staysHere = plan.kind === 'lacks-peers' || (plan.kind === 'lacks-room' && isSmall)
+      if (!staysHere) yield* this.#toLegs(plan, stream)
       this.isSpread ||= wantsShards(wish)
     }
 
-    // With too few members, this peer stores the blocks, and the leader judges the pin.
-    for (;;) yield { peerId: self, maxBytes: Infinity, mayReclaim: true }
+    // Without a plan, this peer stores the blocks, and the leader judges the pin.
+    for (;;) yield { peerId: self, maxBytes: Infinity, mayReclaim: wish === undefined || isAlone }
   }
 
   *#toLegs(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): Generator<Leg, never> {
@@ -440,12 +485,15 @@ export class PooledUpload implements UploadRoute {
   }
 
   /** Reserves the room for all copies. */
-  async #plan(wish: Wish, { size, sentBytes }: Stream): Promise<Plan> {
+  async #plan(wish: Wish, stream: Stream): Promise<Plan> {
+    const { reader, size } = stream
+    const sentBytes = this.#sumSentBytes(stream)
+    const { maxNewBytes = Infinity, signal } = this.#options
     const { content, members } = this.#context
-    const keepers = allocationsOf(wish.previous)
+    const keepers = listKeepers(this.#context.consensus, wish.previous)
     const parts = Array.from(new Set([...keepers, ...sentBytes.keys()]), (peerId) => ({
       peerId,
-      pinnedBytes: keepers.includes(peerId) ? 0 : undefined,
+      hasPrevious: keepers.includes(peerId),
       storedBytes: sentBytes.get(peerId) || undefined,
     }))
     const reachable = content.listReachable()
@@ -453,20 +501,28 @@ export class PooledUpload implements UploadRoute {
     return await members.plans.ask(
       {
         kind: wantsShards(wish) ? 'divided' : 'any',
-        units: [{ cid: this.#standInCid, bytes: size.bytes, present: [], related: [], parts }],
+        units: [{ cid: this.#standInCid, bytes: Math.min(size.bytes, maxNewBytes), present: [], related: [], parts }],
         copies: wish.copies,
         avoided: content.listOthers().filter((peerId) => !reachable.includes(peerId)),
         uploadId: this.#uploadId,
         sender: members.self,
         isEstimate: !size.mayReclaim,
       },
-      this.#options,
+      { isAdvancing: watchProgress(reader), signal },
     )
   }
 
   #findWish(): Promise<Wish | undefined> {
     this.#wish ??= findWish(this.#context, this.#options)
     return this.#wish
+  }
+}
+
+function watchProgress(reader: SectionReader): () => boolean {
+  let last = { bytes: reader.bytes, timeMs: performance.now() }
+  return () => {
+    if (reader.bytes - last.bytes >= MIN_PROGRESS.bytes) last = { bytes: reader.bytes, timeMs: performance.now() }
+    return performance.now() - last.timeMs < MIN_PROGRESS.withinMs
   }
 }
 
@@ -505,7 +561,9 @@ async function findWish(
   // If all named peers were removed, the upload follows the previous version. It must not go to just any peer.
   const userAllocations = named.length > 0 && remaining.length === 0 ? allocationsOf(parent?.record.pin) : remaining
 
-  const wish = { copies: Math.max(1, factor), userAllocations, previous: parent?.record.pin, shardBytes }
+  const maxCopies =
+    pin.replicationFactorMax || parent?.request?.replicationFactorMax || consensus.defaultReplication().max
+  const wish = { copies: Math.max(1, factor), maxCopies, userAllocations, previous: parent?.record.pin, shardBytes }
   return (factor > 0 && members.length > 1) || wantsShards(wish) ? wish : undefined
 }
 

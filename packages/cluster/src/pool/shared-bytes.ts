@@ -10,7 +10,7 @@ import {
   type Pin,
   type Rpc,
 } from '@pinset/interface'
-import { allocationsOf, cidKey, shardsOf } from '@pinset/model'
+import { cidKey, isAllocatedTo, shardsOf } from '@pinset/model'
 
 import type { Part } from '../allocator/allocate.ts'
 import { askOverlap } from '../members/member-copies.ts'
@@ -18,9 +18,16 @@ import { splitList } from '../rpc/methods.ts'
 import type { Piece } from './cut-dag.ts'
 import type { EarlierShards } from './shard-lists.ts'
 
+type Base = Omit<NonNullable<Piece['base']>, 'keepers'>
+
+/** The members that keep this pin whole. */
+export function listKeepers(consensus: Pick<Consensus, 'peers'>, pin: Pin | undefined): readonly PeerId[] {
+  return consensus.peers().membership.members.flatMap(({ peerId }) => (pin && isAllocatedTo(pin, peerId) ? peerId : []))
+}
+
 /** Gives the pieces their `base`. If a holder does not respond, its new pieces count in full. */
 export async function findBases(
-  { consensus, rpc }: { readonly consensus: Pick<Consensus, 'find'>; readonly rpc: Pick<Rpc, 'call'> },
+  { consensus, rpc }: { readonly consensus: Pick<Consensus, 'find' | 'peers'>; readonly rpc: Pick<Rpc, 'call'> },
   pieces: readonly Piece[],
   earlier: EarlierShards,
   { signal }: AbortOptions,
@@ -31,7 +38,7 @@ export async function findBases(
   const { records } = await consensus.find(shardsOf(previous)?.slice(1) ?? [previous.cid], { signal })
   const pins = new Map(records.flatMap((record) => (record ? [[cidKey(record.pin.cid), record.pin] as const] : [])))
 
-  const bases = new Map<Piece, Piece['base']>()
+  const bases = new Map<Piece, Base>()
   const keptCounts = new Map<Pin, number>()
   const changed = new Set(pins.values())
   for (const piece of pieces) {
@@ -45,7 +52,8 @@ export async function findBases(
   }
 
   const compared = [...changed]
-  const keepers = new Set(compared.flatMap(allocationsOf))
+  const keepersOf = new Map(Array.from(pins.values(), (pin) => [pin, listKeepers(consensus, pin)]))
+  const keepers = new Set(compared.flatMap((pin) => keepersOf.get(pin) ?? []))
   const fresh = pieces.filter((piece) => !bases.has(piece))
   for (const [peerId, own] of Map.groupBy(fresh, ({ holders }) => holders.find((holder) => keepers.has(holder)))) {
     if (peerId === undefined) continue
@@ -56,7 +64,11 @@ export async function findBases(
       for (const [piece, base] of chooseBases(overlap ?? [], compared, page)) bases.set(piece, base)
     }
   }
-  return pieces.map((piece) => (bases.has(piece) ? { ...piece, base: bases.get(piece) } : piece))
+
+  return pieces.map((piece) => {
+    const base = bases.get(piece)
+    return base === undefined ? piece : { ...piece, base: { ...base, keepers: keepersOf.get(base.pin) ?? [] } }
+  })
 }
 
 /** @param overlap - of the pins, followed by the pieces. */
@@ -64,9 +76,9 @@ function chooseBases(
   overlap: readonly OverlapGroup[],
   pins: readonly Pin[],
   pieces: readonly Piece[],
-): ReadonlyMap<Piece, Piece['base']> {
+): ReadonlyMap<Piece, Base> {
   const sums = new Map<string, number>()
-  const bases = new Map<Piece, Piece['base']>()
+  const bases = new Map<Piece, Base>()
   for (const { roots, bytes: groupBytes } of overlap) {
     const pin = pins[roots[0] ?? -1]
     for (const at of roots) {
@@ -84,15 +96,20 @@ function chooseBases(
 
 /** @param preferred - these members come first, also if they share no bytes with the pieces. */
 export function sumParts(pieces: readonly Piece[], preferred: readonly PeerId[] = []): readonly Part[] {
-  const pinned = new Map(preferred.map((peerId) => [peerId, 0]))
+  const pinned = new Map<PeerId, number>()
   const stored = new Map<PeerId, number>()
   for (const { base, bytes, holders } of pieces) {
     for (const peerId of holders) stored.set(peerId, (stored.get(peerId) ?? 0) + bytes)
     // A pin without a size has not arrived anywhere.
     if (base?.pin.bytes === undefined) continue
-    for (const peerId of allocationsOf(base.pin)) pinned.set(peerId, (pinned.get(peerId) ?? 0) + base.bytes)
+    for (const peerId of base.keepers) pinned.set(peerId, (pinned.get(peerId) ?? 0) + base.bytes)
   }
 
-  const peerIds = new Set([...pinned.keys(), ...stored.keys()])
-  return Array.from(peerIds, (peerId) => ({ peerId, pinnedBytes: pinned.get(peerId), storedBytes: stored.get(peerId) }))
+  const peerIds = new Set([...preferred, ...pinned.keys(), ...stored.keys()])
+  return Array.from(peerIds, (peerId) => ({
+    peerId,
+    hasPrevious: preferred.includes(peerId),
+    pinnedBytes: pinned.get(peerId),
+    storedBytes: stored.get(peerId),
+  }))
 }

@@ -109,13 +109,20 @@ export class StoredPins implements PinPlacer {
   ): Promise<Result> {
     const { consensus, members } = this.#context
     const newest = await findNewestVersion(consensus, request, { signal })
-    const wish = { copies: this.countCopies(request), previous: newest?.record.pin, mayLackBlocks: true }
+    const wish = {
+      copies: this.countCopies(request),
+      maxCopies: request.replicationFactorMax,
+      previous: newest?.record.pin,
+      mayLackBlocks: true,
+    }
     const uploadId = randomUUID()
 
     try {
       const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, signal })
-      const { shards, ...placed } = placement ?? {}
-      return await write([{ ...request, ...placed }], shards && { shards })
+      if (placement === undefined) return await write([request])
+
+      const { bytes, holders, shards } = placement
+      return await write([{ ...request, bytes, holders }], shards && { shards })
     } finally {
       await members.endUpload(uploadId)
     }

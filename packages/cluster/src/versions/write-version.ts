@@ -228,7 +228,7 @@ async function commit(
   const needsEmptyNewest = await checkSameContent(components, read, settings, options)
   const allowsNewerVersions = !needsEmptyNewest && !dependsOnOneVersion(read)
 
-  const earlier = options.isUpload === true ? allocationsOf(read.newestPin) : []
+  const earlier = options.isUpload === true && options.isPlanned !== true ? allocationsOf(read.newestPin) : []
   const holders = [...new Set([...(request.holders ?? []), ...earlier])]
   const keepsExpiry = read.kind === 'change' && request.expireAtMs === read.same?.expireAtMs
   return await components.record({ ...request, holders }, { ...options, isNew, keepsExpiry, allowsNewerVersions })

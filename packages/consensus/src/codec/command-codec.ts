@@ -32,6 +32,7 @@ export const commandCodec = createCodec(
     isNew: z.boolean(),
     isUpload: z.boolean(),
     holder: optional(field.peerId),
+    isPlanned: optional(z.boolean()),
     shards: optional(manyPins),
     denied: optional(field.bytes({ max: PIN_MANY_LIMITS.maxPins })),
   }),
@@ -48,13 +49,13 @@ export function toCommand(request: PinsetRequest, options: PinWriteOptions & Pin
   }
   if (request.kind.endsWith('-many') || request.kind === 'rename') checkMany(listCids(request))
 
-  const { names = [], allowsNewerVersions, original, isAttempt = false, holder } = options
+  const { names = [], allowsNewerVersions, original, isAttempt = false, holder, isPlanned } = options
   const conditions = { ifModifiedIndex, ifNameUnchangedSince, names, allowsNewerVersions }
   const isOnePin = request.kind === 'pin' || (request.kind === 'pin-many' && request.pins.length === 1)
   const shards = isOnePin ? options.shards?.map(shardToRequest) : undefined
   if (shards !== undefined) checkMany([...listCids(request), ...shards.map(({ cid }) => cid)])
 
-  const command = { request, idempotency: null, ...conditions, actor, isNew, isUpload, holder, shards }
+  const command = { request, idempotency: null, ...conditions, actor, isNew, isUpload, holder, isPlanned, shards }
   if (key === undefined) return command
 
   const asked = original && {

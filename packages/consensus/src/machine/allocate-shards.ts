@@ -4,7 +4,7 @@ import { shardsOf } from '@pinset/model'
 import type { PrepareContext } from '@pinset/replica'
 
 import { type LoggedRequest, shardToRequest } from '../codec/pin-codec.ts'
-import type { Allocate, AllocationRequest } from './complete-pin.ts'
+import type { AllocateAll, AllocationRequest } from './complete-pin.ts'
 import { PINS } from './pin-table.ts'
 import { chooseShards } from './shard-rows.ts'
 
@@ -22,7 +22,7 @@ interface ShardedRequest {
 export async function allocateShards(
   { request, record, given, isUpload }: ShardedRequest,
   context: PrepareContext,
-  allocate: Allocate,
+  allocateAll: AllocateAll,
 ): Promise<readonly LoggedRequest[]> {
   const listed = (chooseShards(shardsOf(record?.pin), given, { isUpload }) ?? []).map((cid, at) =>
     given?.[at]?.cid.equals(cid) === true ? given[at] : shardToRequest({ cid, bytes: 0, holders: [] }),
@@ -40,25 +40,24 @@ export async function allocateShards(
   const max = Math.max(request.replicationFactorMax, record?.pin.replicationFactorMax ?? -1)
   if (max === -1) return shards.map((shard) => ({ ...shard, allocations: [] }))
 
-  const requests: AllocationRequest[] = []
-  const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0), shards: requests }
-  // More copies of a sharded pin need room. A new root was checked when it was cut.
-  const needsRoom = record?.pin.placement.kind === 'shards' && given === undefined
+  const root = { cid: request.cid, bytes: shards.reduce((sum, { bytes = 0 }) => sum + bytes, 0) }
+  // More copies of a sharded pin need room. Given shards come with their planned peers.
+  const needsRoom = given === undefined
+  const wanted = request.replicationFactorMax
 
-  const asked = shards.map(({ cid, bytes, allocations }, at): AllocationRequest | undefined => {
-    const shard = { cid, bytes, root, needsRoom, min, max, userAllocations: [], present: allocations }
-    if (at === 0) return undefined
-    if (rows[at] === undefined) return { ...shard, present: [], related: allocations }
-    if (allocations.length < min) return shard
+  // Other shards keep their peers, because a change of other options must work while peers are lost.
+  const asked = new Map<number, AllocationRequest>()
+  for (const [at, { cid, bytes, allocations }] of [...shards.entries()].slice(1)) {
+    const shard = { cid, bytes, root, needsRoom, userAllocations: [] }
+    if (rows[at] === undefined || allocations.length < min) {
+      asked.set(at, { ...shard, min, max, present: [...new Set([...allocations, ...(listed[at]?.allocations ?? [])])] })
+    } else if (wanted !== -1 && allocations.length > wanted) {
+      // Fewer copies must never be refused. More stay if another root needs them.
+      asked.set(at, { ...shard, min: 0, max: wanted, present: allocations })
+    }
+  }
 
-    // This root wants fewer copies. More stay if another root needs them.
-    const wanted = request.replicationFactorMax
-    return wanted !== -1 && allocations.length > wanted ? { ...shard, min: 0, max: wanted } : undefined
-  })
-  requests.push(...asked.filter((each) => each !== undefined))
-
-  return shards.map((shard, at) => {
-    const chosen = asked[at] === undefined ? [] : allocate(asked[at])
-    return at > 0 && chosen.length === 0 ? shard : { ...shard, allocations: chosen }
-  })
+  const peers = asked.size === 0 ? [] : allocateAll([...asked.values()])
+  const chosen = new Map(Array.from(asked.keys(), (at, position) => [at, peers[position]]))
+  return shards.map((shard, at) => ({ ...shard, allocations: at === 0 ? [] : (chosen.get(at) ?? shard.allocations) }))
 }

@@ -23,8 +23,10 @@ import { PINS } from './pin-table.ts'
 export interface AllocationRequest extends ReplicationFactors {
   readonly cid: CID
   readonly userAllocations: readonly PeerId[]
-  /** Decides whether a Kubo may get a copy. Its `placement` lacks the peers of the updated pin. */
-  readonly privacy?: Pick<Pin, 'placement' | 'isForeign' | 'userAllocations' | 'visibility'> | undefined
+  /** Decides whether a Kubo may get a copy. A new pin has no `placement`. */
+  readonly privacy?:
+    | (Pick<Pin, 'isForeign' | 'userAllocations' | 'visibility'> & Partial<Pick<Pin, 'placement'>>)
+    | undefined
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
   /** Peers that probably have most of the blocks, such as those of the previous version. */
@@ -37,10 +39,8 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly needsRoom?: boolean | undefined
   /** Refuse a new pin if other peers would have to replace the members in `userAllocations`. */
   readonly needsNamedPeers?: boolean | undefined
-  /** The same object for all shards of a pin, so that they can be planned together. `shards` has all their requests. */
-  readonly root?:
-    | { readonly cid: CID; readonly bytes: number; readonly shards: readonly AllocationRequest[] }
-    | undefined
+  /** The pin that has this shard. */
+  readonly root?: { readonly cid: CID; readonly bytes: number } | undefined
 }
 
 /**
@@ -50,6 +50,9 @@ export interface AllocationRequest extends ReplicationFactors {
  * @throws {OverloadedError} when this peer does not know the others well enough yet. The request is repeated.
  */
 export type Allocate = (request: AllocationRequest) => readonly PeerId[]
+
+/** Like `Allocate`, for the shards of one pin: all get their peers, or none. */
+export type AllocateAll = (shards: readonly AllocationRequest[]) => readonly (readonly PeerId[])[]
 
 export interface CompletionContext {
   readonly nowMs: number
@@ -156,7 +159,7 @@ export function completePin(request: LoggedRequest, context: CompletionContext):
 /** The named peers of other requests count too, because all requests share the copies. */
 function privacyOf(request: LoggedRequest, present: Pin | undefined): AllocationRequest['privacy'] {
   return {
-    placement: present?.placement ?? { kind: 'everywhere' },
+    ...(present && { placement: present.placement }),
     userAllocations: [...request.userAllocations, ...(present?.userAllocations ?? [])],
     visibility: request.visibility ?? present?.visibility,
     isForeign: present?.isForeign,

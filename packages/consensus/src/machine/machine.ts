@@ -1,6 +1,6 @@
 /** The pinset as a state machine: LogPin, LogUnpin, quotas, and the commands of its extensions. */
 import { type PinRequest, RefusedError } from '@pinset/interface'
-import { shardsOf } from '@pinset/model'
+import { allocationsOf, shardsOf } from '@pinset/model'
 import { neededExtensionVersion, neededVersion } from '@pinset/protocol'
 import type { PrepareContext, StateMachine } from '@pinset/replica'
 import type { CID } from 'multiformats/cid'
@@ -11,7 +11,7 @@ import { allocateShards } from './allocate-shards.ts'
 import { ALLOCATIONS } from './allocation-table.ts'
 import type { AppliedChange } from './applied-change.ts'
 import { applyCommand, type CommandOutcome } from './apply-command.ts'
-import { type Allocate, completePins } from './complete-pin.ts'
+import { type Allocate, type AllocateAll, completePins } from './complete-pin.ts'
 import { DEFAULTS } from './defaults-table.ts'
 import { type Extension, readExtensionRequest } from './extension.ts'
 import { PIN_KEYS } from './idempotency-table.ts'
@@ -35,6 +35,7 @@ const WITHOUT_EFFECT = new Set<CommandOutcome['kind']>(['refused', 'conflict', '
 interface PinsetMachineOptions {
   readonly extensions?: readonly Extension[] | undefined
   readonly allocate?: Allocate | undefined
+  readonly allocateAll?: AllocateAll | undefined
   readonly admit?: Admit | undefined
   /** Called for each change of a pin, in the order of the log. */
   readonly onChange?: (change: AppliedChange) => void
@@ -86,7 +87,7 @@ function checkUnique(what: string, parts: readonly { readonly name: string }[]):
 function prepareCommand(
   command: PinsetCommand,
   context: PrepareContext,
-  { allocate = () => [], admit, extensions = [] }: PinsetMachineOptions,
+  { allocate = () => [], allocateAll, admit, extensions = [] }: PinsetMachineOptions,
 ): PinsetCommand | Promise<PinsetCommand> {
   const { request, idempotency } = command
   if (idempotency !== null) PIN_KEYS.checkRoom(context)
@@ -106,6 +107,11 @@ function prepareCommand(
   const checked = denied ? { ...command, denied } : command
   const allocateWhole: Allocate = (asked) => {
     if (command.shards !== undefined) return []
+    if (command.isPlanned === true) {
+      // The peers of an updated pin may lack room, so only the pin's own peers stay.
+      const own = allocationsOf(asked.privacy)
+      return allocate({ ...asked, present: own.length >= asked.min ? own : [...own, ...(asked.related ?? [])] })
+    }
     if (command.isUpload) return allocate({ ...asked, holder: command.holder, needsNamedPeers: true })
 
     // A pin by CID stays on its holders. It needs no room, because it may share its blocks with stored pins.
@@ -123,7 +129,11 @@ function prepareCommand(
     if ((command.shards ?? shardsOf(record?.pin)) === undefined) return completed
 
     const sharded = { request: pin, record, given: command.shards, isUpload: command.isUpload }
-    const allocating = allocateShards(sharded, context, allocate)
+    const allocating = allocateShards(
+      sharded,
+      context,
+      allocateAll ?? ((shards) => shards.map((each) => allocate(each))),
+    )
     return allocating.then((shards) => ({ ...completed, shards }))
   })
 }

@@ -13,7 +13,7 @@ export const MAX_SHARDS = 256
 export interface Shard {
   readonly cid: CID
   readonly bytes: number
-  /** The members that have all its blocks. Empty: it comes from outside of the cluster. */
+  /** Its planned peers. The leader adds peers if these are too few. */
   readonly holders: readonly PeerId[]
 }
 
@@ -23,7 +23,9 @@ export interface StoredContent {
   readonly bytes: number
   /** For `PinRequest.holders`. */
   readonly holders: readonly PeerId[]
-  /** For `PinWriteOptions.shards`. */
+  /** For `PinWriteOptions`. */
+  readonly holder?: PeerId | undefined
+  readonly isPlanned?: boolean | undefined
   readonly shards?: readonly Shard[] | undefined
 }
 

@@ -257,6 +257,8 @@ export interface ImportOptions extends AddOptions {
   readonly uploadId?: string | undefined
   /** `expectedBytes` is no estimate: the upload has no more new bytes. Then it may replace removed content at once. */
   readonly isCounted?: boolean | undefined
+  /** The free quota of the owner. The upload reserves no more than this for each copy. */
+  readonly maxNewBytes?: number | undefined
   /**
    * Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the
    * stream does so at its end.

@@ -79,6 +79,7 @@ export interface VersionWriteOptions extends Pick<
   | 'actor'
   | 'defaultVisibility'
   | 'holder'
+  | 'isPlanned'
   | 'ifModifiedIndex'
   | 'isFeature'
   | 'isUpload'
