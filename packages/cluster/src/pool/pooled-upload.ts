@@ -109,7 +109,7 @@ export class PooledUpload implements UploadRoute {
 
   /** The last request of a version may be empty. So its measured size decides whether it needs a plan. */
   async #placeLocal(upload: BlockImport, imported: ImportedBlocks): Promise<ImportedBlocks> {
-    const { consensus, members, rpc } = this.#context
+    const { consensus, members } = this.#context
     const roots = upload.roots()
     const isSmall = upload.isComplete && imported.blockBytes <= SMALL_VERSION_BYTES
     const hasOthers = consensus.peers().membership.members.length > 1
@@ -118,17 +118,24 @@ export class PooledUpload implements UploadRoute {
 
     let result: ImportedBlocks | undefined
     try {
-      const isVersion = (await this.#findWish())?.previous !== undefined
-      const { results = [] } = isVersion
-        ? await askStat(rpc, members.self, roots, { needs: 'size', signal: this.#options.signal })
-        : {}
-      this.isSpread = results.some((stat) => (stat?.bytes ?? 0) > SMALL_VERSION_BYTES)
+      this.isSpread = await this.#hasLargeVersion(roots)
       result = await this.#placeRoots(roots, imported)
       return result
     } finally {
       // The holders of a plan have their own leases.
       if (result !== imported) await imported.lease?.release()
     }
+  }
+
+  async #hasLargeVersion(roots: readonly CID[]): Promise<boolean> {
+    const { consensus, members, rpc } = this.#context
+    const { signal } = this.#options
+    if ((await this.#findWish())?.previous === undefined) return false
+
+    const { records } = await consensus.find(roots, { signal })
+    const fresh = roots.filter((_, at) => records[at] === undefined)
+    const { results } = await askStat(rpc, members.self, fresh, { needs: 'size', signal })
+    return results.some((stat) => (stat?.bytes ?? 0) > SMALL_VERSION_BYTES)
   }
 
   async #placeRoots(roots: readonly CID[], imported: ImportedBlocks): Promise<ImportedBlocks> {
@@ -158,7 +165,7 @@ export class PooledUpload implements UploadRoute {
     const { consensus, members } = this.#context
     const [record] = (await consensus.find([root], { signal: options.signal })).records
     if (record?.pin.placement.kind === 'shards') throw shardsOnNamedPeers()
-    await checkNamedRoom(this.#context, root, wish, options)
+    if (record === undefined) await checkNamedRoom(this.#context, root, wish, options)
 
     const [whole] = await members.locate([root], options)
     const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
