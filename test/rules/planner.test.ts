@@ -119,7 +119,9 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     await peer.add('root', '', { note: 'for all peers' })
     await until(async () => (await broken.admin.id()).writeError !== undefined)
 
-    await expect(peer.add('root', 'replication=2', randomFiles(20, FILE_BYTES))).rejects.toThrow()
+    await expect(peer.add('root', 'replication=2', randomFiles(20, FILE_BYTES))).rejects.toThrow(
+      'the upload has failed',
+    )
 
     expect(countCopies([peer], removed)).toBe(1)
   })
@@ -144,7 +146,9 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     await peer.untilPinned(removed)
     await peer.cluster.unpin(CID.parse(removed))
 
-    await peer.untilPinned((await peer.add('root', 'name=data', randomFiles(40, MB)))[''])
+    const { '': root } = await peer.add('root', 'name=data', randomFiles(40, MB))
+
+    expect(peer.node.store.isComplete(CID.parse(root))).toBe(true)
   })
 
   it('reserves no more than the quota of its owner', async () => {
@@ -158,8 +162,9 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     const slow = fetch(url, { method: 'POST', headers, body, duplex: 'half' })
     await until(() => bytesOnDisk(...pool.peers) > 0)
 
-    await peer.add('root', 'replication=2', randomFiles(20, FILE_BYTES)).finally(() => body.end())
+    const other = peer.add('root', 'replication=2', randomFiles(20, FILE_BYTES)).finally(() => body.end())
 
+    await expect(other).resolves.toHaveProperty('file-0')
     await (await slow).text()
   })
 

@@ -417,8 +417,9 @@ describe('Allocator: moves', () => {
 
   it('keeps versions that nobody can compare together, and says so in a rebalance', async () => {
     const leader = await leaderOf({ a: { free: 100 }, b: { free: 100 }, c: { free: 100 } })
-    for (const name of ['a', 'b', 'c'])
+    for (const name of ['a', 'b', 'c']) {
       leader.rpc.respond(idOf(name), OVERLAP, () => Promise.reject(new Error('too large')))
+    }
     await leader.put(4, 10, 'a,removed', { name: 'site' })
     await leader.pass(3)
 

@@ -117,8 +117,9 @@ export class Placer {
     }
 
     const { decision, candidates } = admission
-    if (decision.kind === 'refused')
+    if (decision.kind === 'refused') {
       return { candidates, decision: { ...decision, reason: decision.reason + explainWaitingBytes(candidates) } }
+    }
 
     if (uploadId !== undefined) this.#uploads.set(uploadId, decision.reserved, candidates, root)
     return admission
@@ -136,7 +137,9 @@ export class Placer {
     this.#uploads.end(uploadId)
   }
 
-  /** Decides on a pin that moves. The first version that moves reserves the room for its group, and the others follow. */
+  /**
+   * Decides on a pin that moves. The first version that moves reserves the room for its group, and the others follow.
+   */
   choose(pin: Pin, move: Move): MovePlan {
     const { group, planned, avoided = [] } = move
     const candidates = avoid(this.recentCandidates(), avoided)

@@ -93,7 +93,9 @@ export class VersionGroups {
     return createFinder(search)
   }
 
-  /** For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls. */
+  /**
+   * For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls.
+   */
   createSearch({ listMembers, signal }: GroupOptions): (records: readonly PinRecord[]) => Promise<FindGroup> {
     const { clock } = this.#components
     const search: Search = { groups: new Map(), listMembers, timeoutMs: REPAIR_MS, signal }

@@ -157,8 +157,8 @@ export async function checkNamedRoom(
   const { content, members } = context
   const { copies, previous, userAllocations } = wish
   // A peer that is off cannot tell which blocks it has.
-  const reachable = [members.self, ...content.listReachable()]
-  if (previous === undefined || !userAllocations.every((peerId) => reachable.includes(peerId))) return
+  const reachable = new Set([members.self, ...content.listReachable()])
+  if (previous === undefined || !userAllocations.every((peerId) => reachable.has(peerId))) return
 
   using reader = await content.openStored(root, options)
   const getBlock: GetBlock = (cid) => reader.getBlock(cid).catch(explainMissing)

@@ -313,7 +313,9 @@ const plan = z.object({ pins: count, copies: count, bytes: count, unknownSizes: 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
 export const REBALANCE = declareCall('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, UNTIL_DONE)
 
-/** The leader asks a holder to shard a pin, because its missing copies do not fit whole. False: its last cut has failed. */
+/**
+ * The leader asks a holder to shard a pin, because its missing copies do not fit whole. False: its last cut has failed.
+ */
 export const CUT = declareCall('pool.cut', cid, z.boolean())
 
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */

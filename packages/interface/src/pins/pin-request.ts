@@ -106,7 +106,9 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly holder?: PeerId | undefined
   /** The planner has chosen `holders`, and has reserved their room. The leader replaces only those that are lost. */
   readonly isPlanned?: boolean | undefined
-  /** Sets the shards of the pin, unless the pin has some. They must cover the DAG, so they must not come from a user. */
+  /**
+   * Sets the shards of the pin, unless the pin has some. They must cover the DAG, so they must not come from a user.
+   */
   readonly shards?: readonly Shard[] | undefined
   /** For an upload: the known paths of its root, for the check for files such as `.env`. They are not stored. */
   readonly paths?: readonly string[] | undefined
