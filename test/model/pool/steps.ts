@@ -111,10 +111,10 @@ const OPENINGS: Readonly<Record<number, Pick<Layout, 'megabytes'> & { readonly s
   },
   // The new blocks of a version fit only on the asked peer.
   5: {
-    megabytes: [6, 2, 0.3],
+    megabytes: [6, 2, 1],
     steps: [
-      { kind: 'add', files: 30, keep: 1 },
-      { kind: 'add', files: 30, changes: 24, keep: 1 },
+      { kind: 'add', files: 34, keep: 1 },
+      { kind: 'add', files: 34, changes: 34, keep: 1 },
     ],
   },
 }
