@@ -55,6 +55,12 @@ spec:
   replicas: 3
   # By default, Kubernetes starts the second pod when the first one is ready. But one peer alone never becomes ready.
   podManagementPolicy: Parallel
+  # A rolling update ignores the guard. It would go on after a pod that cannot reach the others, and end the quorum.
+  # So after a change, evict the pods. This command waits for the guard; run it for one node after the other:
+  #   kubectl drain NODE --pod-selector app.kubernetes.io/name=pinset && kubectl uncordon NODE
+  # If a node has several peers, uncordon it as soon as the first one is evicted.
+  updateStrategy:
+    type: OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: pinset
