@@ -33,21 +33,22 @@ describe.skipIf(!hasKubo)('the disk of a Kubo @long', { timeout: 180_000 }, () =
     await kubo.call(`swarm/connect?arg=${await source.address()}`)
 
     const leaves = Array.from({ length: 12 }, () => leaf(500_000))
-    const [root, kept] = [parent(...leaves), leaf()]
-    const [uploading, fetching] = [await connect(kubo), await connect(kubo)]
+    const [root, kept, absent] = [parent(...leaves), leaf(), leaf(1_000_000)]
+    const [uploading, fetching, beginning] = [await connect(kubo), await connect(kubo), await connect(kubo)]
     const findErrors = (): Promise<unknown> =>
-      Promise.all([uploading, fetching].map(async (ipfs) => (await ipfs.state()).writeError))
-    await store(await connect(source), root, ...leaves)
+      Promise.all([uploading, fetching, beginning].map(async (ipfs) => (await ipfs.state()).writeError))
+    await store(await connect(source), absent, root, ...leaves)
     await store(uploading, root, kept)
 
     await disks.run('sh', '-c', 'fallocate -l 2G "$0"; cat /dev/zero >> "$0"; true', join(folder, 'filler'))
     await expect(store(uploading, ...leaves)).rejects.toThrow(/IPFS node/u)
     await expect(fetchPin(fetching, root.cid)).rejects.toThrow(/IPFS node/u)
-    await expect.poll(findErrors, POLL).toEqual(Array(2).fill(expect.stringContaining('the disk of Kubo is full')))
+    await expect(fetchPin(beginning, absent.cid)).rejects.toThrow(/IPFS node/u)
+    await expect.poll(findErrors, POLL).toEqual(Array(3).fill(expect.stringContaining('the disk of Kubo is full')))
     expect(await readable(uploading, kept)).toEqual([true])
 
     await disks.run('rm', join(folder, 'filler'))
-    await expect.poll(findErrors, POLL).toEqual([undefined, undefined])
+    await expect.poll(findErrors, POLL).toEqual([undefined, undefined, undefined])
     expect(await kubo.call('pin/ls'), 'a test block is pinned').not.toContain('bafk')
     await storeAndPin(uploading, root, ...leaves)
   })

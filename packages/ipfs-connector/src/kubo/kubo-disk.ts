@@ -36,7 +36,10 @@ export class KuboDisk {
 
   #examine({ command, query, error, elapsedMs }: FailedCall): void {
     if (command === 'block/get' && elapsedMs > SUSPECT_READ_MS) void this.#testRead(String(query['arg']))
-    if (!WRITING_COMMANDS.has(command)) return
+
+    // Kubo stores each block that it fetches.
+    const mayFetch = command === 'block/get' && query['offline'] !== true
+    if (!mayFetch && !WRITING_COMMANDS.has(command)) return
 
     const hasLostFetch = query['offline'] !== true && IS_FETCH_ERROR.test(messageOf(error))
     // Kubo may close the connection before it has read the whole upload. Then its error is lost.
