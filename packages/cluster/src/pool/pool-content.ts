@@ -42,7 +42,7 @@ export interface PoolContentComponents {
 /** Another member. Both functions join the calls of one turn of the event loop. */
 interface Source {
   /** Rejects unless the member has the block. */
-  readonly find: (cid: CID) => Promise<Source>
+  readonly find: (cid: CID) => Promise<void>
   readonly getBlock: GetBlock
 }
 
@@ -54,6 +54,8 @@ const CLOSE_MS = 100
 const MAX_WAIT_MS = 600_000
 /** An upload does not wait longer for a slow member. It sends the block instead. */
 const UPLOAD_WAIT_MS = 5_000
+/** A second holder is asked when a member has sent no block for this time. The network may only be slow. */
+const MEMBER_LATE_MS = 5_000
 
 /** Reads content like the IPFS node of this peer, but also finds the blocks of shards on other members. */
 export class PoolContent implements Omit<IpfsContent, 'resolve'> {
@@ -182,9 +184,9 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     }
   }
 
-  /** True unless the node says in time that it lacks one of these blocks. */
-  readonly #waitsForDisk = async (cids: readonly CID[]): Promise<boolean> => {
-    const asking = this.#components.ipfs.has(cids, { blocks: true }).catch(() => [])
+  /** True unless the node says in time that it lacks this block. */
+  readonly #waitsForDisk = async (cid: CID): Promise<boolean> => {
+    const asking = this.#components.ipfs.has([cid], { blocks: true }).catch(() => [])
     return !(await waitBriefly(asking, LATE_MS)) || (await asking).every(Boolean)
   }
 
@@ -220,27 +222,21 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     return records.some((record) => record?.pin.visibility === 'private')
   }
 
-  /** Neighbouring blocks are usually on the same member, so the last source gets each read first. */
   #readFromOthers(signal: AbortSignal): GetBlock {
     setMaxListeners(0, signal)
     const sources = this.listOthers().map((peerId) => this.#createSource(peerId, signal))
-    let last: Source | undefined
 
-    return async (cid) => {
-      const untried = new Set(sources)
-      const findNext = (): Promise<Source | undefined> =>
-        Promise.any(Array.from(untried, ({ find }) => find(cid))).catch(() => undefined)
-
-      for (let source = last ?? (await findNext()); source !== undefined; source = await findNext()) {
-        untried.delete(source)
-        const block = await source.getBlock(cid).catch(() => undefined)
-        last = block && source
-        if (block !== undefined) return block
+    const withFailover = (source: Source): Source => {
+      const rest = sources.filter((each) => each !== source)
+      const init = {
+        own: source.getBlock,
+        others: readFromAny(rest, signal),
+        waitsForDisk: async () => true,
+        isNodeDown: () => false,
       }
-
-      signal.throwIfAborted()
-      throw new NotStoredError(`no running peer stores block ${cid.toString()}`)
+      return { ...source, getBlock: readWithFailover(init, MEMBER_LATE_MS) }
     }
+    return readFromAny(sources.map(withFailover), signal)
   }
 
   #createSource(peerId: PeerId, signal: AbortSignal): Source {
@@ -252,7 +248,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
       return (await askStat(rpc, peerId, cids, { signal })).results
     }
 
-    const source: Source = {
+    return {
       async find(cid) {
         if (batch === undefined || batch.cids.length === MAX_CIDS_PER_REQUEST) {
           const cids: CID[] = []
@@ -261,7 +257,6 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
 
         const at = batch.cids.push(cid) - 1
         if (!hasContent((await batch.found)[at], 'direct')) throw ABSENT
-        return source
       },
       getBlock: createBlockReader({
         request: (cids) => bulk.download(peerId, READ, { cids, unchecked: false }, { signal }),
@@ -270,6 +265,26 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
         broken: () => ABSENT,
       }),
     }
-    return source
+  }
+}
+
+/** Neighbouring blocks are usually on the same member, so the last source gets each read first. */
+function readFromAny(sources: readonly Source[], signal: AbortSignal): GetBlock {
+  let last: Source | undefined
+
+  return async (cid) => {
+    const untried = new Set(sources)
+    const findNext = (): Promise<Source | undefined> =>
+      Promise.any(Array.from(untried, (each) => each.find(cid).then(() => each))).catch(() => undefined)
+
+    for (let source = last ?? (await findNext()); source !== undefined; source = await findNext()) {
+      untried.delete(source)
+      const block = await source.getBlock(cid).catch(() => undefined)
+      last = block && source
+      if (block !== undefined) return block
+    }
+
+    signal.throwIfAborted()
+    throw new NotStoredError(`no running peer stores block ${cid.toString()}`)
   }
 }

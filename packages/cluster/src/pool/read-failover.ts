@@ -10,8 +10,11 @@ import type { CID } from 'multiformats/cid'
 export const LATE_MS = 2_000
 const LENGTH_BYTES = 4
 
-/** False if the node waits for other nodes. A second request for these blocks would only load a slow network. */
-type WaitsForDisk = (cids: readonly CID[]) => Promise<boolean>
+/**
+ * False if the node waits for other nodes. A second request would only load a slow network. Blocks come in order, so
+ * only the next block tells what the node waits for.
+ */
+type WaitsForDisk = (next: CID) => Promise<boolean>
 
 export interface FailoverInit {
   readonly own: GetBlock
@@ -26,7 +29,7 @@ interface PendingRead {
 }
 
 /** While the node is late or down, it gets only the reads that have failed at the others. */
-export function readWithFailover({ own, others, waitsForDisk, isNodeDown }: FailoverInit): GetBlock {
+export function readWithFailover({ own, others, waitsForDisk, isNodeDown }: FailoverInit, lateMs = LATE_MS): GetBlock {
   /** The local reads for which the others have not been asked. */
   const pending = new Set<PendingRead>()
   let timer: NodeJS.Timeout | undefined
@@ -35,7 +38,12 @@ export function readWithFailover({ own, others, waitsForDisk, isNodeDown }: Fail
 
   const failOver = async (): Promise<void> => {
     const before = endedReads
-    if (!(await waitsForDisk(Array.from(pending, ({ cid }) => cid))) || endedReads > before) return
+    const [oldest] = pending
+    const isDiskLate = oldest !== undefined && (await waitsForDisk(oldest.cid))
+    if (!isDiskLate || endedReads > before) {
+      if (pending.size > 0) timer?.refresh()
+      return
+    }
 
     isLate = true
     for (const { cid, resolve } of pending) others(cid).then(resolve, () => {})
@@ -55,7 +63,7 @@ export function readWithFailover({ own, others, waitsForDisk, isNodeDown }: Fail
 
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
     const read = { cid, resolve }
-    if (pending.size === 0) timer = setTimeout(() => void failOver(), LATE_MS).unref()
+    if (pending.size === 0) timer = setTimeout(() => void failOver(), lateMs).unref()
     pending.add(read)
 
     void own(cid)
@@ -82,8 +90,8 @@ export async function* streamUntilLate(
   try {
     for (;;) {
       const next = chunks.next()
-      const isLate = frames.isBetween && !(await waitBriefly(next, LATE_MS))
-      if (isLate && (await waitsForDisk(cids.slice(frames.count)))) {
+      const cid = frames.isBetween ? cids[frames.count] : undefined
+      if (cid !== undefined && (await isHeldByDisk(next, () => waitsForDisk(cid)))) {
         abandoned.abort()
         return cids.slice(frames.count)
       }
@@ -97,6 +105,14 @@ export async function* streamUntilLate(
     // This must not wait, because the stream may hang.
     chunks.return?.().catch(() => {})
   }
+}
+
+/** Waits until the read ends, or until the disk is the reason why it is late. */
+async function isHeldByDisk(read: Promise<unknown>, waitsForDisk: () => Promise<boolean>): Promise<boolean> {
+  while (!(await waitBriefly(read, LATE_MS))) {
+    if (await waitsForDisk()) return true
+  }
+  return false
 }
 
 /** Counts the complete frames of a block stream. */
