@@ -1,4 +1,6 @@
 /** A Kubo's owner and Pinset cannot remove each other's protection. The Kubo itself tells what it stores. */
+import { createAnchor } from '@pinset/dag'
+import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
@@ -96,6 +98,26 @@ describe.skipIf(!hasKubo)('a shared Kubo @long', { timeout: 120_000 }, () => {
     const imported = await Array.fromAsync(other.admin.requests({}), (each) => `${String(each.cid)} ${each.mode}`)
     expect(imported).toEqual(expect.arrayContaining([`${cid} recursive`, `${direct} direct`]))
     expect(imported.join()).not.toContain(anchor)
+  })
+
+  it('gives an import one recursive pin for the anchors of an updated pin', async () => {
+    const [named, unnamed] = [await store(), await store()]
+    for (const [cid, mode, name] of [
+      [named, 'recursive', 'pinset-0:version'],
+      [named, 'direct', 'pinset-0/films'],
+      [unnamed, 'recursive', 'pinset-0:version'],
+    ] as const) {
+      const anchor = createAnchor({ cluster: 'pinset-0', cid: CID.parse(cid), mode })
+      await kubo.call(`pin/add?arg=${String(anchor.cid)}&name=${name}`)
+    }
+
+    await using other = await startPeer()
+    await other.must(['state', 'import', await kubo.url()])
+    const imported = await Array.fromAsync(other.admin.requests({}))
+    expect(imported.filter(({ cid }) => String(cid) === named)).toMatchObject([
+      { mode: 'recursive', name: 'pinset-0/films' },
+    ])
+    expect(imported.filter(({ cid }) => String(cid) === unnamed)).toMatchObject([{ mode: 'recursive' }])
   })
 
   /** Sends a folder in two requests, with a collection between them. Then removes it. */
