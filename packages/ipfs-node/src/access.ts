@@ -3,7 +3,8 @@
  *
  * Members get everything. Outsiders get only the blocks of public pins. After each start of the node, the peer names
  * the members, and updates the stored public pins. Until then, there are none. Nothing is public through a denied
- * block. A shard links past the folders above its pieces. So while there are deny rules, only its root counts.
+ * block. A shard links past the folders above its pieces. So while there are deny rules, a piece is public only through
+ * the root of the sharded pin.
  *
  * Invariant: the table `roots` has every change of the pinset up to the stored position.
  */

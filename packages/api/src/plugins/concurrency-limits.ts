@@ -5,7 +5,10 @@ import { fastifyPlugin } from 'fastify-plugin'
 import type { ApiSettings } from '../api-init.ts'
 import { Shares } from '../limits/shares.ts'
 
-/** These paths have no limit, because a load balancer must get their responses even while the peer is busy. */
+/**
+ * These paths have no limit, because a load balancer must get their responses even while the peer is busy. `/may-go`
+ * has one, because it may wait for seconds, and its refusal is safe.
+ */
 const PROBES = new Set(['/health', '/ready', '/serving'])
 
 /**

@@ -1,14 +1,14 @@
-import { StoppedError } from '@pinset/interface'
-import type { FastifyReply, FastifyRequest } from 'fastify'
-import { fastifyPlugin } from 'fastify-plugin'
-
-import type { ApiSettings } from '../api-init.ts'
 /**
  * Gives each request its abort signal, and aborts it when the client disconnects, the deadline passes or the API stops.
  *
  * Fastify's `handlerTimeout` would respond at once. Here the handler responds, because only it knows whether a write
  * has taken effect.
  */
+import { StoppedError } from '@pinset/interface'
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import { fastifyPlugin } from 'fastify-plugin'
+
+import type { ApiSettings } from '../api-init.ts'
 import { PROBE_PATHS } from '../endpoint.ts'
 import { ContentTimeoutError } from '../failure.ts'
 

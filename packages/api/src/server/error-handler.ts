@@ -1,10 +1,9 @@
+/** Sends each error in the format of its API, or as a page to a person with a browser. */
 import { InvalidRequestError, type Logger, messageOf, NotFoundError } from '@pinset/interface'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 
 import type { ApiSettings } from '../api-init.ts'
-/** Sends each error in the format of its API, or as a page to a person with a browser. */
-import { PROBE_PATHS } from '../endpoint.ts'
-import type { ApiDefinition } from '../endpoint.ts'
+import { type ApiDefinition, PROBE_PATHS } from '../endpoint.ts'
 import { effectOf, hideDetails, MethodNotAllowedError, toFailure, TooLargeError } from '../failure.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { discardRest } from '../plugins/connections.ts'
