@@ -41,7 +41,7 @@ export interface ClusterComponents {
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
-  readonly pool: Pick<Pool, 'hasAllBlocks' | 'importEntries' | 'planAgain' | 'storedPins' | 'withPlacement'>
+  readonly pool: Pick<Pool, 'hasAllBlocks' | 'importEntries' | 'parts' | 'planAgain' | 'storedPins' | 'withPlacement'>
   readonly content: PoolContent
   readonly privateContent: Pick<PrivateContent, 'mayLeave'>
   readonly gate: VisibilityGate

@@ -94,9 +94,10 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
       return null
     }),
     rpc.handle(RETRY, ({ cids, dryRun }, { signal }) => tracker.retry(cids, dryRun, signal)),
-    rpc.handle(COLLECT_GARBAGE, (_, { signal }) =>
-      tracker.guardCollection((options) => ipfs.collectGarbage(options), signal),
-    ),
+    rpc.handle(COLLECT_GARBAGE, async (_, { signal }) => {
+      await components.pool.parts.releaseIdle()
+      return await tracker.guardCollection((options) => ipfs.collectGarbage(options), signal)
+    }),
     rpc.handle(VERIFY_STORE, async (cids, { signal }) => {
       const stored = await findStoredCids(consensus, cids, { signal })
       return await tracker.verify(stored.flat(), signal)

@@ -28,12 +28,14 @@ import { Survey } from './survey.ts'
 export class Pool implements Startable {
   /** Places the pins of stored content. */
   readonly storedPins: StoredPins
+  readonly parts: PoolMembers['parts']
   readonly #context: PoolContext
   readonly #oversized: OversizedPins
   readonly #ends: (() => void)[] = []
 
   constructor(components: PoolComponents, self: PeerId) {
     this.#context = { ...components, members: new PoolMembers(components, self), survey: new Survey(components) }
+    this.parts = this.#context.members.parts
     this.storedPins = new StoredPins(this.#context)
     this.#oversized = new OversizedPins(this.#context)
   }

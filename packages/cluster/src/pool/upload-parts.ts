@@ -2,10 +2,16 @@
 import { type AddedEntry, IncompleteDagError, type Lease } from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
 
+/** An explicit collection deletes the parts of an upload that has sent none for this time. */
+const IDLE_MS = 600_000
+
 export class UploadParts {
   readonly #abandonedMs: number
   /** By the id of the upload. */
-  readonly #uploads = new Map<string, { readonly leases: Lease[]; readonly timer: NodeJS.Timeout }>()
+  readonly #uploads = new Map<
+    string,
+    { readonly leases: Lease[]; readonly timer: NodeJS.Timeout; readonly lastMs: number }
+  >()
 
   /** @param abandonedMs - an upload loses its leases if no part has come for this time. */
   constructor(abandonedMs: number) {
@@ -18,13 +24,19 @@ export class UploadParts {
 
   keep(uploadId: string, lease: Lease): void {
     const upload = this.#uploads.get(uploadId) ?? {
-      leases: [],
+      leases: [] as Lease[],
       timer: setTimeout(() => void this.release(uploadId), this.#abandonedMs).unref(),
     }
 
     upload.leases.push(lease)
     upload.timer.refresh()
-    this.#uploads.set(uploadId, upload)
+    this.#uploads.set(uploadId, { ...upload, lastMs: performance.now() })
+  }
+
+  /** No quota counts the parts, so an operator must be able to free their space. */
+  async releaseIdle(idleMs = IDLE_MS): Promise<void> {
+    const idle = [...this.#uploads].filter(([, { lastMs }]) => performance.now() - lastMs >= idleMs)
+    await Promise.all(idle.map(([uploadId]) => this.release(uploadId)))
   }
 
   /** Never rejects. */
