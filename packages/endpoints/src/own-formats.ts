@@ -237,7 +237,7 @@ export const PINSET_AGREEMENT: Json<PinsetAgreement> = message('PinsetAgreement'
 /** Which machines may fail or go. */
 export const DEPARTURES: Json<Departures> = message('Departures', {
   tolerates: z.object({ votes: integer, copies: optional(integer) }),
-  hasUnreachablePins: z.boolean(),
+  hasUnreachablePins: optional(z.boolean()),
   members: z.array(message('Departure', { peerId, name: text, verdict: z.enum(DEPARTURE_VERDICTS) }).schema),
 })
 

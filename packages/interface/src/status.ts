@@ -132,8 +132,8 @@ export interface Departures {
    * if there is no content, or if the copies could not be counted.
    */
   readonly tolerates: { readonly votes: number; readonly copies?: number | undefined }
-  /** The cluster has had the content of some pins, and no member that responds has it now. */
-  readonly hasUnreachablePins: boolean
+  /** The cluster has had the content of some pins, and no member that responds has it now. Missing: not known. */
+  readonly hasUnreachablePins?: boolean | undefined
   /** Each verdict assumes that all other members stay. */
   readonly members: readonly { readonly peerId: PeerId; readonly name: string; readonly verdict: DepartureVerdict }[]
 }

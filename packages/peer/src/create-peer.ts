@@ -31,6 +31,7 @@ import { type Core, type CoreStartOptions, createCore } from './create-core.ts'
 import { journalChanges } from './journal.ts'
 import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
+import { RecentDepartures } from './metrics/recent-departures.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import { freeBytesOf, waitForWritableDisk } from './repo/disk-check.ts'
@@ -196,9 +197,11 @@ async function createClusterParts(
     peerId,
   )
 
+  const recentDepartures = new RecentDepartures(() => cluster.departures())
   const metrics: Cluster['metrics'] = (options) => {
-    const parts = { consensus, cluster, tracker, allocator, watch, ipfsConnections, counters, backups, features }
-    return metricsText({ ...parts, connections: transport }, { ...self, directory: directory.path }, options)
+    const parts = { consensus, tracker, allocator, watch, ipfsConnections, counters, backups, features }
+    const about = { ...self, directory: directory.path }
+    return metricsText({ ...parts, recentDepartures, connections: transport }, about, options)
   }
   const gate = new VisibilityGate({ consensus, ipfs: poolContent, rpc, privateContent, tracker })
   const { bulk } = transport

@@ -1,6 +1,7 @@
 import {
   CommitOutcomeUnknownError,
   type Committed,
+  type Departures,
   type MemberStatus,
   NoLeaderError,
   OverloadedError,
@@ -16,6 +17,7 @@ import { memberOf, pinOf } from '../../cluster/test/fakes/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../cluster/test/solo-consensus.ts'
 import { Counters } from '../src/metrics/counters.ts'
 import { metricsText } from '../src/metrics/metrics-text.ts'
+import { RecentDepartures } from '../src/metrics/recent-departures.ts'
 
 const SELF = memberOf('alice').peerId
 
@@ -125,7 +127,7 @@ describe('metricsText()', () => {
       allocator,
       watch,
       ipfsConnections: { own: [] },
-      cluster: { departures: () => Promise.reject(new Error('no response')) },
+      recentDepartures: { read: async () => undefined },
       counters: new Counters(),
       backups: { status: undefined },
     }
@@ -166,5 +168,18 @@ describe('metricsText()', () => {
     const values = await read(consensus)
     expect(values).toMatchObject({ pinset_term: 3 })
     expect(values).not.toHaveProperty('pinset_pins')
+  })
+})
+
+describe('RecentDepartures', () => {
+  it('gives the result of a slow survey to later scrapes of the same term', async () => {
+    const slow = Promise.withResolvers<Departures>()
+    const surveys = [slow.promise]
+    const recent = new RecentDepartures(() => surveys.shift() ?? new Promise(() => {}))
+    expect(await recent.read(1, 0)).toBeUndefined()
+
+    const lost = { tolerates: { votes: 0 }, hasUnreachablePins: true, members: [] }
+    slow.resolve(lost)
+    expect([await recent.read(1, 0), await recent.read(1, 0), await recent.read(2, 0)]).toEqual([lost, lost, undefined])
   })
 })

@@ -110,7 +110,7 @@ async function readCopyTexts(context: Context, { relation }: ClusterStatus): Pro
   if (relation !== 'member') return []
 
   try {
-    const { tolerates, hasUnreachablePins, members } = await context.client.departures()
+    const { tolerates, hasUnreachablePins = false, members } = await context.client.departures()
     return [
       ...(hasUnreachablePins ? ['some pins have no reachable copy; `pinset status` shows them'] : []),
       ...(tolerates.copies === undefined ? [] : [copyToleranceText(tolerates.copies)]),

@@ -22,6 +22,7 @@ import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
 import type { Backups } from '../backups/backups.ts'
 import { VERSION } from '../version.ts'
 import type { Counters } from './counters.ts'
+import type { RecentDepartures } from './recent-departures.ts'
 
 export interface MetricsComponents {
   readonly consensus: Pick<Consensus, 'state' | 'status'>
@@ -30,7 +31,7 @@ export interface MetricsComponents {
   readonly allocator: Pick<Allocator, 'unplacedCopies'>
   readonly watch: Pick<IpfsWatch, 'health' | 'storage' | 'damagedBlocks' | 'writeError'>
   readonly ipfsConnections: Pick<IpfsConnections, 'own'>
-  readonly cluster: Pick<Cluster, 'departures'>
+  readonly recentDepartures: Pick<RecentDepartures, 'read'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
   readonly features?: Pick<Features, 'problems' | 'gauges'>
@@ -51,7 +52,7 @@ interface Reading extends MetricsComponents {
   readonly health: { readonly error: string }
   readonly disk: StatsFs | null
   readonly names: Value
-  readonly departures: Departures | null
+  readonly departures: Departures | undefined
 }
 
 type Options = Parameters<Cluster['metrics']>[0]
@@ -63,8 +64,6 @@ type Value = number | boolean | null | undefined | readonly (readonly [Labels, n
 const LOCAL_STATUSES: readonly PinStatus[] = ['pinned', 'remote', ...UNFINISHED_STATUSES]
 
 const MAX_PARTIAL_VERSIONS = 100
-/** A slow member must not cost the other metrics. */
-const DEPARTURES_MS = 3_000
 
 const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Reading) => Value]>> = {
   pinset_peer_info: [
@@ -195,13 +194,13 @@ export async function metricsText(
   init: MetricsInit,
   options?: Options,
 ): Promise<string> {
-  const isLeader = components.consensus.status().role === 'leader'
+  const { role, term } = components.consensus.status()
   const [pins, health, disk, names, departures] = await Promise.all([
     countPins(components, init.peerId, options).catch(() => null),
     components.watch.health(),
     statfs(init.directory).catch(() => null),
     readRevisions(components, options).catch(() => null),
-    isLeader ? components.cluster.departures({ signal: AbortSignal.timeout(DEPARTURES_MS) }).catch(() => null) : null,
+    role === 'leader' ? components.recentDepartures.read(term) : undefined,
   ])
 
   const status = withConnections(components.consensus.status(), components.connections)
