@@ -33,8 +33,16 @@ export const releaseMutants: readonly Mutant[] = [
     test: departures,
   },
   {
-    id: 'content-departure-ignores-a-move',
+    id: 'content-departure-ignores-a-slow-source',
     file: `${cluster}/status/departure-check.ts`,
+    find: 'stat === undefined || hasContent',
+    replace: 'hasContent',
+    harm: 'A Kubo is wiped with the only copy of a large pin, which it has not verified yet.',
+    test: departures,
+  },
+  {
+    id: 'content-departure-ignores-a-move',
+    file: `${cluster}/status/confirmed-survey.ts`,
     find: ' && !hasMoved',
     replace: '',
     harm: 'A member that has given up its download counts as a holder.',

@@ -1,6 +1,7 @@
 /** The probes, the status and the metrics agree on which machine may go. */
 import { describe, expect, it } from 'vitest'
 
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { cidOf, send, startCluster, type TestPeer, until } from '../peers/index.ts'
 import { randomFiles, startPool } from '../peers/pool.ts'
 
@@ -53,6 +54,30 @@ describe('a departure @long', { timeout: 180_000 }, () => {
       const texts = await Promise.all(cluster.peers.slice(0, 3).map((peer) => peer.cluster.metrics()))
       return texts.join().includes('\npinset_has_unreachable_pins 1')
     })
+  })
+
+  it.skipIf(!hasKubo)('is refused for an unverified source, and right after the loss of the other node', async () => {
+    await using kubo = await TestKubo.start()
+    await using cluster = await startCluster([{}, {}, { 'ipfs.api': kubo.socket }])
+    const [first, , last] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const judge = async ({ peerId }: TestPeer): Promise<string | undefined> =>
+      (await first.admin.departures()).members.find((each) => each.peerId === peerId)?.verdict
+    const { '': root } = await first.add('root', `replication=2&user-allocations=${first.peerId},${last.peerId}`, {
+      a: 'a',
+    })
+    await first.untilPinned(root)
+    await untilYes(first, '/may-go?any=true')
+
+    first.breakWrites()
+    const cid = await kubo.add('only on the Kubo', 'pin=true')
+    await first.ask('root', `POST /pins/${cid}?replication=1&user-allocations=${first.peerId}`)
+    expect.soft(await judge(last)).toBe('last-copy')
+    await first.must(['pin', 'rm', cid, '--wait'])
+    first.healWrites()
+
+    await untilYes(first, '/may-go')
+    await kubo.stop()
+    expect(await judge(first)).toBe('last-copy')
   })
 
   it('is refused for the only copy of a shard', async () => {

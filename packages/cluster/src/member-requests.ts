@@ -1,6 +1,7 @@
 /** Answers the requests of other members. */
 import { type AbortOptions, IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
 import { FETCHING_STATUSES } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
@@ -19,6 +20,7 @@ import {
   OVERLAP,
   OPEN_COPIES,
   type OpenCopies,
+  type OpenCopiesRequest,
   type PeerResponse,
   PUBLIC_PARENT,
   PUBLIC_PINS,
@@ -38,6 +40,8 @@ import { keptByKubo } from './tracker/node-writer.ts'
 const KUBO_WAIT_MS = 2_000
 /** A member that needs longer to reach a revision responds that it is behind. */
 const REVISION_WAIT_MS = 1_000
+/** Two checks of a Kubo that is slow to measure its storage fit into this time, and it ends before the call does. */
+const NODE_WAIT_MS = 4_500
 /** The time limit for `askBack`. It is short, because the caller waits for its own response meanwhile. */
 const ASK_BACK_MS = 2_000
 
@@ -163,15 +167,18 @@ export async function describePeer(
 
 async function listOpenCopies(
   { consensus, tracker, watch }: ClusterComponents,
-  { minRevision, after }: { readonly minRevision: number; readonly after: CID | null },
+  { minRevision, after, checksNode }: OpenCopiesRequest,
   signal: AbortSignal,
 ): Promise<OpenCopies> {
   const limit = AbortSignal.any([signal, AbortSignal.timeout(REVISION_WAIT_MS)])
-  const found = await consensus.find([], { minRevision, signal: limit }).catch(() => undefined)
+  const [found, isChecked] = await Promise.all([
+    consensus.find([], { minRevision, signal: limit }).catch(() => undefined),
+    checksNode && watch.error === null ? waitBriefly(watch.checkAnew(), NODE_WAIT_MS) : true,
+  ])
 
   const { identity } = await watch.health()
   const knowsCopies = (): boolean => identity !== null && watch.error === null && tracker.isCurrent
-  const wasCurrent = found !== undefined && knowsCopies()
+  const wasCurrent = found !== undefined && isChecked && knowsCopies()
   const copies = await tracker.openCopies(after, MAX_UNFINISHED)
   return { ...(identity && { node: identity.id }), isCurrent: wasCurrent && knowsCopies(), copies }
 }

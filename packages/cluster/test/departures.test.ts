@@ -1,7 +1,7 @@
 import type { DepartureOptions, PeerId, Pin } from '@pinset/interface'
 import { beforeEach, describe, expect, it } from 'vitest'
 
-import { byBytes, MAX_UNFINISHED, OPEN_COPIES, type OpenCopies, type OpenCopy } from '../src/rpc/methods.ts'
+import { byBytes, MAX_UNFINISHED, OPEN_COPIES, type OpenCopies, type OpenCopy, STAT } from '../src/rpc/methods.ts'
 import { DepartureCheck } from '../src/status/departure-check.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, withReports } from './fakes/samples.ts'
@@ -75,6 +75,24 @@ describe('DepartureCheck', () => {
       respond(name, () => (response === 'off' ? Promise.reject(new Error('off')) : response))
     }
     expect(await findNeeded()).toBe(needed)
+  })
+
+  it('keeps each machine whose node may store all of a pin without a verified copy', async () => {
+    await consensus.put(pinOn('ab'))
+    for (const name of 'ab') respond(name, () => lacks({ mayHaveSource: true }))
+    for (const name of NAMES) rpc.respondStat(idOf(name), () => ({ has: 'root' }))
+    expect(await findNeeded()).toBe('')
+
+    for (const name of 'ad') rpc.respondStat(idOf(name), () => ({ has: 'all' }))
+    rpc.respond(idOf('e'), STAT, () => Promise.reject(new Error('late')))
+    expect(await findNeeded()).toBe('a last-copy, d last-copy, e last-copy')
+  })
+
+  it('does not deny unreachable pins after an incomplete survey', async () => {
+    const copies = Array.from({ length: MAX_UNFINISHED }, (_, at) => lacks({ cid: cidOf(String(at)) }).copies).flat()
+    const responses = [{ copies }]
+    respond('a', () => responses.shift() ?? Promise.reject(new Error('off')))
+    expect((await check.check()).hasUnreachablePins).toBeUndefined()
   })
 
   it('finds a last copy among more absent pins than fit into a page', async () => {

@@ -105,6 +105,16 @@ describe('movePinsAway', () => {
       await expect(move()).rejects.toThrow('only copy')
     })
 
+    it('stays if the other peer gives up its download during the survey', async () => {
+      await consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId] }))
+      here = 'pinning'
+      rpc.respond(leader.peerId, OPEN_COPIES, async () => {
+        await consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
+        return { node: 'node', isCurrent: true, copies: [] }
+      })
+      await expect(move()).rejects.toThrow('only copy')
+    })
+
     it('leaves if a former holder still has the content', async () => {
       await consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
       here = 'unpin_queued'

@@ -6,6 +6,7 @@ import {
   NotFoundError,
   type PeerId,
   PeerUnreachableError,
+  type PinsetView,
   RefusedError,
   type RemovalProgress,
 } from '@pinset/interface'
@@ -25,7 +26,8 @@ import { askLastSeen } from '../monitor/last-seen.ts'
 import { CheckProgress } from '../release/check-progress.ts'
 import { RemovalCheck } from '../release/removal-check.ts'
 import { LEAVE, MAX_CIDS_PER_REQUEST, type PeerResponse } from '../rpc/methods.ts'
-import { type CopyGroup, CopySurvey, lacksCopy } from '../status/copy-survey.ts'
+import { runConfirmedSurvey } from '../status/confirmed-survey.ts'
+import { type CopyGroup, type CopySurvey, lacksCopy } from '../status/copy-survey.ts'
 import { findCreation, mayBeOnlyOnSilent } from '../status/departure-rules.ts'
 import { listStoredStatuses, type StatusComponents } from '../status/pin-status.ts'
 
@@ -39,7 +41,7 @@ const MAX_NAMES = 20
 /** The pause between two searches for a failed copy, and the time limit of each. */
 const SEARCH_MS = 3_000
 
-type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Consensus, 'leader'> }
+type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Consensus, 'events' | 'leader'> }
 
 /**
  * Yields the progress, and ends when the peer can be removed without a loss of content.
@@ -153,14 +155,22 @@ function waitingCopies({ addedPins, pins }: PeerResponse): number {
  * @returns false if some copies of the other peers are not known yet.
  * @throws {RefusedError} if a dead peer may have the only copy of some pins.
  */
-async function checkCopies(components: StatusComponents, dead: Member, signal?: AbortSignal): Promise<boolean> {
-  const { consensus, rpc } = components
-  const name = nameOf(dead)
-  const others = consensus.peers().membership.members.filter(({ peerId }) => peerId !== dead.peerId)
+async function checkCopies(components: MovePinsAwayComponents, dead: Member, signal?: AbortSignal): Promise<boolean> {
+  const others = components.consensus.peers().membership.members.filter(({ peerId }) => peerId !== dead.peerId)
   const lastSeen = await askLastSeen(components, dead.peerId, { signal })
 
-  await using view = await consensus.state({ signal })
-  const survey = new CopySurvey(rpc, view, others, { signal })
+  const read = (survey: CopySurvey, view: PinsetView): Promise<boolean> => checkSurvey(survey, view, dead, lastSeen)
+  const { result: isKnown, isConfirmed } = await runConfirmedSurvey(components, others, read, { signal })
+  return isKnown && isConfirmed
+}
+
+async function checkSurvey(
+  survey: CopySurvey,
+  view: PinsetView,
+  dead: Member,
+  lastSeen: number | null,
+): Promise<boolean> {
+  const name = nameOf(dead)
   const expands = (sum: CopyGroup): boolean => isAllocatedTo(sum, dead.peerId) && lacksCopy(sum)
 
   const names: string[] = []

@@ -162,6 +162,12 @@ export class IpfsWatch implements Startable {
     return await this.#checking
   }
 
+  /** Like `check`, but shares no check that has begun before the call. */
+  async checkAnew(): Promise<IpfsHealth> {
+    await this.#checking
+    return await this.check()
+  }
+
   /** Called when the node stops answering, and when it answers again. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)

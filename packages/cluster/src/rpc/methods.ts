@@ -270,11 +270,13 @@ const openCopy = z.object({
   /**
    * - `recursive`, `direct`: a complete copy with this mode.
    * - `unknown`: perhaps an upload, a damaged copy, or content at which the member has not looked yet.
-   * - `nothing`: at most a part of a download.
+   * - `nothing`: no verified copy.
    * - `never-found`: also, nobody ever had the content, as far as the member can tell.
    */
   has: word(['recursive', 'direct', 'unknown', 'nothing', 'never-found'], 'unknown'),
   hadCopy: z.boolean(),
+  /** The member has not given up on the other members. Any IPFS node may store all blocks, also without a pin. */
+  mayHaveSource: optional(z.boolean()),
   errorCode: optional(text),
 })
 /** A copy that a member still has to fetch or remove. */
@@ -289,8 +291,16 @@ const openCopies = z.object({
 })
 export type OpenCopies = ValueOf<typeof openCopies>
 
-/** Like `UNFINISHED`, with what the member has of each pin. It does not ask the IPFS node. See `CopySurvey`. */
-export const OPEN_COPIES = declareCall('copy.open', z.object({ minRevision: count, after: cid.nullable() }), openCopies)
+const openCopiesRequest = z.object({
+  minRevision: count,
+  after: cid.nullable(),
+  /** The member first checks that its IPFS node still works, and has not been replaced. */
+  checksNode: z.boolean(),
+})
+export type OpenCopiesRequest = ValueOf<typeof openCopiesRequest>
+
+/** Like `UNFINISHED`, with what the tracker of the member knows of each pin. See `CopySurvey`. */
+export const OPEN_COPIES = declareCall('copy.open', openCopiesRequest, openCopies)
 
 /** The last index of the member's log when it last heard from this peer. */
 export const LAST_SEEN = declareCall('peer.last-seen', z.object({ peerId }), count)

@@ -1,6 +1,7 @@
 /**
  * Finds out which members have which pins. It reads only the pins with unfinished work. A member has all its other
- * pins, so the sums of the pinset describe them. A settled cluster costs one call for each member.
+ * pins, and the pinset counts those with the same allocations in one _sum_. A settled cluster costs one call for each
+ * member.
  */
 import type { AbortOptions, Member, PeerId, PinRecord, PinsetView, Placement, Rpc } from '@pinset/interface'
 import { cidKey, isAllocatedTo, toPlacement, UNPINNING_STATUSES } from '@pinset/model'
@@ -21,7 +22,7 @@ export interface CopyGroup {
   readonly holders: readonly PeerId[]
   /** Members with a complete copy that they hand over. They may delete it at any moment if there are holders. */
   readonly formerHolders: readonly PeerId[]
-  /** Allocated members that list no work, but are behind or still compare their pins with their IPFS nodes. */
+  /** Members that seem to have a copy, but are behind or have not verified it. */
   readonly unconfirmed: readonly PeerId[]
   readonly work: ReadonlyMap<PeerId, OpenCopy>
 }
@@ -33,6 +34,11 @@ interface GroupOptions {
   /** Selects the sums whose pins are yielded one by one. This reads the pinset, up to `maxScannedPins`. */
   readonly expands?: (sum: CopyGroup) => boolean
   readonly maxScannedPins?: number
+}
+
+interface SurveyOptions extends AbortOptions {
+  /** See `runConfirmedSurvey`. */
+  readonly checksNodes?: boolean
 }
 
 type Contact = Pick<Member, 'peerId' | 'name'>
@@ -52,6 +58,7 @@ export class CopySurvey {
   readonly #view: PinsetView
   readonly #members: readonly Contact[]
   readonly #signal: AbortSignal | undefined
+  readonly #checksNodes: boolean
   readonly #respondents = new Map<PeerId, Respondent>()
   /** The work that was read and not yielded yet, by `cidKey`. */
   readonly #work = new Map<string, Map<PeerId, OpenCopy>>()
@@ -60,10 +67,16 @@ export class CopySurvey {
   #isComplete = true
 
   /** @param members - those to ask. All others count as silent. */
-  constructor(rpc: Pick<Rpc, 'call'>, view: PinsetView, members: readonly Contact[], { signal }: AbortOptions) {
+  constructor(
+    rpc: Pick<Rpc, 'call'>,
+    view: PinsetView,
+    members: readonly Contact[],
+    { checksNodes = false, signal }: SurveyOptions,
+  ) {
     this.#rpc = rpc
     this.#view = view
     this.#members = members
+    this.#checksNodes = checksNodes
     this.#signal = signal
   }
 
@@ -116,7 +129,8 @@ export class CopySurvey {
       const copy = group.work.get(peerId)
       const staysHere = isAllocatedTo(group, peerId) && !(copy && UNPINNING_STATUSES.includes(copy.status))
       const isWhole = copy?.has === 'recursive' || (copy?.has === 'direct' && group.record?.pin.mode === 'direct')
-      if (node === undefined || !(copy === undefined ? staysHere : isWhole)) continue
+      const hasCopy = copy === undefined ? staysHere : isWhole
+      if (node === undefined || !hasCopy) continue
 
       if (!isCurrent) unconfirmed.push(peerId)
       else if (staysHere) holders.push(peerId)
@@ -177,7 +191,7 @@ export class CopySurvey {
 
   async #readPage(member: Contact, after: CID | null): Promise<readonly CID[]> {
     const { peerId } = member
-    const request = { minRevision: this.#view.revision, after }
+    const request = { minRevision: this.#view.revision, after, checksNode: this.#checksNodes && after === null }
     const { response } = await askMember(this.#rpc, member, OPEN_COPIES, request, { signal: this.#signal })
 
     const first = this.#respondents.get(peerId)

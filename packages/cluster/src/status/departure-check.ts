@@ -10,27 +10,30 @@ import {
   type Departures,
   type DepartureVerdict,
   type PeerId,
-  type PinChange,
+  type PinsetView,
   type Rpc,
   StoppedError,
 } from '@pinset/interface'
-import { isAllocatedTo } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
 import { catchUp } from '../catch-up.ts'
+import { askStat, hasContent } from '../members/member-copies.ts'
 import type { MemberReports } from '../members/member-reports.ts'
 import { type ConnectionSource, hasQuorumWithout, withConnections } from '../monitor/connections.ts'
-import { CopySurvey, lacksCopy } from './copy-survey.ts'
-import { findCreation, isUnreachable, judgeCopies, type Machine } from './departure-rules.ts'
+import { runConfirmedSurvey } from './confirmed-survey.ts'
+import { type CopyGroup, type CopySurvey, lacksCopy } from './copy-survey.ts'
+import { findCreation, isUnreachable, judgeCopies, type Machine, mayBeUnverified } from './departure-rules.ts'
 
-/** With more copies on their way, no machine may go. Pins without any copy have no limit, because they may stay. */
+/** With more copies on their way, no machine may go. Pins without a source have no limit, because they may stay. */
 const MAX_UNFINISHED_PINS = 20_000
 /** How long a probe waits for the copies of the latest pins. */
 const WAIT_MS = 3_000
 /** Probes need no token. So the pause after a survey is this time, or as long as the survey has taken. */
 const MIN_PAUSE_MS = 100
 const RETRY_MS = 400
+/** A Kubo reads all blocks to tell whether it has a DAG. After this time, it counts as having it. */
+const STAT_MS = 1_000
 
 interface Components {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status'>
@@ -45,7 +48,7 @@ interface CopyFindings {
   readonly isComplete: boolean
   readonly tolerates: number | undefined
   readonly hasUnreachablePins: boolean
-  /** For each reason and member, the `findCreation` of the oldest pin that needs it. */
+  /** For each reason and member: the revision that has created the oldest pin that needs this member. */
   readonly neededSince: Record<'last-copy' | 'few-copies', Map<PeerId, number>>
 }
 
@@ -112,7 +115,7 @@ export class DepartureCheck {
   }
 }
 
-/** Pins that were created after `revision` keep no machine. */
+/** Ignores the pins that were created after `revision`. */
 function decide(findings: Findings, revision: number): Departures {
   const { status, neededSince, isComplete, isConfirmed, hasUnreachablePins } = findings
   const judge = (peerId: PeerId): DepartureVerdict => {
@@ -129,7 +132,7 @@ function decide(findings: Findings, revision: number): Departures {
 
   return {
     tolerates: { votes: status.quorum.tolerates, copies: isComplete ? findings.tolerates : undefined },
-    hasUnreachablePins,
+    hasUnreachablePins: isComplete || hasUnreachablePins ? hasUnreachablePins : undefined,
     members: status.members.map(({ peerId, name }) => ({ peerId, name, verdict: judge(peerId) })),
   }
 }
@@ -139,45 +142,30 @@ async function surveyCluster(components: Components, signal: AbortSignal): Promi
   const wasCaughtUp = await catchUp(consensus, { signal })
   const before = consensus.status()
 
-  // A member that has given up a pin lists no work for it, as if it had the copy.
-  let hasMoved = false
-  const unsubscribe = consensus.events.on('record:apply', ({ changes }) => {
-    hasMoved ||= changes.some((change) => before.members.some(({ peerId }) => isMovedFrom(change, peerId)))
-  })
+  const asked = before.members.filter((member) => member.reachable)
+  const read = (survey: CopySurvey, view: PinsetView): Promise<CopyFindings> =>
+    judgeSurvey(components, survey, { ...before, revision: view.revision }, signal)
+  const { result: copies, isConfirmed } = await runConfirmedSurvey(components, asked, read, { signal })
 
-  try {
-    const copies = await surveyCopies(components, before, signal)
-    const isCaughtUp = wasCaughtUp && (await catchUp(consensus, { signal }))
+  const after = consensus.status()
+  const hasSameMembers = after.membershipIndex === before.membershipIndex && !after.pending
+  // A follower notices the death of another follower only after some seconds.
+  const members = after.members.map((each) => ({
+    ...each,
+    reachable: each.reachable && copies.responding.has(each.peerId),
+  }))
+  const hasLostMember = members.some(({ peerId, reachable }) => !reachable && copies.responding.has(peerId))
 
-    const after = consensus.status()
-    const hasSameMembers = after.membershipIndex === before.membershipIndex && !after.pending
-    // A follower notices the death of another follower only after some seconds.
-    const members = after.members.map((each) => ({
-      ...each,
-      reachable: each.reachable && copies.responding.has(each.peerId),
-    }))
-    const hasLostMember = members.some(({ peerId, reachable }) => !reachable && copies.responding.has(peerId))
-
-    const isSteady = hasSameMembers && !hasLostMember && !hasMoved
-    return { ...copies, status: withConnections({ ...after, members }, dialer), isConfirmed: isCaughtUp && isSteady }
-  } finally {
-    unsubscribe()
-  }
+  const isSteady = hasSameMembers && !hasLostMember && isConfirmed
+  return { ...copies, status: withConnections({ ...after, members }, dialer), isConfirmed: wasCaughtUp && isSteady }
 }
 
-function isMovedFrom({ before, record }: PinChange, peerId: PeerId): boolean {
-  if (before === undefined || record === undefined) return false
-  return isAllocatedTo(before.pin, peerId) && !isAllocatedTo(record.pin, peerId)
-}
-
-async function surveyCopies(
-  { consensus, reports, rpc }: Components,
-  status: ClusterStatus,
+async function judgeSurvey(
+  { reports, rpc }: Components,
+  survey: CopySurvey,
+  status: ClusterStatus & Pick<PinsetView, 'revision'>,
   signal: AbortSignal,
 ): Promise<CopyFindings> {
-  await using view = await consensus.state({ signal })
-  const reachable = status.members.filter((member) => member.reachable)
-  const survey = new CopySurvey(rpc, view, reachable, { signal })
   const listMachines = (): readonly Machine[] =>
     status.members.map(({ peerId, mayBeAway }) => {
       const { node = reports.get(peerId).node?.id ?? peerId, isCurrent = false } = survey.respondents.get(peerId) ?? {}
@@ -187,19 +175,54 @@ async function surveyCopies(
   const neededSince = { 'last-copy': new Map<PeerId, number>(), 'few-copies': new Map<PeerId, number>() }
   let machines: readonly Machine[] | undefined
   let tolerates: number | undefined
-  let hasUnreachablePins = false
-  for await (const group of survey.groups({ maxUnfinishedPins: MAX_UNFINISHED_PINS, isExempt: lacksCopy })) {
+  const judge = (group: CopyGroup): void => {
     machines ??= listMachines()
     const needs = judgeCopies(group, machines, status)
 
     if (needs.tolerates !== undefined) tolerates = Math.min(tolerates ?? Infinity, needs.tolerates)
-    hasUnreachablePins ||= isUnreachable(group)
     for (const [peerId, reason] of needs.needed) {
       neededSince[reason].set(peerId, Math.min(neededSince[reason].get(peerId) ?? Infinity, findCreation(group)))
     }
   }
 
+  const isExempt = (group: CopyGroup): boolean => lacksCopy(group) && !mayBeUnverified(group)
+  const unverified: CopyGroup[] = []
+  let hasUnreachablePins = false
+  for await (const group of survey.groups({ maxUnfinishedPins: MAX_UNFINISHED_PINS, isExempt })) {
+    hasUnreachablePins ||= isUnreachable(group)
+    if (mayBeUnverified(group)) unverified.push(group)
+    else judge(group)
+  }
+
   const { isComplete, respondents } = survey
   const responding = new Set(respondents.keys())
-  return { revision: view.revision, responding, isComplete, tolerates, hasUnreachablePins, neededSince }
+  for (const group of await addStoringMembers(rpc, unverified, [...responding], signal)) judge(group)
+
+  return { revision: status.revision, responding, isComplete, tolerates, hasUnreachablePins, neededSince }
+}
+
+/** Asks the IPFS nodes about these pins. A member becomes `unconfirmed` unless it says in time that it lacks a block. */
+async function addStoringMembers(
+  rpc: Components['rpc'],
+  groups: readonly CopyGroup[],
+  members: readonly PeerId[],
+  signal: AbortSignal,
+): Promise<readonly CopyGroup[]> {
+  const subjects = groups.flatMap((group) => (group.record ? { group, pin: group.record.pin } : []))
+  if (subjects.length === 0) return []
+
+  const cids = subjects.map(({ pin }) => pin.cid)
+  const limit = AbortSignal.timeout(STAT_MS)
+  const options = { needs: 'completeness', signal: AbortSignal.any([signal, limit]) } as const
+  const responses = await Promise.all(
+    members.map((peerId) => askStat(rpc, peerId, cids, options).catch(() => undefined)),
+  )
+
+  return subjects.map(({ group, pin }, at) => {
+    const storing = members.filter((_, member) => {
+      const stat = responses[member]?.results[at]
+      return stat === undefined || hasContent(stat, pin.mode)
+    })
+    return { ...group, unconfirmed: [...group.unconfirmed, ...storing] }
+  })
 }

@@ -53,6 +53,13 @@ export function mayBeOnlyOnSilent(group: CopyGroup): boolean {
   return group.placement.kind !== 'shards' && lacksCopy(group) && !isNeverFound(group)
 }
 
+/** Whether the only copy may be one that no tracker knows yet, such as an earlier pin of a Kubo. */
+export function mayBeUnverified(group: CopyGroup): boolean {
+  return (
+    lacksCopy(group) && !isNeverFound(group) && [...group.work.values()].some((copy) => copy.mayHaveSource === true)
+  )
+}
+
 /** Whether the cluster has had this content, and no member that responds has it now. */
 export function isUnreachable(group: CopyGroup): boolean {
   const { record, unconfirmed, work } = group
@@ -71,15 +78,19 @@ export function findCreation({ record }: CopyGroup): number {
 function mayHaveCopy(group: CopyGroup, { peerId, isKnown }: Machine): boolean {
   if (group.holders.length > 0) return isKnown ? group.holders.includes(peerId) : isAllocatedTo(group, peerId)
 
-  if (!isKnown) return mayBeOnlyOnSilent(group) || group.unconfirmed.includes(peerId)
+  if (group.unconfirmed.includes(peerId)) return true
+  if (!isKnown) return mayBeOnlyOnSilent(group)
 
   const has = group.work.get(peerId)?.has ?? 'nothing'
   return has !== 'nothing' && has !== 'never-found'
 }
 
 /**
- * The copies that a pin should have by now. The first fetch of a new pin is not overdue, or steady writes to a slow
- * member would keep all other machines. A machine that returns empty changes the membership, so its pins are not new.
+ * The number of copies that a pin should have by now.
+ *
+ * A member that still fetches a new pin does not count. Otherwise, no machine could go while a slow member gets steady
+ * writes. A pin is new if it was created after the last change of the membership, such as the return of a wiped
+ * machine.
  */
 function countExpected(group: CopyGroup, machines: readonly Machine[], membershipIndex: number): number {
   const isNew = findCreation(group) > membershipIndex

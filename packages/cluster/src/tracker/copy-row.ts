@@ -188,6 +188,11 @@ export function isArriving(row: Row): boolean {
   return row.stage.state === 'fetching' && statusOf(row) !== 'pin_error'
 }
 
+/** Whether a pin is still expected from somebody: it is not dormant. See `sources.ts`. */
+export function mayHaveSource({ stage, askMs }: Row): boolean {
+  return stage.state === 'searching' ? askMs !== NO_TIMER_MS : 'source' in stage
+}
+
 /** Whether the node has the copy that the pinset wants on this peer. */
 export function isComplete(copy: KnownCopy | undefined): boolean {
   return copy !== undefined && (copy.stage === undefined || copy.stage.state === 'reporting')

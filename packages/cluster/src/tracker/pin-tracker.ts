@@ -20,7 +20,16 @@ import type { Changes, CopyStatus, CheckRequest, OpenCopy } from '../rpc/methods
 import { Attempts } from './attempts.ts'
 import { ChangedPins } from './changed-pins.ts'
 import { type PinTrackerComponents, type PinTrackerInit, TRACKER_DEFAULTS } from './context.ts'
-import { desiredOf, hadCopy, isComplete, isKeptWhole, type KnownCopy, type Row, statusOf } from './copy-row.ts'
+import {
+  desiredOf,
+  hadCopy,
+  isComplete,
+  isKeptWhole,
+  type KnownCopy,
+  mayHaveSource,
+  type Row,
+  statusOf,
+} from './copy-row.ts'
 import { CopyStore } from './copy-store.ts'
 import { countQueuedBytes, countStatuses } from './counts.ts'
 import { Cursor } from './cursor.ts'
@@ -326,6 +335,7 @@ export class PinTracker implements Startable {
       status: statusOf(row),
       has: this.#findStored({ cid, record: records[at] }, row),
       hadCopy: hadCopy(row),
+      mayHaveSource: mayHaveSource(row),
       ...(row.failure && { errorCode: row.failure.code }),
     }))
   }
