@@ -15,6 +15,14 @@ export const followMutants: readonly Mutant[] = [
     test: { file, name: 'never back' },
   },
   {
+    id: 'content-volunteer-evicts-without-a-measurement',
+    file: `${follows}/removals.ts`,
+    find: 'poll.unmeasured !== undefined',
+    replace: 'false',
+    harm: 'A volunteer removes versions that fit, while their holder is off.',
+    test: { file: 'test/rules/shared-blocks.test.ts', name: 'finds no blocks' },
+  },
+  {
     id: 'content-follow-ignores-missing-content',
     file: `${follows}/removals.ts`,
     find: '!(await isNeeded(request))',

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { readPinset, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { override } from '../peers/overrides.ts'
 
 const SHARED_BYTES = 500_000
 const WAIT = { timeout: 25_000, interval: 250 }
@@ -37,6 +38,41 @@ describe('six versions that share most blocks @long', { timeout: 120_000 }, () =
     await using view = await cluster.state()
     return Math.round((await view.usage('follow:maps')).bytes / SHARED_BYTES)
   }
+
+  it.each([
+    ['finds no blocks', 'no reachable copy', (): undefined => undefined],
+    ['fails', 'too many blocks', (): undefined => expect.unreachable('too many blocks')],
+  ])('stay while the measurement of a volunteer %s', async (_, reason, measure) => {
+    await using peer = await startPeer()
+    const follow = { source: listUrl, name: 'maps', everyMs: 1000 }
+    await peer.admin.addFollow({ ...follow, maxBytes: 2.5 * SHARED_BYTES })
+    await until(async () => (await countCopies(peer)) === 6 && (await readUsage(peer)) === 1)
+
+    // Only a measurement reads the sizes of blocks in this way.
+    const isMeasurement = (sql: string): boolean => sql.includes('iif(pack IS NULL, 0, length) AS bytes')
+    const { db } = peer.node.store
+    override(
+      db,
+      'get',
+      (real) =>
+        (sql, ...values) =>
+          isMeasurement(sql) ? measure() : real(sql, ...values),
+    )
+    override(
+      db,
+      'all',
+      (real) =>
+        (sql, ...values) =>
+          isMeasurement(sql) ? [] : real(sql, ...values),
+    )
+
+    const changedMs = Date.now()
+    const readFollow = async () => (await Array.fromAsync(peer.admin.follows()))[0]
+    await peer.admin.addFollow({ ...follow, maxBytes: 2.4 * SHARED_BYTES })
+    await expect.poll(async () => (await readFollow())?.lastSuccessMs ?? 0, WAIT).toBeGreaterThan(changedMs + 1000)
+    expect([await countCopies(peer), await readUsage(peer)]).toEqual([6, 1])
+    expect((await readFollow())?.problem).toContain(reason)
+  })
 
   it.each(['a volunteer', 'a box'])('all fit into the quota of %s', async (kind) => {
     await using peer = await startPeer()

@@ -100,13 +100,14 @@ export async function askOverlap(
   rpc: Caller,
   peerId: PeerId,
   roots: readonly CID[],
-  { signal }: AbortOptions = {},
+  { onError, signal }: AbortOptions & { readonly onError?: (error: unknown) => void } = {},
 ): Promise<readonly OverlapGroup[] | undefined> {
   try {
     const groups = await rpc.call(peerId, OVERLAP, roots, { signal })
     return groups.every((group) => group.roots.every((at) => at < roots.length)) ? groups : undefined
-  } catch {
+  } catch (error) {
     signal?.throwIfAborted()
+    onError?.(error)
     return undefined
   }
 }

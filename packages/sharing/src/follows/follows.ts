@@ -310,14 +310,11 @@ function logHidden(job: Job, { hidden, owner, peer }: Poll): void {
 /** Returns the pause before the next poll. */
 async function pollSource(poll: Poll, { overlap, volunteer }: Job): Promise<number> {
   const { follow } = poll
-  const shared = await overlap.update(poll)
+  const { groups, problem } = await overlap.update(poll)
 
   if (follow.isPublicList) {
-    // With the full sizes, the volunteer would remove pins that fit.
-    if (shared === undefined) {
-      throw new RefusedError('a member with pins of this follow does not respond; `pinset cluster status` names it')
-    }
-    await volunteer.run(poll, shared)
+    poll.unmeasured = problem
+    await volunteer.run(poll, groups)
     return volunteer.pauseMs
   }
 

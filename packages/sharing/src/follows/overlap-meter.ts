@@ -2,9 +2,9 @@
  * Measures which blocks the pins of a follow share, so that its quota counts them once. It asks only members about
  * pins that have arrived, because a source may lie.
  */
-import { askOverlap } from '@pinset/cluster'
-import { MAX_OVERLAP_ROOTS, type OverlapGroup, type OwnerUsage, type Pin, type PinsetView } from '@pinset/interface'
-import { cidText, ownedBy, parseCid, shardsOf } from '@pinset/model'
+import { askOverlap, askStatus } from '@pinset/cluster'
+import { MAX_OVERLAP_ROOTS, messageOf, type OwnerUsage, type Pin, type PinsetView } from '@pinset/interface'
+import { cidText, hasCopy, nameOf, ownedBy, parseCid, shardsOf } from '@pinset/model'
 
 import { type SharedGroup, sumRepeatedBytes } from '../public-list/shared-blocks.ts'
 import { FOLLOW_EXTENSION } from './follow-table.ts'
@@ -12,21 +12,29 @@ import type { Poll } from './poll.ts'
 
 /** A measurement walks all content. So it waits until the pins have this part of the quota. */
 const MIN_USED = 0.1
-const NOTHING_SHARED: readonly SharedGroup[] = []
+/** A partial measurement is repeated after this many times its duration. */
+const PAUSE_FACTOR = 10
+const NOTHING_SHARED: Measurement = { groups: [] }
+
+interface Measurement {
+  readonly groups: readonly SharedGroup[]
+  /** Why some shared blocks may be missing from `groups`. */
+  readonly problem?: string | undefined
+}
 
 /** The CIDs that members hold, each with the pins that it belongs to. All are texts. */
 type Parts = ReadonlyMap<string, readonly string[]>
 
 /** For one revision of a follow, on one leader. */
 export class OverlapMeter {
-  #last: { readonly usage: string; readonly groups: readonly SharedGroup[] } | undefined
+  #last: { readonly usage: string; readonly result: Measurement; readonly untilMs: number } | undefined
 
   /**
    * Measures the pins if their usage has changed, and corrects this usage in the pinset.
    *
-   * @returns the same array while nothing has changed. Undefined: a silent member may hold shared blocks.
+   * @returns the same groups while nothing has changed. There is a problem only if they have fewer bytes than before.
    */
-  async update(poll: Poll): Promise<readonly SharedGroup[] | undefined> {
+  async update(poll: Poll): Promise<Measurement> {
     const { peer, follow, owner, signal } = poll
     let usage: OwnerUsage
     let parts: Parts
@@ -34,22 +42,26 @@ export class OverlapMeter {
       await using view = await peer.consensus.state({ signal })
       usage = await view.usage(owner)
       if (usage.pins < 2 || sumSizes(usage) < MIN_USED * (follow.maxBytes || Infinity)) return NOTHING_SHARED
-      if (this.#last?.usage === toKey(usage)) return this.#last.groups
+      if (this.#last?.usage === toKey(usage) && performance.now() < this.#last.untilMs) return this.#last.result
       parts = await listParts(view, poll)
     }
 
-    const { groups, isCertain } = await measure(poll, parts)
-    const sharedBytes = sumRepeatedBytes(groups)
-    const recordedBytes = usage.sharedBytes ?? 0
-    if (!isCertain && sharedBytes < recordedBytes) return undefined
+    const startMs = performance.now()
+    const { groups, problem } = await measure(poll, parts)
+    const pauseMs = problem === undefined ? Infinity : PAUSE_FACTOR * (performance.now() - startMs)
 
+    const recordedBytes = usage.sharedBytes ?? 0
+    const isTooLow = problem !== undefined && sumRepeatedBytes(groups) < recordedBytes
+    const sharedBytes = isTooLow ? recordedBytes : sumRepeatedBytes(groups)
     if (sharedBytes !== recordedBytes) {
       // After a refusal, the usage differs from `#last`, so the next poll measures again.
       const change = { kind: 'measure', name: follow.name, sharedBytes, ifBytes: sumSizes(usage) } as const
       await peer.consensus.logChange(FOLLOW_EXTENSION, change, { signal })
     }
-    this.#last = isCertain ? { usage: toKey(usage, sharedBytes), groups } : undefined
-    return groups
+
+    const result = { groups, problem: isTooLow ? problem : undefined }
+    this.#last = { usage: toKey(usage, sharedBytes), result, untilMs: performance.now() + pauseMs }
+    return result
   }
 }
 
@@ -68,7 +80,7 @@ async function listParts(view: PinsetView, { owner, signal }: Poll): Promise<Par
 
   for await (const record of view.pins({ select: { by: 'owner', owner }, signal })) {
     const own = ownedBy(record, owner)?.pin
-    if (own?.bytes !== undefined && own.mode === 'recursive') pins.push(record.pin)
+    if (own?.bytes !== undefined && own.bytes > 0 && own.mode === 'recursive') pins.push(record.pin)
     if (pins.length === 2 * MAX_OVERLAP_ROOTS) keepLargest()
   }
   keepLargest()
@@ -83,37 +95,30 @@ async function listParts(view: PinsetView, { owner, signal }: Poll): Promise<Par
   return parts
 }
 
-/** Each part counts only at the first member that has most of it. So no block is subtracted twice. */
-async function measure(
-  { peer, signal }: Poll,
-  parts: Parts,
-): Promise<{ readonly groups: readonly SharedGroup[]; readonly isCertain: boolean }> {
-  const cids = Array.from(parts.keys(), (text) => parseCid(text))
-  const { members } = peer.consensus.status()
-  const responses = await Promise.all(members.map(({ peerId }) => askOverlap(peer.rpc, peerId, cids, { signal })))
+/** Each part counts only at the first member that has a complete copy. So no block is subtracted twice. */
+async function measure({ peer, signal }: Poll, parts: Parts): Promise<Measurement> {
+  const unmeasured = new Set(Array.from(parts, ([text, pins]) => ({ cid: parseCid(text), pins })))
+  const groups: SharedGroup[] = []
+  let problem = 'some pins have no reachable copy; `pinset status` shows them'
 
-  const stored = responses.map((response = []) => sumByRoot(response))
-  const holders = cids.map((_, root) => {
-    const sizes = stored.map((sums) => sums.get(root) ?? 0)
-    return sizes.indexOf(Math.max(...sizes))
-  })
+  for (const member of peer.consensus.status().members.filter(({ reachable }) => reachable)) {
+    const cids = Array.from(unmeasured, ({ cid }) => cid)
+    const { results } = await askStatus(peer.rpc, member.peerId, cids, { signal })
+    const held = [...unmeasured].filter((_, at) => results[at] !== undefined && hasCopy(results[at]))
+    if (held.length === 0) continue
 
-  const pinsOfPart = [...parts.values()]
-  const groups = responses.flatMap((response = [], member) =>
-    response.flatMap(({ roots, bytes }) => {
-      const pins = new Set(roots.flatMap((root) => (holders[root] === member ? (pinsOfPart[root] ?? []) : [])))
-      return pins.size > 1 ? { pins: [...pins], bytes } : []
-    }),
-  )
+    const onError = (error: unknown): void => {
+      problem = `${nameOf(member)}: ${messageOf(error)}`
+    }
+    const heldCids = held.map(({ cid }) => cid)
+    for (const { roots, bytes } of (await askOverlap(peer.rpc, member.peerId, heldCids, { onError, signal })) ?? []) {
+      const measured = roots.flatMap((root) => held[root] ?? [])
+      for (const part of measured) unmeasured.delete(part)
 
-  const hasAll = cids.every((_, root) => stored.some((sums) => sums.has(root)))
-  return { groups, isCertain: hasAll || !responses.includes(undefined) }
-}
-
-function sumByRoot(groups: readonly OverlapGroup[]): ReadonlyMap<number, number> {
-  const sums = new Map<number, number>()
-  for (const { roots, bytes } of groups) {
-    for (const root of roots) sums.set(root, (sums.get(root) ?? 0) + bytes)
+      const pins = new Set(measured.flatMap((part) => part.pins))
+      if (pins.size > 1) groups.push({ pins: [...pins], bytes })
+    }
   }
-  return sums
+
+  return { groups, problem: unmeasured.size > 0 ? problem : undefined }
 }

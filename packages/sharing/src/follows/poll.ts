@@ -53,6 +53,8 @@ export class Poll {
   overdue = 0
   /** The number of pins in a public list, if none of them fits into the quota. */
   unfitting: number | undefined
+  /** Why the shared blocks of a volunteer are not known. With the full sizes, it would remove pins that fit. */
+  unmeasured: string | undefined
   /** The first pin that is public at the source but private here, and the number of such pins. */
   hidden: { readonly first: CID; count: number } | undefined
   #seen: Seen
@@ -79,6 +81,8 @@ export class Poll {
       this.#skipped > 0 && `cannot copy ${countText(this.#skipped, 'pin')}: ${this.#firstSkipped}`,
       this.unfitting !== undefined &&
         `0 of ${countText(this.unfitting, 'pin')} fit into the quota of the follow; raise its --max-bytes`,
+      this.unmeasured !== undefined &&
+        `no pin is removed to make room, because the pins cannot be measured: ${this.unmeasured}`,
       this.overdue > 0 &&
         `the content of ${countText(this.overdue, 'pin')} has not arrived yet; \`pinset status\` shows why`,
     ].filter((problem) => problem !== false)

@@ -66,6 +66,7 @@ export function chooseEvictions(
   shared: readonly SharedGroup[],
 ): IndexedRequest[] {
   if (poll.seen.wentBack) return []
+  if (poll.unmeasured !== undefined) return []
 
   const { copied = [], lacking = [] } = Object.groupBy(surplus.toReversed(), ({ record }) =>
     record.pin.bytes === undefined ? 'lacking' : 'copied',
