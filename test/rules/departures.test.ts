@@ -1,5 +1,5 @@
 /** The probes, the status and the metrics agree on which machine may go. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { cidOf, send, startCluster, type TestPeer, until } from '../peers/index.ts'
@@ -59,10 +59,10 @@ describe('a departure @long', { timeout: 180_000 }, () => {
   it.skipIf(!hasKubo)('is refused for an unverified source, and right after the loss of the other node', async () => {
     await using kubo = await TestKubo.start()
     await using cluster = await startCluster([{}, {}, { 'ipfs.api': kubo.socket }])
-    const [first, , last] = cluster.peers as [TestPeer, TestPeer, TestPeer]
+    const [first, second, last] = cluster.peers as [TestPeer, TestPeer, TestPeer]
     const judge = async ({ peerId }: TestPeer): Promise<string | undefined> =>
       (await first.admin.departures()).members.find((each) => each.peerId === peerId)?.verdict
-    const { '': root } = await first.add('root', `replication=2&user-allocations=${first.peerId},${last.peerId}`, {
+    const { '': root } = await first.add('root', `replication=2&user-allocations=${first.peerId},${second.peerId}`, {
       a: 'a',
     })
     await first.untilPinned(root)
@@ -71,12 +71,12 @@ describe('a departure @long', { timeout: 180_000 }, () => {
     first.breakWrites()
     const cid = await kubo.add('only on the Kubo', 'pin=true')
     await first.ask('root', `POST /pins/${cid}?replication=1&user-allocations=${first.peerId}`)
-    expect.soft(await judge(last)).toBe('last-copy')
+    expect(await judge(last)).toBe('last-copy')
     await first.must(['pin', 'rm', cid, '--wait'])
     first.healWrites()
 
     await untilYes(first, '/may-go')
-    await kubo.stop()
+    using _ = vi.spyOn(second.node.store.disk, 'readError', 'get').mockReturnValue('reads hang')
     expect(await judge(first)).toBe('last-copy')
   })
 
