@@ -201,7 +201,7 @@ async function judgeSurvey(
   return { revision: status.revision, responding, isComplete, tolerates, hasUnreachablePins, neededSince }
 }
 
-/** Asks the IPFS nodes about these pins. A member becomes `unconfirmed` unless it says in time that it lacks a block. */
+/** Asks the IPFS nodes. A member becomes `unconfirmed` unless it says in time that it lacks a block. */
 async function addStoringMembers(
   rpc: Components['rpc'],
   groups: readonly CopyGroup[],
