@@ -445,7 +445,7 @@ export class PooledUpload implements UploadRoute {
     const advice =
       mayReclaim || full.size === 0
         ? 'Add a peer, or remove pins.'
-        : 'An upload of unknown size deletes no removed content; add it as a file with `pinset add`, or run `pinset ipfs gc`.'
+        : 'An upload of unknown size deletes no removed content; add it as a file with `pinset add`, or see `pinset ipfs gc --help`.'
     throw new NoSpaceError(`The upload has more than ${bytesText(reader.bytes)}, and all peers are full. ${advice}`)
   }
 
