@@ -105,6 +105,10 @@ describe('content: add, pin, read (N=3)', () => {
         Object.values(await leader.statuses(cid)).every((status) => status === 'pinned'),
       )
     }
+    // The search for secrets has read the public files into the block cache. An unpin empties that cache.
+    for (const method of ['POST', 'DELETE']) {
+      expect((await leader.fetch(`/pins/${cidOf('removed')}`, { method })).status).toBe(200)
+    }
     for (const path of packFiles(join(leader.directory, 'ipfs'))) {
       rmSync(path)
       execFileSync('mkfifo', [path]) // A read of this pipe waits forever, because nobody writes.
