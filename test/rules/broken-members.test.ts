@@ -34,6 +34,18 @@ describe('a member with a broken disk @long', { timeout: 180_000 }, () => {
     await healthy.untilPinned(root)
   })
 
+  it('serves the pins of others before anybody has noticed that its writes fail', async () => {
+    const { '': root } = await healthy.add('root', `replication=1&user-allocations=${healthy.peerId}`, {
+      file: 'there',
+    })
+
+    broken.breakWrites()
+    const response = await broken.ask('root', `GET /ipfs/${root}/file`).finally(broken.healWrites)
+
+    expect(response.text).toBe('there')
+    await until(async () => (await broken.admin.id()).writeError === undefined && listProblems() === '')
+  })
+
   it('still learns that a pin is private while its reads hang', async () => {
     const { '': root } = await healthy.add('root', 'name=poster&visibility=public', { file: 'poster' })
     const isServed = (): boolean => broken.node.access.publicPins(CID.parse(root)).length > 0

@@ -34,7 +34,7 @@ import { type FailoverInit, LATE_MS, readWithFailover, streamUntilLate } from '.
 export interface PoolContentComponents {
   readonly consensus: Pick<Consensus, 'find' | 'hasShards' | 'status'>
   readonly ipfs: Pick<IpfsContent, 'blocks' | 'has' | 'open'>
-  readonly watch: Pick<IpfsWatch, 'error'>
+  readonly watch: Pick<IpfsWatch, 'error' | 'writeError'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly bulk: Pick<BulkRpc, 'download'>
 }
@@ -67,11 +67,10 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   }
 
   async open(root: CID, options: OpenOptions = {}): Promise<DagReader> {
-    const { consensus, ipfs } = this.#components
+    const { ipfs } = this.#components
     if (options.offline === true) return await ipfs.open(root, options)
 
-    const mayBeSpread =
-      options.onlyMembers === true || (consensus.hasShards() && (await this.#mayBeSharded(root, options)))
+    const mayBeSpread = options.onlyMembers === true || (await this.#bypassesNode(root, options))
     if (!mayBeSpread) return this.#addFailover(await ipfs.open(root, options), this.#waitsForDisk, options.signal)
 
     // The node sees none of these links. It would take a piece whose holders are off for foreign content.
@@ -97,11 +96,11 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   }
 
   async *blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
-    const { consensus, ipfs, watch } = this.#components
+    const { ipfs, watch } = this.#components
     const { pin = cids[0], offline = false, signal } = options
     if (pin === undefined || offline) return yield* ipfs.blocks(cids, options)
 
-    const mayBeElsewhere = watch.error !== null || (consensus.hasShards() && (await this.#mayBeSharded(pin, options)))
+    const mayBeElsewhere = watch.error !== null || (await this.#bypassesNode(pin, options))
     const open = (late: AbortSignal): AsyncIterable<Uint8Array> =>
       ipfs.blocks(cids, { ...options, signal: signal ? AbortSignal.any([signal, late]) : late })
     const rest = mayBeElsewhere ? cids : yield* streamUntilLate(cids, open, this.#waitsForDisk)
@@ -211,9 +210,14 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     }
   }
 
-  /** A CID without a pin may be inside of a sharded pin. Other clusters ask for single shards. */
-  async #mayBeSharded(root: CID, { signal }: AbortOptions): Promise<boolean> {
-    const { records } = await this.#components.consensus.find(bothVersionsOf(root), { signal })
+  /** Whether missing blocks come from the members directly, so that the node does not store them. */
+  async #bypassesNode(root: CID, { signal }: AbortOptions): Promise<boolean> {
+    const { consensus, watch } = this.#components
+    if (watch.writeError !== undefined) return true
+    if (!consensus.hasShards()) return false
+
+    // A CID without a pin may be inside of a sharded pin. Other clusters ask for single shards.
+    const { records } = await consensus.find(bothVersionsOf(root), { signal })
     return records.every((record) => record === undefined || record.pin.placement.kind === 'shards' || isShard(record))
   }
 

@@ -107,7 +107,9 @@ export class BatchWriter {
 
       const { blocks } = batch
       await this.#write(batch).catch((cause: unknown) => {
-        for (const { transfer } of batch.blocks) transfer.failure ??= { kind: 'write-error', cause }
+        for (const { transfer } of batch.blocks) {
+          if (transfer.claim.kind !== 'optional') transfer.failure ??= { kind: 'write-error', cause }
+        }
       })
       for (const { cid } of blocks) this.#waiting.delete(multihashKey(cid.multihash))
       batch.resolve()
