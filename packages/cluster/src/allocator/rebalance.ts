@@ -213,39 +213,51 @@ export class Rebalancer {
     while (hasMoved) hasMoved = await improve({ gain: MIN_GAIN })
   }
 
-  /** Replaces one holder, the fullest if possible. */
+  /** Replaces one holder, the fullest if possible. The planner chooses among the disks that would be better. */
   #findBetterHolders(unit: Unit, limits: Limits): readonly Disk[] | undefined {
+    const { cid, userAllocations } = unit.origin.pin
+    const bytes = this.#bytesOf(unit)
+    const copies = unit.holders.length
+
     for (const source of unit.holders.toSorted((a, b) => shareOf(b, 0) - shareOf(a, 0))) {
-      if (unit.origin.pin.userAllocations.includes(source.candidate.peerId)) continue
-      const target = this.#findTarget(unit, source, limits)
-      if (target !== undefined) return unit.holders.map((disk) => (disk === source ? target : disk))
+      const targets = userAllocations.includes(source.candidate.peerId) ? [] : this.#listTargets(unit, source, limits)
+      if (targets.length === 0) continue
+
+      const staying = unit.holders.filter((disk) => disk !== source)
+      const disks = [...staying, ...targets]
+      if (targets.length === 1) return disks
+
+      // The room of the targets is checked already.
+      const candidates = disks.map(({ candidate, loadBytes, capacityBytes }) => ({
+        ...candidate,
+        loadBytes,
+        capacityBytes,
+        freeBytes: bytes,
+      }))
+      const asked = { cid, bytes, min: copies, max: copies, present: [], userAllocations: peerIdsOf(staying) }
+      const decision = plan({ kind: 'whole', unit: asked }, candidates)
+      if (decision.kind === 'placed')
+        return disks.filter(({ candidate }) => decision.peers[0]?.includes(candidate.peerId))
     }
     return undefined
   }
 
-  /** The disk that is farthest from the other copies, and then the emptiest. Undefined: none is better. */
-  #findTarget(unit: Unit, source: Disk, { gain, level }: Limits): Disk | undefined {
+  /** The disks that are farther from the other copies than the source, or equally far and emptier. */
+  #listTargets(unit: Unit, source: Disk, { gain, level }: Limits): readonly Disk[] {
     const bytes = this.#bytesOf(unit)
-    if (level !== undefined && shareOf(source, -bytes) < level) return undefined
+    if (level !== undefined && shareOf(source, -bytes) < level) return []
 
     const closenessToOthers = ({ closeness }: Disk): number =>
       unit.holders.reduce((sum, other) => (other === source ? sum : sum + (closeness[other.position] ?? 0)), 0)
+    const maxCloseness = closenessToOthers(source)
+    const maxShare = Math.min(shareOf(source, 0) * (1 - gain), level ?? Infinity)
 
-    let target: Disk | undefined
-    let bestCloseness = closenessToOthers(source)
-    let bestShare = Math.min(shareOf(source, 0) * (1 - gain), level ?? Infinity)
-    for (const disk of this.#disks) {
+    return this.#disks.filter((disk) => {
       const closeness = closenessToOthers(disk)
-      const share = shareOf(disk, bytes)
-      const isBetter = closeness === bestCloseness ? share < bestShare : closeness < bestCloseness
-      if (!isBetter || unit.holders.includes(disk)) continue
-      if (unit.origin.avoided.has(disk.candidate.peerId) || !this.#hasRoom(unit, disk, SPARE_SHARE)) continue
-
-      target = disk
-      bestCloseness = closeness
-      bestShare = share
-    }
-    return target
+      const isBetter = closeness === maxCloseness ? shareOf(disk, bytes) < maxShare : closeness < maxCloseness
+      if (!isBetter || unit.holders.includes(disk)) return false
+      return !unit.origin.avoided.has(disk.candidate.peerId) && this.#hasRoom(unit, disk, SPARE_SHARE)
+    })
   }
 
   #hasRoom(unit: Unit, disk: Disk, spareShare: number): boolean {
