@@ -8,6 +8,7 @@ import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import type { Unit } from '../src/allocator/allocate.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
 import { findRemovalRefusal } from '../src/allocator/removal-trial.ts'
+import { VersionGroups } from '../src/allocator/version-groups.ts'
 import { CUT, INFO, OVERLAP, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
@@ -106,7 +107,9 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
       const leaving = candidates.map((each) =>
         each.name === name ? { ...each, problem: 'leaves', isLost: true } : each,
       )
-      return await findRemovalRefusal({ consensus, clock }, idOf(name), leaving, signal)
+      const groups = new VersionGroups({ consensus, rpc, clock, logger: silentLogger })
+      const findGroups = groups.createSearch({ listMembers: () => Object.keys(disks).map(idOf), signal })
+      return await findRemovalRefusal({ consensus, clock, findGroups }, idOf(name), leaving, signal)
     },
     async freeOf(name: string): Promise<number> {
       const { candidates } = await admit()
@@ -281,7 +284,7 @@ describe('the trial of a removal', () => {
     expect(await leader.tryRemoval('old')).toMatch(/50.* of it cannot fit/u)
   })
 
-  it('counts the largest version of each name, and no queued bytes', async () => {
+  it('counts shared blocks of versions once, and no queued bytes', async () => {
     const leader = await leaderOf({ old: { free: 50, used: 110 }, b: { free: 15, used: 100, queued: 50 } })
     await leader.put(5, 1, 'old', { name: 'site' })
     await leader.put(2, 10, 'old', { name: 'site' })
@@ -289,6 +292,12 @@ describe('the trial of a removal', () => {
 
     await leader.put(1, 10, 'old', { name: 'other' })
     expect(await leader.tryRemoval('old')).toMatch(/^20.* must move.*b has room for 15/u)
+  })
+
+  it('counts each version that shares no blocks', async () => {
+    const leader = await leaderOf({ old: { free: 50, used: 30 }, b: { free: 15, used: 100 } })
+    await leader.put(3, 10, 'old', { name: 'site', areAlike: false })
+    expect(await leader.tryRemoval('old')).toMatch(/^30.* must move/u)
   })
 
   it('needs no room for a name whose first versions have moved', async () => {

@@ -22,7 +22,7 @@ import {
   RefusedError,
   type Rpc,
 } from '@pinset/interface'
-import { allocationsOf, cidKey, countText, nameOf, rootsOfShard } from '@pinset/model'
+import { allocationsOf, cidKey, countText, isShard, nameOf } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
@@ -324,16 +324,18 @@ export class Allocator {
     const situation = JSON.stringify([healthy, pins, leaves])
     if (last !== undefined && !this.#isRetryDue(last, healthy.length, situation)) return
 
+    const findGroups = this.#groups.createSearch({ listMembers: () => this.#reachablePeers(), signal })
     const candidates = this.#candidates()
     const canStay = !this.#isGone(peerId) && candidates.some((each) => each.peerId === peerId)
-    const problem = canStay ? await findRemovalRefusal({ consensus, clock }, peerId, candidates, signal) : undefined
+    const problem = canStay
+      ? await findRemovalRefusal({ consensus, clock, findGroups }, peerId, candidates, signal)
+      : undefined
     if (problem !== undefined) {
       // The next attempt is due at once, because a forced removal may follow.
       this.#attempts.set(peerId, { failures: 0, problem, againMs: 0, healthy: healthy.length, stalemate: undefined })
       return
     }
 
-    const findGroups = this.#groups.createSearch({ listMembers: () => this.#reachablePeers(), signal })
     const mustMove = ({ pin }: PinRecord): boolean => leaves || this.#lacksCopies(pin)
     const canMove = ({ pin }: PinRecord): boolean => healthy.some((member) => !allocationsOf(pin).includes(member))
 
@@ -343,7 +345,8 @@ export class Allocator {
       const movable = [...due].filter(canMove)
       hasSpare ||= movable.length > 0
       const groupOf = await findGroups(movable)
-      return (record) => (due.has(record) ? { group: groupOf(record) } : null)
+      // After a successful trial, only queued bytes can be in the way.
+      return (record) => (due.has(record) ? { group: groupOf(record), needsRoom: !canStay && isShard(record) } : null)
     }
     const result = await this.#movePins(peerId, prepare, signal)
 
@@ -395,7 +398,7 @@ export class Allocator {
     let moved = 0
     for (const stuck of replaceable) {
       const { record, holders } = stuck
-      const needsRoom = rootsOfShard(record).length > 0
+      const needsRoom = isShard(record)
       const move = { needsRoom, avoided: this.#avoided(record.pin, [stuck]), holders, group: groupOf(record) }
       const { kind } = await this.#move(record, move, signal)
       if (kind === 'moved') moved += 1

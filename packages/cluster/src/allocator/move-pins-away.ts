@@ -40,6 +40,16 @@ const MAX_SURVEYS = 20
 const MAX_NAMES = 20
 /** The pause between two searches for a failed copy, and the time limit of each. */
 const SEARCH_MS = 3_000
+/** The removal ends if the same copy fails for this time. The leader replaces a full peer sooner, if it can. */
+const MAX_FAILING_MS = 120_000
+
+interface FailedCopy {
+  /** The pin and its peer. */
+  readonly key: string
+  readonly problem: string
+  /** As in `performance.now()`. */
+  readonly sinceMs: number
+}
 
 type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Consensus, 'events' | 'leader'> }
 
@@ -47,7 +57,8 @@ type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Cons
  * Yields the progress, and ends when the peer can be removed without a loss of content.
  *
  * @throws {NotFoundError} when the peer is not a member.
- * @throws {RefusedError} when some pins cannot be reallocated, or a dead peer may have the only copy of some content.
+ * @throws {RefusedError} when some pins cannot be reallocated or copied, or a dead peer may have the only copy of some
+ *   content.
  * @throws {NoLeaderError} when there was no leader in time.
  */
 export async function* movePinsAway(
@@ -61,7 +72,7 @@ export async function* movePinsAway(
 
   const name = nameOf(member)
   let failures = 0
-  let problem: string | undefined
+  let failed: FailedCopy | undefined
   let nextSearchMs = performance.now() + SEARCH_MS
   const progress = new CheckProgress(components, peerId)
   await progress.measure({ signal })
@@ -81,11 +92,7 @@ export async function* movePinsAway(
     const leader = consensus.leader()
     const left = leader === null ? null : await rpc.call(leader, LEAVE, { peerId }, { signal }).catch(nullIfUnreachable)
     if (left === null) continue // The next leader moves the rest.
-    if (left.problem !== '') {
-      throw new RefusedError(
-        `${name} was not removed, because other peers cannot hold all of its pins: ${left.problem}. To remove it anyway, use \`--force\` (HTTP: \`?force=true\`)`,
-      )
-    }
+    if (left.problem !== '') throw cannotMove(name, left.problem)
 
     let copies = 0
     if (left.pins === 0) {
@@ -99,14 +106,16 @@ export async function* movePinsAway(
         ? `${name} cannot list its copies; start its IPFS node, or remove it with \`--force\`, which may lose content`
         : undefined
     if (copies > 0 && performance.now() >= nextSearchMs) {
-      problem = await findFailedCopy(components, peerId)
+      failed = await findFailedCopy(components, peerId, failed)
+      if (failed !== undefined && performance.now() - failed.sinceMs > MAX_FAILING_MS)
+        throw cannotMove(name, failed.problem)
       nextSearchMs = performance.now() + SEARCH_MS
     }
     yield {
       pins: left.pins,
       copies,
       ...(await progress.measure({ signal })),
-      ...(problem !== undefined && { problem }),
+      ...(failed !== undefined && { problem: failed.problem }),
       ...(nodeProblem !== undefined && { problem: nodeProblem }),
     }
   }
@@ -128,17 +137,31 @@ export async function* movePinsAway(
   }
 }
 
+function cannotMove(name: string, reason: string): RefusedError {
+  return new RefusedError(
+    `${name} was not removed, because other peers cannot hold all of its pins: ${reason.replace(/\.$/u, '')}. To remove it anyway, use \`--force\` (HTTP: \`?force=true\`)`,
+  )
+}
+
 /** Why another peer cannot copy a pin of the leaving peer. Looks only at the first failed pins. */
-async function findFailedCopy(components: StatusComponents, leaving: PeerId): Promise<string | undefined> {
+async function findFailedCopy(
+  components: StatusComponents,
+  leaving: PeerId,
+  last: FailedCopy | undefined,
+): Promise<FailedCopy | undefined> {
   const infos = listStoredStatuses(components, { statuses: ['pin_error'], signal: AbortSignal.timeout(SEARCH_MS) })
-  // The result is only a hint for the user, so a failed search must not stop the removal.
+  // A failed search must not stop the removal.
   const first = await Array.fromAsync(take(infos, MAX_CIDS_PER_REQUEST)).catch(() => [])
 
   const failed = first
     .filter(({ peers }) => peers.some((peer) => peer.peerId === leaving && hasCopy(peer)))
-    .flatMap(({ peers }) => peers)
+    .flatMap(({ cid, peers }) => peers.map((peer) => ({ ...peer, key: `${cidKey(cid)} ${peer.peerId}` })))
     .find(({ status }) => status === 'pin_error')
-  return failed && `A copy has failed on ${failed.peerName || failed.peerId}: ${failed.error}`
+  if (failed === undefined) return undefined
+
+  const { key, peerName, peerId, error } = failed
+  const sinceMs = key === last?.key ? last.sinceMs : performance.now()
+  return { key, sinceMs, problem: `A copy has failed on ${peerName || peerId}: ${error}` }
 }
 
 function nullIfUnreachable(error: unknown): null {

@@ -11,7 +11,7 @@ import { type MovePlan, type MoveRules, planMove, toMovingUnit } from './plan-mo
 import { type Decision, type Demand, plan, type Shares, works } from './plan.ts'
 import { sum } from './sum.ts'
 import { RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
-import { lackingBytes } from './version-groups.ts'
+import { lackingBytes, subtractReserved } from './version-groups.ts'
 
 export interface PlacerComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state'>
@@ -151,9 +151,7 @@ export class Placer {
     if (chosen.kind === 'cut') return chosen
 
     this.#reserve(chosen.reserved)
-    for (const [peerId, bytes] of chosen.reserved) {
-      group?.lacking.set(peerId, Math.max(0, lackingBytes(group, peerId) - bytes))
-    }
+    if (group !== undefined) subtractReserved(group, chosen.reserved)
     return chosen
   }
 

@@ -59,6 +59,9 @@ export interface VersionGroup {
 /** Undefined: the pin moves alone. */
 export type FindGroup = (record: PinRecord) => VersionGroup | undefined
 
+/** Finds the groups of these pins. */
+export type GroupSearch = (records: readonly PinRecord[]) => Promise<FindGroup>
+
 export interface GroupOptions {
   /** The members that can be asked. */
   readonly listMembers: () => readonly PeerId[]
@@ -79,6 +82,11 @@ export function lackingBytes({ bytes, lacking }: VersionGroup, peerId: PeerId): 
   return lacking.get(peerId) ?? bytes
 }
 
+/** Call this after each move, so that the next versions need no room for the same blocks. */
+export function subtractReserved(group: VersionGroup, reserved: ReadonlyMap<PeerId, number>): void {
+  for (const [peerId, bytes] of reserved) group.lacking.set(peerId, Math.max(0, lackingBytes(group, peerId) - bytes))
+}
+
 export class VersionGroups {
   readonly #components: VersionGroupsComponents
 
@@ -96,7 +104,7 @@ export class VersionGroups {
   /**
    * For one repair. The function reads only the names of the given pins, and remembers their groups for its next calls.
    */
-  createSearch({ listMembers, signal }: GroupOptions): (records: readonly PinRecord[]) => Promise<FindGroup> {
+  createSearch({ listMembers, signal }: GroupOptions): GroupSearch {
     const { clock } = this.#components
     const search: Search = { groups: new Map(), listMembers, timeoutMs: REPAIR_MS, signal }
     const seen = new Set<string>()
@@ -322,10 +330,10 @@ function rulesKey({ replicationFactorMin, replicationFactorMax, userAllocations 
 }
 
 /** The shards of a pin have the same name, but are not its versions. */
-export function isVersion({ owner, name }: OwnedName): boolean {
+function isVersion({ owner, name }: OwnedName): boolean {
   return name !== '' && owner !== SHARD_OWNER
 }
 
-export function nameKey({ owner, name }: OwnedName): string {
+function nameKey({ owner, name }: OwnedName): string {
   return `${owner}/${name}`
 }
