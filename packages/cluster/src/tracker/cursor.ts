@@ -6,7 +6,7 @@
  */
 import { ChangeFeed, type FeedItem } from '@pinset/consensus/internal'
 import { type IpfsCopy, type Pin, PIN_STATUSES, type PinChange, type PinRecord } from '@pinset/interface'
-import { allocationsOf, cidKey, shardsOf } from '@pinset/model'
+import { allocationsOf, cidKey, isShard, shardsOf } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
@@ -219,7 +219,7 @@ export class Cursor {
     if (record !== undefined && isReport === true) return reporter.isNeeded(record) ? undefined : REPORTED
 
     const wanted = jobs.want(record)
-    if (wanted.desired === 'hand-over' && !this.#mayStore(cid, record?.pin, before?.pin)) return undefined
+    if (wanted.desired === 'hand-over' && !this.#mayStore(cid, record, before?.pin)) return undefined
 
     // A peer that catches up sees old pins as new ones.
     const firstAbsence = jobs.hasCaughtUp && !isUpload ? 'new' : 'unknown'
@@ -229,14 +229,20 @@ export class Cursor {
   }
 
   /** Whether the node may store blocks of a pin that is allocated to other peers. */
-  #mayStore(cid: CID, pin: Pin | undefined, before: Pin | undefined): boolean {
-    const { isUploaded, jobs } = this.#context
-    const wasMoved =
-      before !== undefined &&
-      (before.placement.kind !== pin?.placement.kind ||
-        allocationsOf(before).join() !== allocationsOf(pin).join() ||
-        shardsOf(before)?.length !== shardsOf(pin)?.length)
-    return wasMoved || isUploaded(cid) || (!jobs.hasCaughtUp && this.#unapplied.has(cidKey(cid)))
+  #mayStore(cid: CID, record: PinRecord | undefined, before: Pin | undefined): boolean {
+    const { isUploaded, jobs, settings } = this.#context
+    if (isUploaded(cid) || (!jobs.hasCaughtUp && this.#unapplied.has(cidKey(cid)))) return true
+    if (record === undefined || before === undefined) return false
+
+    // Each peer has the first block of a shard. To hand this block over, it would let the holders read the whole shard.
+    if (isShard(record) && !settings.isAllocatedHere(before)) return false
+
+    const { pin } = record
+    return (
+      before.placement.kind !== pin.placement.kind ||
+      allocationsOf(before).join() !== allocationsOf(pin).join() ||
+      shardsOf(before)?.length !== shardsOf(pin)?.length
+    )
   }
 
   #missedToEvent({ record }: PinChange, source: 'log' | 'pinset'): CopyEvent | undefined {
