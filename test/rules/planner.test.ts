@@ -8,6 +8,7 @@ import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { PackReads } from '../peers/pack-reads.ts'
 import { bytesOnDisk, filesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
 
 const MB = 1e6
@@ -55,6 +56,17 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     await until(() => pool.peers.toSpliced(at, 1).every(({ node }) => node.store.isComplete(CID.parse(root))))
     await peer.untilPinned(root)
     expect(countCopies(pool.peers, files)).toBe(2)
+  })
+
+  it('goes on to its named peer if the asked peer cannot write', async () => {
+    await using pool = await startPool([5, 5, 5])
+    const [peer] = pool.peers
+    const files = randomFiles(2, FILE_BYTES)
+    peer.breakWrites()
+
+    await add(peer, await peer.writeFiles(files), '--replication', '1', '--allocations', 'p1')
+
+    expect(pool.peers.map((each) => countCopies([each], files))).toEqual([0, 1, 0])
   })
 
   it('deletes nothing if its changed files do not fit', async () => {
@@ -209,6 +221,20 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
     await untilShardsComplete(peer, root)
     expect(countCopies(pool.peers.slice(0, 3), files)).toBe(2)
     expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+
+  it('are read once', async () => {
+    await using pool = await startPool([4, 4, 4, 4], settings)
+    const [peer] = pool.peers
+    const root = await add(peer, await peer.writeFiles(randomFiles(42, FILE_BYTES)))
+    const [survivors, lost] = [pool.peers.slice(0, 3), pool.peers.slice(3)]
+    using reads = new PackReads()
+
+    await lost[0]?.shutDown()
+    await untilShardsComplete(peer, root)
+    for (const { cluster } of survivors) await until(async () => !(await cluster.id()).pins?.byStatus.unpin_queued)
+
+    expect(reads.bytesOf(...survivors) / bytesOnDisk(...lost)).toBeLessThan(1.2)
   })
 
   it('move as shards before its removal', async () => {

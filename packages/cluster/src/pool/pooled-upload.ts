@@ -275,15 +275,22 @@ export class PooledUpload implements UploadRoute {
     if (request === undefined || !canResend || !(lacksSpace || isMemberFailure(err, signal))) throw err
 
     const wish = await this.#findWish()
-    if (wish === undefined || wish.userAllocations.length !== 0) throw err
+    if (wish === undefined || (lacksSpace && wish.userAllocations.length > 0)) throw err
 
     const { peerId } = request
     reader.rewind()
     request.countSent()
     if (lacksSpace && sentBytes.get(peerId) !== 0) throw err
 
+    const failed = this.#context.members.plans.failedMembers(this.#uploadId)
     if (lacksSpace) full.add(peerId)
-    else this.#context.members.plans.failedMembers(this.#uploadId).add(peerId)
+    else failed.add(peerId)
+
+    if (wish.userAllocations.length > 0) {
+      const named = await this.#chooseNamed(wish, stream.size.bytes)
+      if (failed.has(named)) throw err
+      return this.#toNamedLegs(named)
+    }
 
     const admitted = lacksSpace && !request.mayReclaim ? await this.#admitWhole(stream) : undefined
     const plan = admitted ?? (await this.#plan(wish, stream))
@@ -415,9 +422,7 @@ export class PooledUpload implements UploadRoute {
 
     const wish = await this.#findWish()
     if (wish !== undefined && wish.userAllocations.length > 0) {
-      const peerId = await this.#chooseNamed(wish, expectedBytes)
-      this.isSpread = peerId !== self
-      yield { peerId, maxBytes: Infinity, mayReclaim: true }
+      yield* this.#toNamedLegs(await this.#chooseNamed(wish, expectedBytes))
     }
 
     const isAlone = this.#context.consensus.peers().membership.members.length === 1
@@ -433,6 +438,12 @@ export class PooledUpload implements UploadRoute {
 
     // Without a plan, this peer stores the blocks, and the leader judges the pin.
     for (;;) yield { peerId: self, maxBytes: Infinity, mayReclaim: wish === undefined || isAlone }
+  }
+
+  *#toNamedLegs(peerId: PeerId): Generator<Leg, never> {
+    this.isSpread ||= peerId !== this.#context.members.self
+    // Only a finite leg can be sent again.
+    for (;;) yield { peerId, maxBytes: Number.MAX_SAFE_INTEGER, mayReclaim: true }
   }
 
   *#toLegs(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): Generator<Leg, never> {
@@ -467,8 +478,10 @@ export class PooledUpload implements UploadRoute {
     const { content, members, reports } = this.#context
     if (shardBytes !== undefined) throw shardsOnNamedPeers()
 
+    const failed = members.plans.has(this.#uploadId) ? members.plans.failedMembers(this.#uploadId) : undefined
     const working = [members.self, ...content.listReachable()].filter(
-      (peerId) => userAllocations.includes(peerId) && reports.get(peerId).response?.ipfs !== null,
+      (peerId) =>
+        userAllocations.includes(peerId) && failed?.has(peerId) !== true && reports.get(peerId).response?.ipfs !== null,
     )
     if (working.length === 0 && (await this.#avoidsOwnNode())) {
       throw new RefusedError(
