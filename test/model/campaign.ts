@@ -13,6 +13,8 @@ import { ALL_KINDS } from './steps.ts'
 const COMPILE_CACHE = join(import.meta.dirname, '..', '..', 'node_modules', '.cache', 'pinset-tests')
 const MEMORY_DISK = '/dev/shm'
 const MIN_FREE_BYTES = 1e9
+/** With the default sizes, the garbage collector takes a sixth of the time. */
+const HEAP_FLAGS = ['--min-semi-space-size=64', '--initial-old-space-size=800']
 
 export interface CampaignOptions {
   /** All processes take their seeds from this iterator. */
@@ -94,7 +96,7 @@ export function describeFailure(result: SeedResult): string {
 async function startSeedProcess(): Promise<AsyncDisposable & { run(job: Job): Promise<SeedResult> }> {
   const folder = await mkdtemp(join(chooseDisk(), 'pinset-model-'))
   const child = fork(join(import.meta.dirname, 'seed-process.ts'), {
-    execArgv: ['-C', 'pinset-source', '--disable-warning=ExperimentalWarning', '--min-semi-space-size=64'],
+    execArgv: ['-C', 'pinset-source', '--disable-warning=ExperimentalWarning', ...HEAP_FLAGS],
     env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, TMPDIR: folder },
   })
   const exited = once(child, 'exit')

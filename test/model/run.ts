@@ -114,6 +114,6 @@ export function describeError(error: unknown): string {
   return error instanceof AssertionError ? error.message : inspect(error)
 }
 
-export function findReason(reasons: Reasons = {}): string | undefined {
+function findReason(reasons: Reasons = {}): string | undefined {
   return Object.keys(reasons).find((reason) => reasons[reason])
 }

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 
 import { json, multipart, type RawResponse } from '../../peers/index.ts'
-import type { Reasons } from '../actions/action.ts'
 import { describeResponse, isSuccess } from '../real-cluster.ts'
 import { checkUsedBytes } from './checks.ts'
 import { buildFolder, bytesOf, FILE_BYTES, pathOf } from './folders.ts'
@@ -18,7 +17,16 @@ const MIN_FILES = 8
 const MAX_GROWTH = 8
 /** A prime, so that the rewritten files are in different folders. */
 const CHANGE_DISTANCE = 997
-export const MAY_NOT_FIT = 'the copies may not fit'
+
+/** What a refusal must say for each reason. A command prints no error code. */
+export const REASONS = {
+  'the copies may not fit': /\bfit\b|\bfull\b|room for|not enough peers|cannot (keep|hold)/u,
+  'a silent member may have blocks': /does not respond|only a part/u,
+  'the retention may remove the version': /^404/u,
+}
+
+export type Reason = keyof typeof REASONS
+type Reasons = Partial<Record<Reason, boolean>>
 
 /** The message of a refusal. Nothing: the request has succeeded. */
 type Refusal = string | void
@@ -170,7 +178,7 @@ const removePeer: Action = (pool, { member }) => {
     pool.dead = undefined
     await pool.destroy(leaving)
   }
-  return [{ mayRefuse: { 'the others may lack room': !model.fits(others) }, send }]
+  return [{ mayRefuse: { 'the copies may not fit': !model.fits(others) }, send }]
 }
 
 const breakWrites: Action = (pool, { member }) => {
@@ -269,7 +277,7 @@ function planRemoval(pool: Pool, version: Version, { peer }: Choices): Request {
 }
 
 function lacksRoom({ model, disks }: Pool, added: readonly Version[]): Reasons {
-  return { [MAY_NOT_FIT]: !model.fits(disks, added) }
+  return { 'the copies may not fit': !model.fits(disks, added) }
 }
 
 function findRefusal(response: RawResponse): string | undefined {

@@ -1,8 +1,8 @@
 /** Runs a list of steps on a new pool. */
 import assert from 'node:assert/strict'
 
-import { describeError, findReason, type Run, type Taken } from '../run.ts'
-import { ACTIONS, MAY_NOT_FIT, type Request } from './actions.ts'
+import { describeError, type Run, type Taken } from '../run.ts'
+import { ACTIONS, type Reason, REASONS, type Request } from './actions.ts'
 import { checkCopies, findSafeVersions } from './checks.ts'
 import { countCopies, describe } from './model.ts'
 import { Pool } from './pool.ts'
@@ -48,9 +48,6 @@ async function takeStep(pool: Pool, step: Step, taken: Taken<Step>[]): Promise<v
   }
 }
 
-/** A command prints no error code. */
-const ABOUT_ROOM = /\bfit\b|\bfull\b|room for|not enough peers|cannot keep/u
-
 /** Every request ends, and is refused only for a reason. */
 async function send(kind: Kind, request: Request): ReturnType<Request['send']> {
   const late = Promise.withResolvers<void>()
@@ -59,9 +56,14 @@ async function send(kind: Kind, request: Request): ReturnType<Request['send']> {
 
   if (refusal === undefined) return
 
-  const reason = findReason(request.mayRefuse)
-  assert(reason, `${kind} must succeed: ${refusal}`)
-  assert(reason !== MAY_NOT_FIT || ABOUT_ROOM.test(refusal), `${kind} fails for another reason than room: ${refusal}`)
+  const reasons = Object.entries(request.mayRefuse ?? {}).flatMap(([reason, applies]) =>
+    applies ? (reason as Reason) : [],
+  )
+  assert(reasons.length > 0, `${kind} must succeed: ${refusal}`)
+  assert(
+    reasons.some((reason) => REASONS[reason].test(refusal)),
+    `${kind} fails for a wrong reason: ${refusal}`,
+  )
   return refusal
 }
 
