@@ -6,13 +6,14 @@
  * ```
  * npm run bench -- pool                   5,000 MB in 100,000 files
  * npm run bench -- pool --megabytes 50    1,000 files, unless --files says otherwise
+ * npm run bench -- pool --spread 100      the small change rewrites its 100 files in so many folders, instead of 10
  * ```
  *
  * The least bytes follow from three rules:
  *
  * 1. Each new copy is read once at its source, and sent once. Commands run on the first machine, so its part of an upload
  *    or a download is not sent.
- * 2. Before a copy, a version or a peer is given up, both remaining copies of the affected bytes are read once.
+ * 2. Before a copy is given up, the other old copy is read once, to verify it. The new copy was hashed on arrival.
  * 3. A scrub reads each copy once, and a download reads one copy.
  *
  * The sent bytes leave out the traffic of an idle cluster with the same small pins. Reads of the databases do not
@@ -47,7 +48,7 @@ const WAIT = { timeoutMs: 3_600_000, pauseMs: 1_000 }
 const MAX_RATIO = 1.5
 const MAX_MEMORY_BYTES = 512e6
 const MAX_STORED_RATIO = 1.05
-/** A step that needs to send nothing may send this share of the folder. */
+/** A step that needs to read or send nothing may read or send this share of the folder. */
 const MAX_CONTROL_SHARE = 0.01
 
 interface Bench {
@@ -57,15 +58,26 @@ interface Bench {
   /** The storage limit of each running member. */
   readonly limits: Map<TestPeer, number>
   idleBytesPerSecond: number
+  /** Of all copies of the files. */
+  wantedBytes: number
 }
 
-const { values } = parseArgs({ options: { megabytes: { type: 'string', default: '5000' }, files: { type: 'string' } } })
+const { values } = parseArgs({
+  options: {
+    megabytes: { type: 'string', default: '5000' },
+    files: { type: 'string' },
+    spread: { type: 'string', default: '10' },
+  },
+})
 const megabytes = count('--megabytes', values.megabytes, 100_000)
 const files = count('--files', values.files ?? String(FILES_PER_MEGABYTE * megabytes), 2_000_000)
+const spread = count('--spread', values.spread, CHANGED_FILES)
 const fileBytes = Math.ceil((megabytes * 1e6) / files)
 const folderBytes = files * fileBytes
 
-const rows = [['step', 's', 'read MB', 'least', 'ratio', 'sent MB', 'least', 'ratio', 'peak MB', 'pin ms', 'slowest']]
+const rows = [
+  ['step', 's', 'read MB', 'least', 'ratio', 'sent MB', 'least', 'ratio', 'peak MB', 'command MB', 'pin ms', 'slowest'],
+]
 const problems: string[] = []
 
 checkFreeSpace()
@@ -78,12 +90,17 @@ await withCleanUp(async (stack, directory) => {
     folder,
     limits: new Map(),
     idleBytesPerSecond: 0,
+    wantedBytes: 0,
   }
   await startPeers(bench, LIMITS)
   await measureIdle(bench)
 
-  const first = await addVersion(bench, 'add', files)
-  const root = await addVersion(bench, 'small change', Math.min(CHANGED_FILES, files), first)
+  await addVersion(
+    bench,
+    'add',
+    Array.from({ length: files }, (_, number) => number),
+  )
+  const root = await addVersion(bench, 'small change', listChangedFiles())
   await killPeer(bench, bench.cluster.peer(5), root)
   await removePeer(bench, bench.cluster.peer(4))
   await startPeers(bench, LIMITS.slice(-2))
@@ -121,24 +138,26 @@ async function measureIdle(bench: Bench): Promise<void> {
   say(`idle: ${(bench.idleBytesPerSecond / 1e3).toFixed(0)} kB/s, and a pin takes ${median(cost.pinsMs).toFixed(0)} ms`)
 }
 
-/** Writes so many files, evenly spread over the folder, and adds it. Returns the CID. */
-async function addVersion(bench: Bench, title: string, written: number, replaced?: string): Promise<string> {
+function listChangedFiles(): readonly number[] {
+  const numberOf = (at: number): number => Math.floor(((at % spread) * files) / spread) + Math.floor(at / spread)
+  return Array.from({ length: Math.min(CHANGED_FILES, files) }, (_, at) => numberOf(at))
+}
+
+/** Writes these files, and adds the folder. Earlier versions stay. Returns the CID. */
+async function addVersion(bench: Bench, title: string, written: readonly number[]): Promise<string> {
   const asked = bench.cluster.peer(1)
-  for (let n = 0; n < written; n += 1) await writeRandomFile(bench.folder, Math.floor((n * files) / written))
+  for (const number of written) await writeRandomFile(bench.folder, number)
 
   let root = ''
   const beforeBytes = storedBytesOf(asked)
   const cost = await measure(bench, async () => {
-    root = (await asked.must('add', '--quieter', '--wait', '--keep=1', `--replication=${COPIES}`, bench.folder)).trim()
-    if (replaced !== undefined) {
-      await until('the old version is gone', async () => !(await asked.pins()).has(replaced), WAIT)
-    }
+    root = (await asked.must('add', '--quieter', '--wait', `--replication=${COPIES}`, bench.folder)).trim()
   })
 
-  const newBytes = written * fileBytes
+  const newBytes = written.length * fileBytes
   const ownBytes = Math.min(newBytes, Math.max(0, storedBytesOf(asked) - beforeBytes))
-  const verifiedBytes = replaced === undefined ? 0 : COPIES * newBytes
-  await finishStep(bench, title, cost, { read: COPIES * newBytes + verifiedBytes, sent: COPIES * newBytes - ownBytes })
+  bench.wantedBytes += COPIES * newBytes
+  await finishStep(bench, title, cost, { read: COPIES * newBytes, sent: COPIES * newBytes - ownBytes })
   return root
 }
 
@@ -152,13 +171,13 @@ async function killPeer(bench: Bench, victim: TestPeer, root: string): Promise<v
   bench.limits.delete(victim)
   const repair = await measure(bench, async () => {
     await destroy(victim)
-    await until('the bytes are back', async () => storedBytesOf(...bench.limits.keys()) >= COPIES * folderBytes, WAIT)
+    await until('the bytes are back', async () => storedBytesOf(...bench.limits.keys()) >= bench.wantedBytes, WAIT)
     await until('the copies are back', hasCopies, WAIT)
   })
   await finishStep(bench, 'death', repair, { read: lostBytes, sent: lostBytes })
 
   const removal = await measure(bench, () => asked.must('peers', 'rm', victim.name))
-  await finishStep(bench, 'peers rm, dead', removal, { read: COPIES * lostBytes, sent: 0 })
+  await finishStep(bench, 'peers rm, dead', removal, { read: 0, sent: 0 })
 }
 
 async function removePeer(bench: Bench, leaving: TestPeer): Promise<void> {
@@ -179,8 +198,9 @@ async function rebalance(bench: Bench): Promise<void> {
   const cost = await measure(bench, () => cluster.peer(1).must('rebalance'))
   await finishStep(bench, 'rebalance', cost, leastToMove(sum(lacking)))
 
-  const ratio = storedBytesOf(...limits.keys()) / (COPIES * folderBytes)
+  const ratio = storedBytesOf(...limits.keys()) / bench.wantedBytes
   const { pins } = await cluster.peer(1).client.rebalance({ dryRun: true })
+  say(`The disks hold ${ratio.toFixed(3)} times the wanted bytes. A second rebalance would move ${pins} pins.`)
   if (cost.sent < sum(lacking) / MAX_RATIO) problems.push('rebalance: too few bytes have moved')
   if (ratio > MAX_STORED_RATIO) problems.push(`rebalance: the disks hold ${ratio.toFixed(3)} times the wanted bytes`)
   if (pins > 0) problems.push(`rebalance: a second run would move ${pins} pins`)
@@ -188,8 +208,8 @@ async function rebalance(bench: Bench): Promise<void> {
 
 async function scrub(bench: Bench): Promise<void> {
   const cost = await measure(bench, () => bench.cluster.peer(1).must('verify', '--content'))
-  if (cost.read < COPIES * folderBytes) problems.push('scrub: some bytes were not read, or not counted')
-  await finishStep(bench, 'scrub', cost, { read: COPIES * folderBytes, sent: 0 })
+  if (cost.read < bench.wantedBytes) problems.push('scrub: some bytes were not read, or not counted')
+  await finishStep(bench, 'scrub', cost, { read: bench.wantedBytes, sent: 0 })
 }
 
 /** Throws if a byte differs. */
@@ -204,7 +224,7 @@ async function download(bench: Bench): Promise<void> {
 }
 
 function leastToMove(bytes: number): Bytes {
-  return { read: bytes + COPIES * bytes, sent: bytes }
+  return { read: bytes + (COPIES - 1) * bytes, sent: bytes }
 }
 
 /** A step lasts until no member has work left. */
@@ -227,7 +247,7 @@ async function untilFinished(peers: readonly TestPeer[]): Promise<void> {
 
 /** Judges the step. Then it collects the garbage, which would raise the least bytes of the next step. */
 async function finishStep(bench: Bench, title: string, cost: StepCost, least: Bytes): Promise<void> {
-  const { seconds, peakBytes, pinsMs } = cost
+  const { seconds, peakBytes, commandBytes, pinsMs } = cost
   const bytes = { read: cost.read, sent: Math.max(0, cost.sent - seconds * bench.idleBytesPerSecond) }
 
   const row = [title, seconds.toFixed(0)]
@@ -240,7 +260,9 @@ async function finishStep(bench: Bench, title: string, cost: StepCost, least: By
       least[way] === 0 ? '-' : (bytes[way] / least[way]).toFixed(2),
     )
   }
-  row.push(...[peakBytes / 1e6, median(pinsMs), Math.max(...pinsMs)].map((figure) => figure.toFixed(0)))
+  row.push(
+    ...[peakBytes / 1e6, commandBytes / 1e6, median(pinsMs), Math.max(...pinsMs)].map((figure) => figure.toFixed(0)),
+  )
   rows.push(row)
 
   if (peakBytes > MAX_MEMORY_BYTES) {

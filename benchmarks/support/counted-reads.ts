@@ -1,6 +1,6 @@
 /**
  * Loaded before each peer, node and command of a `StepMeter`. It counts the bytes that the process reads from packs and
- * from the user's folder, and writes their sum to a file.
+ * from the user's folder, and writes their sum to a file. `add` and `get` also write their peak memory.
  */
 import fs from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
@@ -11,6 +11,10 @@ const options = new URL(import.meta.url).searchParams
 const folder = options.get('folder') ?? ''
 const counter = fs.openSync(join(options.get('counters') ?? '', crypto.randomUUID()), 'w')
 let readBytes = 0
+
+if (['add', 'get'].some((command) => process.argv.includes(command))) {
+  process.on('exit', () => fs.writeFileSync(options.get('memory') ?? '', String(process.resourceUsage().maxRSS * 1024)))
+}
 
 function count(bytes: number): void {
   readBytes += bytes

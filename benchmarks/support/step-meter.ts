@@ -22,23 +22,27 @@ export interface StepCost extends Bytes {
   readonly seconds: number
   /** Of the machine that has needed the most: the peak of its peer, plus the peak of its node. */
   readonly peakBytes: number
+  /** The peak of `pinset add` or `pinset get`. 0 in other steps. */
+  readonly commandBytes: number
   /** Infinity: the pin has failed. */
   readonly pinsMs: readonly number[]
 }
 
 export class StepMeter {
   readonly #counters: string
+  readonly #memoryFile: string
 
   /** Only processes that start afterwards count their reads. */
   constructor(directory: string, folder: string) {
     this.#counters = join(directory, 'counters')
+    this.#memoryFile = join(directory, 'memory')
     mkdirSync(this.#counters)
 
     // The loader for TypeScript would add to the memory of each process.
     const script = join(directory, 'counted-reads.mjs')
     writeFileSync(script, stripTypeScriptTypes(readFileSync(new URL('counted-reads.ts', import.meta.url), 'utf8')))
 
-    const query = new URLSearchParams({ counters: this.#counters, folder }).toString()
+    const query = new URLSearchParams({ counters: this.#counters, memory: this.#memoryFile, folder }).toString()
     process.env['NODE_OPTIONS'] = `--import=${pathToFileURL(script).href}?${query}`
   }
 
@@ -54,6 +58,7 @@ export class StepMeter {
     const machines = [...peers, ...leaving].map((peer) => [peer.runFile.pid, ipfsNodeOf(peer)])
     // This resets the peak of the memory. See proc_pid_clear_refs(5).
     for (const pid of machines.flat()) writeFileSync(`/proc/${pid}/clear_refs`, '5')
+    writeFileSync(this.#memoryFile, '0')
 
     const before = await this.#countBytes(peers)
     const ended = new AbortController()
@@ -64,7 +69,15 @@ export class StepMeter {
 
     const after = await this.#countBytes(peers)
     const peakBytes = Math.max(...machines.map((pids) => machineMebibytes(pids, 'VmHWM'))) * 2 ** 20
-    return { read: after.read - before.read, sent: after.sent - before.sent, seconds, peakBytes, pinsMs: await pinning }
+    const commandBytes = Number(readFileSync(this.#memoryFile, 'utf8'))
+    return {
+      read: after.read - before.read,
+      sent: after.sent - before.sent,
+      seconds,
+      peakBytes,
+      commandBytes,
+      pinsMs: await pinning,
+    }
   }
 
   /** Counts at the receivers, so that the bytes from a removed member count too. */
@@ -86,7 +99,7 @@ async function timePins({ client }: TestPeer, signal: AbortSignal): Promise<read
   const timesMs: number[] = []
   while (!signal.aborted) {
     const beginMs = performance.now()
-    const pinned = client.pin(inlineCidOf(randomUUID()))
+    const pinned = client.pin(inlineCidOf(randomUUID()), { replicationFactorMin: 2, replicationFactorMax: 2 })
     timesMs.push(await pinned.then(() => performance.now() - beginMs).catch(() => Infinity))
     await delay(PIN_PAUSE_MS)
   }
