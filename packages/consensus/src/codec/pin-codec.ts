@@ -20,7 +20,7 @@ import {
   type UnpinOutcome,
   USER_LIMITS,
 } from '@pinset/interface'
-import { allocationsOf, cidOfRequestId, haveSameOptions, toPlacement } from '@pinset/model'
+import { allocationsOf, cidOfRequestId, haveSameOptions, shardsOf, toPlacement } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import { LOG_LIMITS, logField } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
@@ -104,10 +104,17 @@ const namedRequest = requestOptions.extend({ name, createdMs: timeMs, version: f
 /** A request without its CID, as in the row of its pin. */
 export const rowRequest = namedRequest.extend({ isForeign })
 const loggedRequest = namedRequest.extend({ cid, allocations, bytes: size })
-const listedPin = options.extend({ cid, name, allocations, timestampMs: timeMs, bytes: size, isForeign })
+const listedPin = options.extend({ cid, name, allocations, shards: cids, timestampMs: timeMs, bytes: size, isForeign })
 const wholePin = field.mapped(listedPin, {
-  encode: ({ placement, ...pin }: Pin) => ({ ...pin, allocations: allocationsOf({ placement }) }),
-  decode: ({ allocations: peers, ...pin }): Pin => ({ ...pin, placement: toPlacement({ allocations: peers }) }),
+  encode: ({ placement, ...pin }: Pin) => ({
+    ...pin,
+    allocations: allocationsOf({ placement }),
+    shards: shardsOf({ placement }) ?? [],
+  }),
+  decode: ({ allocations: peers, shards, ...pin }): Pin => ({
+    ...pin,
+    placement: toPlacement({ allocations: peers, shards: shards.length === 0 ? undefined : shards }),
+  }),
 })
 
 export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)

@@ -8,7 +8,7 @@ import { commandCodec } from '../../src/codec/command-codec.ts'
 import { type LoggedRequest, shardToRequest } from '../../src/codec/pin-codec.ts'
 import { REFUSALS } from '../../src/machine/refusals.ts'
 import { bench, type MachineBench, record, usage } from '../fakes/machine-bench.ts'
-import { cidOf, envelope, type Operation, peer, pinOp, unpinOp } from '../fakes/samples.ts'
+import { cidOf, envelope, idempotency, type Operation, peer, pinOp, unpinOp } from '../fakes/samples.ts'
 
 const [a, b] = [peer('a'), peer('b')]
 const [ROOT, TOP, OWN, SHARED, NEXT_ROOT, NEXT_TOP] = [1, 2, 3, 4, 5, 6]
@@ -65,6 +65,15 @@ describe('the shards of a pin', () => {
     expect(shardPins(machine)).toMatchObject([undefined, undefined, { placement: { peers: [a] } }])
     machine.run(unpin(NEXT_ROOT))
     expect(machine.totals).toMatchObject({ pins: 0, shards: 0 })
+  })
+
+  it('are in the outcome of a repeated request', () => {
+    const machine = bench()
+    const run = () => machine.run({ ...sharded(pin(ROOT), [TOP, OWN]), idempotency: idempotency(1) })
+    const placement = { kind: 'shards', shards: [cidOf(TOP), cidOf(OWN)] }
+
+    expect(run()).toMatchObject([{ pin: { placement } }])
+    expect(run()).toMatchObject([{ pin: { placement } }])
   })
 
   it('are replaced only by those of an upload', () => {
