@@ -227,7 +227,12 @@ describe('commands/cluster.ts', () => {
     expect(ran.stdout).toMatch(/quorum {2}2 of 3 voters reachable, 2 needed, 0 failures tolerated/)
     expect(ran.stdout).toMatch(/> p2 {19}: voter \| UNREACHABLE \| \w+ \| term \d+ \| index \d+ .* \/ip4\/10.0.0.3/)
     const response = await fetch(`${shared.url}/cluster`)
-    expect(jsonLines(await pinset(['cluster', 'status', '--json']))).toEqual([await response.json()])
+    const departures: unknown = expect.objectContaining({
+      members: expect.arrayContaining([expect.objectContaining({ name: 'p0', verdict: 'votes' })]),
+    })
+    expect(jsonLines(await pinset(['cluster', 'status', '--json']))).toEqual([
+      { ...((await response.json()) as object), departures },
+    ])
   })
 
   it('a removed peer does not report the other peers as down', async () => {

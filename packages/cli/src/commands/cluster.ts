@@ -1,5 +1,5 @@
 /** `pinset cluster`. */
-import { advise, CLUSTER_STATUS } from '@pinset/endpoints'
+import { advise, CLUSTER_STATUS, DEPARTURES } from '@pinset/endpoints'
 import {
   type ClusterStatus,
   type MemberLog,
@@ -43,7 +43,7 @@ export const CLUSTER: Command = {
     status: {
       summary: 'Show the peers, and how many may fail',
       description:
-        'Show the peers, their connections, which one leads, and how many may fail for writes and for files. INDEX is the last entry in the Raft log of a peer, and LAG counts the committed entries that it has not applied. Its last SNAPSHOT replaces the log up to that index. --json shows only what this peer knows, in detail.',
+        'Show the peers, their connections, which one leads, and how many may fail for writes and for files. INDEX is the last entry in the Raft log of a peer, and LAG counts the committed entries that it has not applied. Its last SNAPSHOT replaces the log up to that index. --json shows what this peer knows in detail, and which machines may go.',
       examples: ['pinset cluster status', 'pinset cluster status --json'],
       run: showStatus,
     },
@@ -82,7 +82,7 @@ export const CLUSTER: Command = {
 
 async function showStatus(context: Context): Promise<void> {
   const status = await context.client.cluster()
-  if (context.json) return await context.printJson(CLUSTER_STATUS.write(status))
+  if (context.json) return await context.printJson(await describeAsJson(context, status))
 
   const [logs, copyTexts] = await Promise.all([readLogs(context), readCopyTexts(context, status)])
   if (!context.isTerminal) return await context.write(`${clusterText(status, logs, copyTexts)}\n`)
@@ -92,6 +92,20 @@ async function showStatus(context: Context): Promise<void> {
     await context.write(`${memberTableLines(status, logs, context.io.stdout).join('\n')}\n`)
   }
   for (const sentence of sentencesOf(status, copyTexts)) context.note(sentence)
+}
+
+/** Without the field `departures`, no machine is known to be free to go. */
+async function describeAsJson(context: Context, status: ClusterStatus): Promise<unknown> {
+  const json = CLUSTER_STATUS.write(status) as object
+  if (status.relation !== 'member') return json
+
+  try {
+    return { ...json, departures: DEPARTURES.write(await context.client.departures()) }
+  } catch (error) {
+    context.signal.throwIfAborted()
+    context.note(`warning: the copies could not be counted: ${messageOf(error)}`)
+    return json
+  }
 }
 
 /** The rest of the status is most needed when something fails, so a failure here does not end the command. */
