@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { cidOf as hashBlock, dagCbor } from '../../packages/dag/src/index.ts'
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import {
+  blocksToCar,
   type Files,
   folderToCar,
   readPinset,
@@ -286,20 +287,52 @@ describe('a copy from a source, at a peer that is too small @long', { timeout: 1
   })
   afterAll(() => source.stop())
 
-  async function importPins(peer: TestPeer, ...flags: readonly string[]): Promise<string> {
-    const token = `${await peer.writeFiles({ token: source.tokens.root })}/token`
-    return await peer.must(['state', 'import', source.urls.api, '--token-file', token, ...flags])
+  async function importPins(peer: TestPeer, from = source): Promise<string> {
+    const token = `${await peer.writeFiles({ token: from.tokens.root })}/token`
+    return await peer.must(['state', 'import', from.urls.api, '--token-file', token, '--replication', '1'])
   }
 
   it('passes an import on to its holder', async () => {
     await using pool = await startPool([5, 20])
     const [laptop] = pool.peers
 
-    await importPins(laptop, '--replication', '1')
+    await importPins(laptop)
     await laptop.untilPinned(root)
 
     expect(await findShards(laptop, root)).toEqual([])
     expect(bytesOnDisk(laptop)).toBeLessThan(MB)
+  })
+
+  it('plans each pin of an import by itself', async () => {
+    await using two = await startPeer()
+    const added = await Promise.all(['a', 'b'].map((name) => two.add('root', `name=${name}`, randomFiles(6, MB))))
+    await using pool = await startPool([3, 9, 9])
+    const [laptop] = pool.peers
+
+    await importPins(laptop, two)
+
+    const roots = added.map((cids) => CID.parse(cids['']))
+    expect(await laptop.cluster.content.has(roots, { members: true })).toEqual([true, true])
+    expect(bytesOnDisk(laptop)).toBeLessThan(MB)
+  })
+
+  // A hand-over pins the parts of an import in the same way, if the leader moves the pin before its cut.
+  it('shards a pin whose parts fill the peers already', async () => {
+    await using pool = await startPool([4, 4])
+    const [peer] = pool.peers
+    const halves = randomFiles(2, 3 * MB)
+    for (const [at, holder] of pool.peers.entries()) {
+      const half = Object.fromEntries(Object.entries(halves).slice(at, at + 1))
+      const cids = await holder.add('root', `replication=1&user-allocations=${holder.peerId}`, half)
+      await holder.untilPinned(cids[''])
+    }
+    const { cid, blocks } = await folderToCar(halves)
+    await peer.admin.addCar([blocksToCar([], blocks.slice(-1))], { noPin: true })
+
+    await peer.ask('root', `POST /pins/${cid}?replication=1&visibility=private`)
+    await untilSharded(peer, cid)
+
+    expect(await findWrongFiles(peer, cid, halves)).toEqual([])
   })
 
   it('shards the pin of a follow', async () => {
@@ -319,7 +352,7 @@ describe('a copy from a source, at a peer that is too small @long', { timeout: 1
     await using pool = await startPool([8, 8])
     const [peer] = pool.peers
 
-    await importPins(peer, '--replication', '1')
+    await importPins(peer)
     await untilSharded(peer, root)
 
     expect(await findWrongFiles(peer, root, files)).toEqual([])

@@ -63,7 +63,9 @@ export async function copyPins(
     ...client,
     // Not every user may see a shard.
     find: async (cid) => (await client.get(cid).catch(() => undefined))?.pin,
-    store: async (car, route) => await client.addCar(car, { pin: STAYS_HERE, ...route, uploadId }),
+    // The planner takes all requests with one id for parts of the same DAG. So each passed-on pin is its own upload.
+    store: async (car, route) =>
+      await client.addCar(car, route ? { ...route, uploadId: randomUUID() } : { pin: STAYS_HERE, uploadId }),
     // Not every user may see the disk.
     storage: async () => (await client.id().catch(() => undefined))?.storage ?? undefined,
   }

@@ -19,7 +19,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Plan } from './calls.ts'
 import { type Cut, cutDag, type Link } from './cut-dag.ts'
-import { keepShards, type Packing, type PoolContext, readEarlierShards } from './place-content.ts'
+import { findPieces, keepShards, type Packing, type PoolContext, readEarlierShards } from './place-content.ts'
 import { sumParts } from './shared-bytes.ts'
 
 /** The tracker reports a pin again at each retry. */
@@ -142,7 +142,13 @@ export class OversizedPins implements Startable {
     const related = whole?.holders ?? []
     const present = allocationsOf(pin).filter((peerId) => related.includes(peerId))
     const unit = { cid, bytes, present, related, parts: sumParts(whole ? [whole] : []) }
-    return await members.plans.ask({ kind: 'any', units: [unit], copies }, { signal })
+    const plan = await members.plans.ask({ kind: 'any', units: [unit], copies }, { signal })
+    if (plan.kind !== 'lacks-room' || whole !== undefined) return plan
+
+    // The parts of this pin may be what fills the members: a hand-over pins them, and a Kubo counts them as used.
+    const parts = sumParts((await findPieces(this.#context, cid, { signal })) ?? [])
+    if (parts.length === 0) return plan
+    return await members.plans.ask({ kind: 'divided', units: [{ ...unit, parts }], copies }, { signal })
   }
 
   /** Undefined: an earlier walk has shown that the content is too large. */

@@ -273,9 +273,18 @@ export async function shardInPlace(
 
 /** Whether the running members together have the whole DAG. */
 export async function hasAllBlocks(context: PoolContext, root: CID, options: AbortOptions): Promise<boolean> {
+  return (await findPieces(context, root, options))?.every(({ holders }) => holders.length > 0) === true
+}
+
+/** The largest parts of a DAG that members have whole, and the missing parts. Undefined if the root is missing. */
+export async function findPieces(
+  context: PoolContext,
+  root: CID,
+  options: AbortOptions,
+): Promise<Cut['pieces'] | undefined> {
   const earlier = { pieces: new Map(), top: new Set<string>() }
   const cut = await cutStored(context, root, { copies: 1, maxPieceBytes: Number.MAX_SAFE_INTEGER, earlier }, options)
-  return cut?.pieces.every(({ holders }) => holders.length > 0) === true
+  return cut?.pieces
 }
 
 /**
