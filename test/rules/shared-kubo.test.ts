@@ -1,11 +1,12 @@
 /** A Kubo's owner and Pinset cannot remove each other's protection. The Kubo itself tells what it stores. */
-import { createAnchor } from '@pinset/dag'
+import { type Block, createAnchor } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until } from '../peers/index.ts'
+import { override } from '../peers/overrides.ts'
 import { randomFiles } from '../peers/pool.ts'
 
 describe.skipIf(!hasKubo)('a shared Kubo @long', { timeout: 120_000 }, () => {
@@ -138,6 +139,27 @@ describe.skipIf(!hasKubo)('a shared Kubo @long', { timeout: 120_000 }, () => {
 
   it('keeps the parts of an upload until its end', async () => {
     expect(await uploadInParts(peer, {})).toBe(true)
+  })
+
+  it('keeps the parts that a follow copies, until the copy has ended', async () => {
+    await using source = await startPeer()
+    const { '': root } = await source.add('root', 'name=maps', randomFiles(2, 1000))
+    const survived = Promise.withResolvers<boolean>()
+    // The tracker would protect the root, if it found it before the collection.
+    const [extra] = (await folderToCar(randomFiles(1, 1000))).blocks as [Block]
+    override(peer.cluster, 'createImportStream', (real) => {
+      return async function* (entries, options) {
+        yield* real([{ path: '', content: [blocksToCar([], [extra])] }], options)
+        survived.resolve(await survives(String(extra.cid)))
+        yield* real(entries, options)
+      }
+    })
+
+    await peer.admin.addFollow({ name: 'home', source: source.urls.api, token: source.tokens.reader })
+
+    expect(await survived.promise).toBe(true)
+    await peer.untilPinned(root)
+    await until(async () => !(await survives(String(extra.cid))))
   })
 
   it('keeps the parts that another member has passed on', async () => {

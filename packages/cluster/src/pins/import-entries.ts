@@ -6,7 +6,6 @@ import type {
   ImportBlocks,
   ImportedBlocks,
   ImportOptions,
-  IpfsAddOptions,
   IpfsConnector,
   Lease,
   StoredContent,
@@ -43,7 +42,7 @@ export interface UploadRoute {
 export async function* importEntries(
   components: ImportComponents,
   entries: AddSource,
-  options: ImportOptions & Pick<IpfsAddOptions, 'onPartLease'> = {},
+  options: ImportOptions = {},
   route?: UploadRoute,
 ): AsyncGenerator<AddedEntry> {
   const { content, ipfs, privateContent, tracker } = components

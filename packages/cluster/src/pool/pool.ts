@@ -66,7 +66,7 @@ export class Pool implements Startable {
   importEntries(entries: AddSource, options: ImportOptions = {}): AsyncGenerator<AddedEntry> {
     const route = options.pin && new PooledUpload(this.#context, options)
     return this.#context.members.parts.during(options.uploadId, (onPartLease) =>
-      importEntries(this.#context, entries, { ...options, onPartLease }, route),
+      importEntries(this.#context, entries, { onPartLease, ...options }, route),
     )
   }
 

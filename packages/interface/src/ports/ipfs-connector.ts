@@ -255,6 +255,8 @@ export interface ImportOptions extends AddOptions {
   readonly shardBytes?: number | undefined
   /** The same for all CAR files of one upload. They then go to the same members. */
   readonly uploadId?: string | undefined
+  /** See `IpfsAddOptions.onPartLease`. By default, the leases on this peer end with the upload. */
+  readonly onPartLease?: (lease: Lease) => void
   /** `expectedBytes` is no estimate: the upload has no more new bytes. Then it may replace removed content at once. */
   readonly isCounted?: boolean | undefined
   /** The free quota of the owner. The upload reserves no more than this for each copy. */

@@ -1,5 +1,5 @@
 /** Copies content from a source, within the quota of the follow. If one pin fails, the other pins are still copied. */
-import { MAX_CIDS_ASKED, messageOf, type Pin } from '@pinset/interface'
+import { type Lease, MAX_CIDS_ASKED, messageOf, type Pin } from '@pinset/interface'
 import { inBatches } from '@pinset/model'
 import { copyContent, type Destination, type Source } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'
@@ -54,16 +54,28 @@ export async function copyPins(
   /** Pins are copied together. After an error, each is copied alone, to find the pin that has caused it. */
   async function copy(some: readonly LackingPin[]): Promise<void> {
     const isForeign = some.every(({ isPublic }) => isPublic)
-    const store: Destination['store'] = (car, route) => poll.store(car, { ...route, isForeign })
+    await using leases = new AsyncDisposableStack()
+    let hasLeases = false
+    const onPartLease = (lease: Lease): void => {
+      hasLeases = true
+      // Kubo may still finish an aborted request.
+      if (leases.disposed) void lease.release()
+      else leases.defer(() => lease.release())
+    }
+    const store: Destination['store'] = (car, route) => poll.store(car, { ...route, isForeign, onPartLease })
 
     try {
       const { failures } = await copyContent(source, some, { ...destination, store })
       for (const [cid, reason] of failures) poll.skip(cid, reason)
 
-      for (const pin of some.filter(({ cid }) => !failures.has(cid.toString()))) {
+      const copied = some.filter(({ cid }) => !failures.has(cid.toString()))
+      for (const pin of copied) {
         meter.finish(pin.cid)
         if (!pin.isNew) due.push(pin)
       }
+
+      // The tracker needs a moment to take over the protection.
+      if (hasLeases) await countUnverified(poll, copied)
     } catch (error) {
       await probe()
       for (const pin of some) {
