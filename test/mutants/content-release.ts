@@ -288,4 +288,12 @@ export const releaseMutants: readonly Mutant[] = [
     harm: 'A version that was damaged after its last check replaces a sound version.',
     test: oldVersions,
   },
+  {
+    id: 'content-removal-ignores-the-departure-check',
+    file: 'packages/cluster/src/allocator/move-pins-away.ts',
+    find: 'if (objection === undefined) return',
+    replace: "if (objection !== '') return",
+    harm: '`peers rm` removes the Kubo from which the first copy is still being fetched.',
+    test: { file: 'test/rules/departures.test.ts', name: 'until another peer has the content' },
+  },
 ]

@@ -1,4 +1,5 @@
 /** The probes, the status and the metrics agree on which machine may go. */
+import { CID } from 'multiformats/cid'
 import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
@@ -78,6 +79,21 @@ describe('a departure @long', { timeout: 180_000 }, () => {
     await untilYes(first, '/may-go')
     using _ = vi.spyOn(second.node.store.disk, 'readError', 'get').mockReturnValue('reads hang')
     expect(await judge(first)).toBe('last-copy')
+  })
+
+  it.skipIf(!hasKubo)('holds up `peers rm` of an unverified source, until another peer has the content', async () => {
+    await using kubo = await TestKubo.start()
+    await using cluster = await startCluster([{}, { 'ipfs.api': kubo.socket }])
+    const [first, source] = cluster.peers as [TestPeer, TestPeer]
+    first.breakWrites()
+    const cid = await kubo.add('only on the Kubo', 'pin=true')
+    await first.ask('root', `POST /pins/${cid}?replication=1&user-allocations=${first.peerId}`)
+
+    for await (const { problem } of first.cluster.rmPeer(source.peerId)) {
+      if (problem?.includes('p1 must stay: some pins may have no other copy') === true) first.healWrites()
+    }
+
+    expect(first.node.store.isComplete(CID.parse(cid))).toBe(true)
   })
 
   it('is refused for the only copy of a shard', async () => {

@@ -21,11 +21,16 @@ import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
 import { askMembers } from './rpc/ask-members.ts'
 import { LOG_POSITION, REBALANCE, TRANSFER } from './rpc/methods.ts'
+import type { DepartureCheck } from './status/departure-check.ts'
 
 const NEWCOMER_WAIT_MS = 5_000
 const NEWCOMER_PAUSE_MS = 100
 
-export function clusterPeers(components: ClusterComponents, init: ClusterInit): ClusterPeers {
+export function clusterPeers(
+  components: ClusterComponents,
+  init: ClusterInit,
+  departures: DepartureCheck,
+): ClusterPeers {
   const { consensus, reports, rpc, watch } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
 
@@ -71,7 +76,7 @@ export function clusterPeers(components: ClusterComponents, init: ClusterInit): 
     },
     async *rmPeer(peerId, options = {}) {
       const id = parseGivenPeerId(peerId)
-      if (options.force !== true) yield* movePinsAway(components, id, options)
+      if (options.force !== true) yield* movePinsAway({ ...components, departures }, id, options)
       await consensus.rmPeer(id, options)
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parseGivenPeerId(peerId), settings, options),

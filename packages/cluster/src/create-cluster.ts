@@ -63,7 +63,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       await Promise.all([feed.stop(), departures.stop()])
       for (const end of ends.splice(0)) end()
     },
-    ...clusterPeers(components, init),
+    ...clusterPeers(components, init, departures),
     ...clusterPins(components, init),
     ...clusterVisibility(components, init.peerId),
     removed: (filter) => listRemoved(consensus, filter),

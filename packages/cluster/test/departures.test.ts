@@ -88,6 +88,22 @@ describe('DepartureCheck', () => {
     expect(await findNeeded()).toBe('a last-copy, d last-copy, e last-copy')
   })
 
+  it('keeps the source of a pin that only one of its peers has found so far', async () => {
+    await consensus.put(pinOf('x', { allocations: [idOf('a'), idOf('b')] }))
+    respond('a', () => lacks({ mayHaveSource: true }))
+    respond('b', () => lacks({ has: 'never-found' }))
+    for (const name of NAMES) rpc.respondStat(idOf(name), () => ({ has: name === 'd' ? 'all' : 'nothing' }))
+    expect(await findNeeded()).toBe('d last-copy')
+  })
+
+  it('allows a removal that leaves a copy, or the node with the copy', async () => {
+    await consensus.putAll([pinOn('abd'), pinOn('b', 'y')])
+    for (const name of 'de') respond(name, () => Promise.reject(new Error('off')))
+    respond('c', () => ({ node: 'b' }))
+
+    for (const name of 'ac') expect(await check.checkRemoval(idOf(name), {})).toBeUndefined()
+  })
+
   it('does not deny unreachable pins after an incomplete survey', async () => {
     const copies = Array.from({ length: MAX_UNFINISHED }, (_, at) => lacks({ cid: cidOf(String(at)) }).copies).flat()
     const responses = [{ copies }]

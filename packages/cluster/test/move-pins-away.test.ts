@@ -34,7 +34,8 @@ describe('movePinsAway', () => {
 
   async function move(): Promise<readonly Partial<RemovalProgress>[]> {
     const progress: RemovalProgress[] = []
-    for await (const left of movePinsAway(withReports({ consensus, rpc }), leaving.peerId, {})) progress.push(left)
+    const components = { ...withReports({ consensus, rpc }), departures: { checkRemoval: async () => undefined } }
+    for await (const left of movePinsAway(components, leaving.peerId, {})) progress.push(left)
     return progress.map(({ checkedBytes: _checked, queuedBytes: _queued, ...counts }) => counts)
   }
 

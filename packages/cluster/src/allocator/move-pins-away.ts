@@ -28,6 +28,7 @@ import { RemovalCheck } from '../release/removal-check.ts'
 import { LEAVE, MAX_CIDS_PER_REQUEST, type PeerResponse } from '../rpc/methods.ts'
 import { runConfirmedSurvey } from '../status/confirmed-survey.ts'
 import { type CopyGroup, type CopySurvey, lacksCopy } from '../status/copy-survey.ts'
+import type { DepartureCheck } from '../status/departure-check.ts'
 import { findCreation, mayBeOnlyOnSilent } from '../status/departure-rules.ts'
 import { listStoredStatuses, type StatusComponents } from '../status/pin-status.ts'
 
@@ -51,7 +52,10 @@ interface FailedCopy {
   readonly sinceMs: number
 }
 
-type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Consensus, 'events' | 'leader'> }
+type MovePinsAwayComponents = StatusComponents & {
+  readonly consensus: Pick<Consensus, 'events' | 'leader'>
+  readonly departures: Pick<DepartureCheck, 'checkRemoval'>
+}
 
 /**
  * Yields the progress, and ends when the peer can be removed without a loss of content.
@@ -66,7 +70,7 @@ export async function* movePinsAway(
   peerId: PeerId,
   { signal }: AbortOptions,
 ): AsyncGenerator<RemovalProgress, void> {
-  const { consensus, reports, rpc } = components
+  const { consensus, departures, reports, rpc } = components
   const member = consensus.peers().membership.members.find((each) => each.peerId === peerId)
   if (member === undefined) throw new NotFoundError(`${peerId} is not a member of this cluster`)
 
@@ -95,14 +99,20 @@ export async function* movePinsAway(
     if (left.problem !== '') throw cannotMove(name, left.problem)
 
     let copies = 0
+    let objection: string | undefined
     if (left.pins === 0) {
       const lacking = waitingCopies(response) || (await running.advance(signal))
-      if (lacking === 'safe' && response.revision >= left.revision) return
+      if (lacking === 'safe' && response.revision >= left.revision) {
+        // Its IPFS node may have content that its tracker does not know yet.
+        objection = await departures.checkRemoval(peerId, { signal })
+        if (objection === undefined) return
+      }
       copies = lacking === 'safe' ? 0 : lacking
     }
 
+    const needsNode = response.revision === 0 || copies > 0 || objection !== undefined
     const nodeProblem =
-      response.ipfs === null && (response.revision === 0 || copies > 0)
+      response.ipfs === null && needsNode
         ? `${name} cannot list its copies; start its IPFS node, or remove it with \`--force\`, which may lose content`
         : undefined
     if (copies > 0 && performance.now() >= nextSearchMs) {
@@ -116,6 +126,7 @@ export async function* movePinsAway(
       copies,
       ...(await progress.measure({ signal })),
       ...(failed !== undefined && { problem: failed.problem }),
+      ...(objection !== undefined && { problem: `${objection}. \`pinset status\` shows the unfinished pins` }),
       ...(nodeProblem !== undefined && { problem: nodeProblem }),
     }
   }

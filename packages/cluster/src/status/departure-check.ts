@@ -4,6 +4,7 @@
  * Invariant: a verdict covers every write that was acknowledged before the call. So it never comes from a cache.
  */
 import {
+  type AbortOptions,
   type ClusterStatus,
   type Consensus,
   type DepartureOptions,
@@ -14,6 +15,7 @@ import {
   type Rpc,
   StoppedError,
 } from '@pinset/interface'
+import { mustStayTexts } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
@@ -44,7 +46,7 @@ interface Components {
 
 interface CopyFindings {
   readonly revision: number
-  readonly responding: ReadonlySet<PeerId>
+  readonly responding: CopySurvey['respondents']
   readonly isComplete: boolean
   readonly tolerates: number | undefined
   readonly hasUnreachablePins: boolean
@@ -59,6 +61,9 @@ interface Findings extends CopyFindings {
   readonly isConfirmed: boolean
 }
 
+/** Ignores the pins that were created after `revision`. */
+type Judge = (findings: Findings, peerId: PeerId, revision: number) => DepartureVerdict
+
 export class DepartureCheck {
   readonly #components: Components
   readonly #stopped = new AbortController()
@@ -72,7 +77,22 @@ export class DepartureCheck {
   }
 
   /** See `Cluster.departures`. */
-  async check({ waitsFor = [], signal }: DepartureOptions = {}): Promise<Departures> {
+  async check(options: DepartureOptions = {}): Promise<Departures> {
+    return await this.#waitForVerdicts(judgeLoss, options)
+  }
+
+  /** Returns why `peers rm` must not remove this running member yet, or undefined. */
+  async checkRemoval(peerId: PeerId, { signal }: AbortOptions): Promise<string | undefined> {
+    const { members } = await this.#waitForVerdicts(judgeRemoval, { waitsFor: [peerId], signal })
+    return mustStayTexts(members.filter((member) => member.peerId === peerId))[0]
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort(new StoppedError('this peer is stopping'))
+    await this.#last
+  }
+
+  async #waitForVerdicts(judge: Judge, { waitsFor = [], signal }: DepartureOptions): Promise<Departures> {
     const untilMs = performance.now() + WAIT_MS
     let revision: number | undefined
 
@@ -83,16 +103,11 @@ export class DepartureCheck {
       // Under steady writes, the newest pin always has one copy. So later pins must not extend the wait.
       if (findings.isConfirmed) revision ??= findings.revision
 
-      const departures = decide(findings, revision ?? Infinity)
+      const departures = decide(findings, revision ?? Infinity, judge)
       const verdicts = departures.members.flatMap(({ peerId, verdict }) => (waitsFor.includes(peerId) ? verdict : []))
       const isFinal = verdicts.includes('votes') || verdicts.every((verdict) => verdict === 'may-go')
       if (isFinal || performance.now() > untilMs) return departures
     }
-  }
-
-  async stop(): Promise<void> {
-    this.#stopped.abort(new StoppedError('this peer is stopping'))
-    await this.#last
   }
 
   #queueSurvey(): Promise<Findings> {
@@ -115,25 +130,39 @@ export class DepartureCheck {
   }
 }
 
-/** Ignores the pins that were created after `revision`. */
-function decide(findings: Findings, revision: number): Departures {
-  const { status, neededSince, isComplete, isConfirmed, hasUnreachablePins } = findings
-  const judge = (peerId: PeerId): DepartureVerdict => {
-    const isNeeded = (reason: keyof typeof neededSince): boolean => {
-      const since = neededSince[reason].get(peerId)
-      return since !== undefined && since <= revision
-    }
+/** For a machine that is wiped or turned off, and stays a member. */
+function judgeLoss(findings: Findings, peerId: PeerId, revision: number): DepartureVerdict {
+  if (!hasQuorumWithout(findings.status, peerId)) return 'votes'
+  return judgeNeeds(findings, peerId, revision, ['last-copy', 'few-copies'])
+}
 
-    if (!hasQuorumWithout(status, peerId)) return 'votes'
-    if (isNeeded('last-copy')) return 'last-copy'
-    if (isNeeded('few-copies')) return 'few-copies'
-    return isComplete && isConfirmed ? 'may-go' : 'unknown'
-  }
+/** A smaller cluster needs fewer votes and copies. An IPFS node stays in it while another member uses this node. */
+function judgeRemoval(findings: Findings, peerId: PeerId, revision: number): DepartureVerdict {
+  const node = findings.responding.get(peerId)?.node
+  const users = [...findings.responding.values()].filter((each) => each.node === node)
+  return node !== undefined && users.length > 1 ? 'may-go' : judgeNeeds(findings, peerId, revision, ['last-copy'])
+}
 
+function judgeNeeds(
+  { neededSince, isComplete, isConfirmed }: Findings,
+  peerId: PeerId,
+  revision: number,
+  reasons: readonly (keyof Findings['neededSince'])[],
+): DepartureVerdict {
+  const reason = reasons.find((each) => {
+    const since = neededSince[each].get(peerId)
+    return since !== undefined && since <= revision
+  })
+  if (reason !== undefined) return reason
+  return isComplete && isConfirmed ? 'may-go' : 'unknown'
+}
+
+function decide(findings: Findings, revision: number, judge: Judge): Departures {
+  const { status, isComplete, hasUnreachablePins } = findings
   return {
     tolerates: { votes: status.quorum.tolerates, copies: isComplete ? findings.tolerates : undefined },
     hasUnreachablePins: isComplete || hasUnreachablePins ? hasUnreachablePins : undefined,
-    members: status.members.map(({ peerId, name }) => ({ peerId, name, verdict: judge(peerId) })),
+    members: status.members.map(({ peerId, name }) => ({ peerId, name, verdict: judge(findings, peerId, revision) })),
   }
 }
 
@@ -194,9 +223,8 @@ async function judgeSurvey(
     else judge(group)
   }
 
-  const { isComplete, respondents } = survey
-  const responding = new Set(respondents.keys())
-  for (const group of await addStoringMembers(rpc, unverified, [...responding], signal)) judge(group)
+  const { isComplete, respondents: responding } = survey
+  for (const group of await addStoringMembers(rpc, unverified, [...responding.keys()], signal)) judge(group)
 
   return { revision: status.revision, responding, isComplete, tolerates, hasUnreachablePins, neededSince }
 }

@@ -55,9 +55,9 @@ export function mayBeOnlyOnSilent(group: CopyGroup): boolean {
 
 /** Whether the only copy may be one that no tracker knows yet, such as an earlier pin of a Kubo. */
 export function mayBeUnverified(group: CopyGroup): boolean {
-  return (
-    lacksCopy(group) && !isNeverFound(group) && [...group.work.values()].some((copy) => copy.mayHaveSource === true)
-  )
+  // One member may have found a source that the others have not seen yet.
+  const copies = [...group.work.values()]
+  return lacksCopy(group) && copies.some(({ has, mayHaveSource }) => mayHaveSource === true && has !== 'never-found')
 }
 
 /** Whether the cluster has had this content, and no member that responds has it now. */
