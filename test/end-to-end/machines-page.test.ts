@@ -36,6 +36,9 @@ let complaints: string[]
 const link = (name: string): Locator => page.getByRole('link', { name, exact: true })
 const button = (name: string): Locator => page.getByRole('button', { name, exact: true })
 const heading = (name: string): Locator => page.getByRole('heading', { name })
+const tabs = (): Locator => page.getByRole('navigation', { name: 'Views' })
+/** Its name ends with the number of failed machines, if there are any. */
+const machinesTab = (): Locator => tabs().getByRole('link', { name: /^Machines/u })
 const machines = (): Locator => page.getByRole('region', { name: 'Machines' }).locator('.machine')
 const pills = (): Locator => page.getByRole('list', { name: 'Machines' }).getByRole('link')
 
@@ -84,7 +87,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
   })
 
   it('invites a machine with a command that joins a peer, using only the keyboard', async () => {
-    await link('Machines').press('Enter')
+    await machinesTab().press('Enter')
     expect(await page.getByRole('img').count(), 'one machine has no connections').toBe(0)
     await button('Invite a machine').press('Enter')
     await page.locator('input:focus').fill('peer-1')
@@ -106,7 +109,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
   })
 
   it('lists and revokes an invitation', async () => {
-    await link('Machines').click()
+    await machinesTab().click()
     await button('Invite a machine').click()
     await page.getByLabel('Name of the new machine').fill('laptop')
     await page.getByLabel('The invitation works once').selectOption('a week')
@@ -143,8 +146,8 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     await signIn(token)
     await heading('Add the first file').waitFor()
     expect(page.url()).toContain('#users')
-    expect(await page.getByRole('navigation', { name: 'Views' }).innerText()).toBe('Files\nMachines')
-    await link('Machines').click()
+    expect(await tabs().innerText()).toMatch(/^Files\nMachines(?:\s+\d+\s+failed)?$/u)
+    await machinesTab().click()
     await machines().nth(1).waitFor()
     expect(await button('Invite a machine').count()).toBe(0)
     const invitation = { method: 'POST', headers: { authorization: `Bearer ${token}` }, body: '{}' }
@@ -179,7 +182,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
   it('shows a failed machine first, with its missing connections, until it is back', async () => {
     const last = await cluster.add()
     await cluster.allVoters(3)
-    await link('Machines').click()
+    await machinesTab().click()
     await expect.poll(() => page.locator('.graph .edge-direct').count(), WAIT).toBe(3)
     await last.kill()
     const failed = /^peer-3\s+No answer.*can remove it here/su
@@ -231,7 +234,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     const added = await cluster.add(['--secret', join(peer.directory, 'cluster.key')])
     const { addresses, api, peerId } = added.runFile
     const address = addresses[0]?.replace(`/p2p/${peerId}`, '') ?? ''
-    await link('Machines').click()
+    await machinesTab().click()
     await button('Add by address').click()
 
     await page.getByLabel('Multiaddr').fill(`/ip4/127.0.0.1/tcp/${new URL(api).port}`)
@@ -254,7 +257,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
 
   it('shows the IPNS name of the list with the command for volunteers', async () => {
     const command = /pinset follow .*/u.exec(await peer.must('publish', '--pinset'))?.[0]
-    await link('Machines').click()
+    await machinesTab().click()
     expect(await page.getByRole('region', { name: 'IPNS names' }).getByRole('textbox').inputValue()).toBe(command)
     await expectAccessible(page)
   })
