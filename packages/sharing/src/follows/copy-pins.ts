@@ -54,13 +54,12 @@ export async function copyPins(
   /** Pins are copied together. After an error, each is copied alone, to find the pin that has caused it. */
   async function copy(some: readonly LackingPin[]): Promise<void> {
     const isForeign = some.every(({ isPublic }) => isPublic)
-    await using leases = new AsyncDisposableStack()
-    let hasLeases = false
+    const leases: Lease[] = []
+    let hasEnded = false
     const onPartLease = (lease: Lease): void => {
-      hasLeases = true
       // Kubo may still finish an aborted request.
-      if (leases.disposed) void lease.release()
-      else leases.defer(() => lease.release())
+      if (hasEnded) void lease.release()
+      else leases.push(lease)
     }
     const store: Destination['store'] = (car, route) => poll.store(car, { ...route, isForeign, onPartLease })
 
@@ -75,13 +74,16 @@ export async function copyPins(
       }
 
       // The tracker needs a moment to take over the protection.
-      if (hasLeases) await countUnverified(poll, copied)
+      if (leases.length > 0) await countUnverified(poll, copied)
     } catch (error) {
       await probe()
       for (const pin of some) {
         if (some.length === 1) poll.skip(pin.cid, messageOf(error))
         else await copy([pin])
       }
+    } finally {
+      hasEnded = true
+      await Promise.all(leases.map((lease) => lease.release()))
     }
   }
 
