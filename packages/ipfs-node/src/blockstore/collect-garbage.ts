@@ -108,6 +108,8 @@ const SEARCH_ROWS = 8192
 const STEP_ROWS = 512
 /** A pack is compacted if this share of it is dead, or if it has only a few live bytes. */
 const MIN_DEAD_SHARE = 0.1
+/** The share for a collection that ends all leases. A person has asked for it, and expects the space back. */
+const MIN_DEAD_SHARE_ON_REQUEST = 0.02
 const FEW_BYTES = 1 << 20
 
 /** Run one collection at a time. Yields the deleted blocks. */
@@ -216,11 +218,12 @@ class Collection {
 
   /** @returns false if no pack was worth it. */
   async #compact(): Promise<boolean> {
-    const { signal, onFreed } = this.#options
+    const { expiredMs, signal, onFreed } = this.#options
+    const minShare = expiredMs === undefined ? MIN_DEAD_SHARE_ON_REQUEST : MIN_DEAD_SHARE
     let hasTried = false
 
     for (const pack of this.#listPacks().sort((a, b) => countLiveBytes(a) - countLiveBytes(b))) {
-      const isCostly = countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * MIN_DEAD_SHARE
+      const isCostly = countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * minShare
       if (isCostly && this.#lackingBytes <= 0) continue
       hasTried = true
 
