@@ -111,6 +111,20 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect((await first.admin.get(root)).pin.placement).toEqual({ kind: 'peers', peers: [second.peerId] })
   })
 
+  it('stores shared blocks once if their peer lacks room for the new version', async () => {
+    await using pool = await startPool([3])
+    const [peer] = pool.peers
+    const files = randomFiles(20, FILE_BYTES)
+    const folder = await peer.writeFiles(files)
+    await add(peer, folder, '--replication', '1')
+    await using added = await startPeer({ settings: { 'ipfs.storageMax': '10MB' }, joins: peer })
+    await rewrite(folder, ['one', 'two', 'three'], 5 * FILE_BYTES)
+
+    await add(added, folder, '--replication', '1')
+
+    expect(countCopies([peer, added], files)).toBe(1)
+  })
+
   it('stays whole if all peers have its previous version', async () => {
     await using pool = await startPool([2, 2, 2])
     const [peer] = pool.peers

@@ -14,7 +14,7 @@ import {
 import { sum } from './sum.ts'
 
 export type Demand =
-  /** `whole`: in one piece. `divided`: as shards that are not cut yet. `any`: whole if it fits. */
+  /** `whole`: in one piece. `divided`: as shards that are not cut yet. `any`: whole if it fits without waste. */
   | { readonly kind: 'whole' | 'divided' | 'any'; readonly unit: Unit }
   /** The shards of one pin, all or none. The `related` peers of each have all its blocks. All members keep the top. */
   | { readonly kind: 'shards'; readonly units: readonly Unit[]; readonly topBytes: number }
@@ -41,6 +41,8 @@ export interface Run {
 const ALMOST_FULL_SHARE = 0.05
 /** Plan with 90 % of the free space. The top needs room, and shards do not fill a disk exactly. */
 const USABLE_SHARE = 0.9
+/** A version stays whole if this stores at most this part of it once more. */
+const MAX_REPEATED_SHARE = 0.05
 /** An average machine holds about this many shards, so that unequal disks can fill evenly. */
 const SHARDS_PER_MEMBER = 32
 export const MIN_SHARD_BYTES = 256 << 10
@@ -61,8 +63,23 @@ export function plan(demand: Demand, members: readonly Candidate[]): Decision {
   const { kind, unit } = demand
   const whole = planWhole(unit, members)
   if (whole.kind === 'refused' && whole.lacks === 'peers') return whole
-  if (kind === 'whole' || (kind === 'any' && whole.kind === 'placed')) return whole
-  return planCut(unit, members)
+  if (kind === 'whole') return whole
+  if (kind === 'divided' || whole.kind !== 'placed') return planCut(unit, members)
+
+  // As shards, the shared blocks of a version can stay on peers that lack room for its new blocks.
+  const cut = leavesFullPeer(unit, whole.peers[0] ?? [], members) ? planCut(unit, members) : whole
+  return cut.kind === 'cut' ? cut : whole
+}
+
+/** Whether a chosen peer would store blocks again, only because their present holder lacks room for the rest. */
+function leavesFullPeer(unit: Unit, chosen: readonly PeerId[], members: readonly Candidate[]): boolean {
+  const { bytes = 0, parts = [] } = unit
+  const pinnedOn = (peerId: PeerId): number => parts.find((each) => each.peerId === peerId)?.pinnedBytes ?? 0
+  const minBytes = Math.min(...chosen.map(pinnedOn)) + MAX_REPEATED_SHARE * bytes
+
+  return members
+    .filter((each) => works(each) && !chosen.includes(each.peerId) && pinnedOn(each.peerId) > minBytes)
+    .some((each) => each.isFull === true || countLackingBytes(each, unit) > (each.freeBytes ?? Infinity))
 }
 
 function planWhole(unit: Unit, members: readonly Candidate[]): Decision {

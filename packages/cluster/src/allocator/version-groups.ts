@@ -148,23 +148,23 @@ export class VersionGroups {
     const versions = await this.#readVersions(name)
     if (versions.every(({ pin }) => (pin.bytes ?? 0) <= MIN_GROUPED_BYTES)) return
 
-    // A whole version overlaps all shards, and must not tie them together.
+    // Whole versions come first, so that the shards of later versions join them.
     const shards = await this.#read(versions.flatMap(({ pin }) => shardsOf(pin)?.slice(1) ?? []))
-    for (const records of [versions, shards]) {
-      const open = records.map(({ pin }) => pin).filter((pin) => isComparable(pin) && !groups.has(cidKey(pin.cid)))
-      for (const pins of Map.groupBy(open, rulesKey).values()) {
-        if (pins.length < 2) continue
+    const open = [...versions, ...shards]
+      .map(({ pin }) => pin)
+      .filter((pin) => isComparable(pin) && !groups.has(cidKey(pin.cid)))
+    for (const pins of Map.groupBy(open, rulesKey).values()) {
+      if (pins.length < 2) continue
 
-        const sharing = await this.#compare(pins, search)
-        if (sharing === undefined) {
-          this.#components.logger.warn('No peer could compare the versions of a name', {
-            owner: name.owner,
-            name: name.name,
-          })
-        }
-        const found = sharing === undefined ? guessGroups(pins, versions[0]?.pin) : joinPins(pins, sharing)
-        for (const [{ cid }, group] of found) groups.set(cidKey(cid), group)
+      const sharing = await this.#compare(pins, search)
+      if (sharing === undefined) {
+        this.#components.logger.warn('No peer could compare the versions of a name', {
+          owner: name.owner,
+          name: name.name,
+        })
       }
+      const found = sharing === undefined ? guessGroups(pins, versions[0]?.pin) : joinPins(pins, sharing)
+      for (const [{ cid }, group] of found) groups.set(cidKey(cid), group)
     }
   }
 

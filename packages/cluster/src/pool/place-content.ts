@@ -3,6 +3,7 @@ import { dagKey, type GetBlock, IDENTITY, multihashKey } from '@pinset/dag'
 import {
   type AbortOptions,
   IncompleteDagError,
+  NoSpaceError,
   NotStoredError,
   type PeerId,
   PeerUnreachableError,
@@ -129,22 +130,36 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
     return cutting
   }
 
-  if (!needsShards) {
-    const unit = await measureWhole(context, root, { pin: record?.pin, earlier, cut }, options)
+  // A pin that waits for its blocks was admitted before.
+  const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
+  const divide = async (): Promise<StoredContent> =>
+    await keepShards(context, await cut(), { copies, maxCopies, maxPieceBytes, earlier, needsRoom }, options)
+  if (needsShards) return await divide()
+
+  const unit = await measureWhole(context, root, { pin: record?.pin, earlier, cut }, options)
+  const tryWhole = async (kind: 'any' | 'whole'): Promise<StoredContent | undefined> => {
     const plan = await members.plans.ask(
-      { kind: 'whole', units: [unit], copies, maxCopies, uploadId: options.uploadId, root },
+      { kind, units: [unit], copies, maxCopies, uploadId: options.uploadId, root },
       options,
     )
     // The pin may have peers that are off. Only its write can tell whether they are enough.
-    if (plan.kind === 'placed' || (plan.kind === 'lacks-peers' && unit.related.length > 0)) {
-      const stored = await keepWhole(context, root, orderHolders(context, unit, plan), options)
-      return plan.peers[0] === undefined ? stored : { ...stored, holders: plan.peers[0], isPlanned: true }
-    }
+    const staysWhole = plan.kind === 'placed' || (plan.kind === 'lacks-peers' && unit.related.length > 0)
+    if (!staysWhole) return undefined
+
+    const stored = await keepWhole(context, root, orderHolders(context, unit, plan), options)
+    return plan.peers[0] === undefined ? stored : { ...stored, holders: plan.peers[0], isPlanned: true }
   }
 
-  // A pin that waits for its blocks was admitted before.
-  const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
-  return await keepShards(context, await cut(), { copies, maxCopies, maxPieceBytes, earlier, needsRoom }, options)
+  const whole = await tryWhole(record === undefined ? 'any' : 'whole')
+  try {
+    return whole ?? (await divide())
+  } catch (err) {
+    // The planner may have asked for shards only to save space.
+    const isRefusal = err instanceof NoSpaceError || err instanceof RefusedError
+    const stored = isRefusal && earlier.pin !== undefined ? await tryWhole('whole') : undefined
+    if (stored === undefined) throw err
+    return stored
+  }
 }
 
 /** @throws {NoSpaceError} when the named peers of a new version lack room for its new blocks. */
