@@ -51,9 +51,13 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
   return [
     handleAdoption(components),
     rpc.handle(INFO, async ({ withConnections, askBack, measuresSpace }, { from, signal }) => {
-      if (measuresSpace) await watch.refreshStorage()
       if (askBack) await reports.ask({ peerId: from, name: '' }, { timeoutMs: ASK_BACK_MS, signal })
-      return await describePeer(components, init, { withConnections, signal })
+      const response = await describePeer(components, init, { withConnections, signal })
+      if (!measuresSpace) return response
+
+      // The space comes last, so that a copy that ends meanwhile counts as queued or as stored.
+      await watch.measureStorage()
+      return { ...response, storage: watch.storage }
     }),
     rpc.handle(STATUS, (request, { signal }) => findStatuses(components, request, signal)),
     rpc.handle(VERIFY_COPIES, async (checks, { signal }) => {

@@ -37,7 +37,7 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
     rpc.respond(idOf(name), INFO, () => {
       const { free, used = 0, queued = 0, reclaimable = 0, tags = {} } = disk
       const storage = { usedBytes: used * GB, freeBytes: free * GB, reclaimableBytes: reclaimable * GB }
-      return toResponse({ storage, queuedBytes: queued * GB, tags })
+      return toResponse({ storage, queuedBytes: queued * GB, tags, revision: consensus.position().revision })
     })
     rpc.respond(idOf(name), OVERLAP, (cids) => {
       const pins = cids.map((cid) => blocks.get(cid.toString()) ?? {})
@@ -87,7 +87,7 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
       for (let n = 0; n < pins; n++) {
         const pin = pinOf(`${count++}`, { ...factors, name, bytes: size * GB, allocations: on.split(',').map(idOf) })
         const sharedBytes = areAlike ? (size * GB) / (1 + newBlocks) : 0
-        blocks.set(pin.cid.toString(), { shared: sharedBytes, [count]: size * GB - sharedBytes })
+        blocks.set(pin.cid.toString(), { [`shared ${sharedBytes}`]: sharedBytes, [count]: size * GB - sharedBytes })
         await consensus.put(pin)
       }
     },
@@ -227,6 +227,20 @@ describe('Allocator: pins of known size', () => {
     expect(tally(Array.from({ length: 24 }, () => leader.place(10)))).toEqual({ a: 10, b: 10, c: 4 })
   })
 
+  it('counts an upload once if a report has contained it before its end', async () => {
+    const disk = { free: 100, used: 0 }
+    const leader = await leaderOf({ a: disk })
+    const unit = { cid: cidOf('x'), bytes: 40 * GB, min: 1, max: 1, userAllocations: [], present: [] }
+    await leader.allocator.uploads.admit({ kind: 'whole', unit }, { uploadId: 'upload', root: unit.cid, signal })
+    Object.assign(disk, { free: 60, used: 40 })
+    await leader.pass(5)
+    leader.allocator.uploads.release('upload')
+    await leader.pass(1)
+
+    const { candidates } = await leader.admit({ bytes: 10 * GB })
+    expect(candidates).toMatchObject([{ freeBytes: 60 * GB }])
+  })
+
   it('counts the bytes that a peer still fetches for an earlier leader', async () => {
     const leader = await leaderOf({ a: { free: 900, queued: 850 }, b: { free: 200 } })
     expect(leader.place(100)).toBe('b')
@@ -291,7 +305,7 @@ describe('the trial of a removal', () => {
     expect(await leader.tryRemoval('old')).toBeUndefined()
 
     await leader.put(1, 10, 'old', { name: 'other' })
-    expect(await leader.tryRemoval('old')).toMatch(/^20.* must move.*b has room for 15/u)
+    expect(await leader.tryRemoval('old')).toMatch(/^21.* must move.*b has room for 15/u)
   })
 
   it('counts each version that shares no blocks', async () => {

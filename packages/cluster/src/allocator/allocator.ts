@@ -37,7 +37,7 @@ import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
 import { type FindGroup, VersionGroups } from './version-groups.ts'
 
 export interface AllocatorComponents extends CandidatesComponents {
-  readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logUpdates'>
+  readonly consensus: Pick<Consensus, 'peers' | 'position' | 'state' | 'find' | 'logUpdates'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly logger: Logger
 }
@@ -243,6 +243,7 @@ export class Allocator {
     groupOf: FindGroup,
     signal: AbortSignal,
   ): Promise<{ rebalancer: Rebalancer; revision: number }> {
+    await this.#members.measure(signal)
     const stuck = await this.#survey(signal)
     this.#placer.forgetCandidates()
     const candidates = this.#placer.recentCandidates()
@@ -324,6 +325,7 @@ export class Allocator {
     const situation = JSON.stringify([healthy, pins, leaves])
     if (last !== undefined && !this.#isRetryDue(last, healthy.length, situation)) return
 
+    await this.#members.measure(signal)
     const findGroups = this.#groups.createSearch({ listMembers: () => this.#reachablePeers(), signal })
     const candidates = this.#candidates()
     const canStay = !this.#isGone(peerId) && candidates.some((each) => each.peerId === peerId)

@@ -13,13 +13,15 @@ const RETRY_MS = 1_000
 const FIRST_ANSWER_MS = 1_000
 /** After this time, a member has learned of a pin, and has measured its node again. See `IpfsWatch`. */
 const RESERVE_MS = 6_000
+/** After this time, the pin of a reservation is in the state of the leader. */
+const COMMIT_MS = 500
 const MEASURE_MS = 3_000
 
 const MIN_FREE_BYTES = 32_000_000
 const MIN_FREE_SHARE = 0.01
 
 export interface CandidatesComponents {
-  readonly consensus: Pick<Consensus, 'peers'>
+  readonly consensus: Pick<Consensus, 'peers' | 'position'>
   readonly reports: Pick<MemberReports, 'ask' | 'get' | 'refresh'>
   readonly clock: Clock
   readonly logger: Logger
@@ -39,8 +41,8 @@ interface Reservation {
   readonly askedMs: number
   readonly baseBytes: number
   bytes: number
-  /** Reports from this time on contain these bytes. */
-  untilMs: number
+  /** When the last of these bytes were reserved. */
+  reservedMs: number
 }
 
 export class Candidates {
@@ -92,31 +94,40 @@ export class Candidates {
   reserve(peerId: PeerId, bytes: number): void {
     const { clock, reports } = this.#components
     const report = reports.get(peerId)
-    const reservations = this.#reservations(peerId, report)
-    const untilMs = clock.nowMs() + RESERVE_MS
+    const reservations = this.#reservationsAfter(peerId, report.askedMs - RESERVE_MS)
+    const reservedMs = clock.nowMs()
 
     const last = reservations.at(-1)
     if (last?.askedMs === report.askedMs) {
       last.bytes += bytes
-      last.untilMs = untilMs
+      last.reservedMs = reservedMs
     } else {
-      reservations.push({ askedMs: report.askedMs, baseBytes: loadOf(report), bytes, untilMs })
+      reservations.push({ askedMs: report.askedMs, baseBytes: loadOf(report), bytes, reservedMs })
     }
   }
 
   /**
-   * Lets the working members measure their space now.
+   * Lets the working members measure their space now, and ends the reservations that their reports contain.
    *
-   * @returns false if one of them is behind this revision, or still removes pins. Then it may get more room soon.
+   * @returns false if one of them is behind this peer, or still removes pins. Then it may get more room soon.
    */
-  async measure(revision: number, signal: AbortSignal): Promise<boolean> {
+  async measure(signal: AbortSignal): Promise<boolean> {
     const { clock, consensus, reports } = this.#components
+    const { revision } = consensus.position()
+    const committedMs = clock.nowMs() - COMMIT_MS
     const members = consensus
       .peers()
       .membership.members.filter(({ peerId, mayBeAway }) => !mayBeAway && this.goneMs(peerId, clock.nowMs()) === 0)
     const results = await Promise.all(
       members.map((member) => reports.ask(member, { measuresSpace: true, timeoutMs: MEASURE_MS, signal })),
     )
+
+    for (const [at, { peerId }] of members.entries()) {
+      const response = results[at]?.response
+      // A Kubo does not measure on request.
+      const isExact = response?.ipfs && response.ipfs.servesEverybody !== true && response.revision >= revision
+      if (isExact) this.#reservationsAfter(peerId, committedMs)
+    }
 
     const isCurrent = results.every(({ response }) => response === null || response.revision >= revision)
     return isCurrent && this.peersWith(['unpin_queued', 'unpinning']).length === 0
@@ -216,7 +227,7 @@ export class Candidates {
     if (!report?.response?.storage) return { freeBytes: null }
 
     // Reserved bytes are added only to reports from before their reservation, so they never count twice.
-    const expectedBytes = this.#reservations(peerId, report).reduce(
+    const expectedBytes = this.#reservationsAfter(peerId, report.askedMs - RESERVE_MS).reduce(
       (sum, { baseBytes, bytes }) => Math.max(sum, baseBytes) + bytes,
       0,
     )
@@ -225,10 +236,10 @@ export class Candidates {
     return { freeBytes: Math.max(0, capacityBytes - loadBytes), capacityBytes, loadBytes, roomBytes }
   }
 
-  /** Drops the reservations that this report contains. */
-  #reservations(peerId: PeerId, { askedMs }: Report): Reservation[] {
+  /** Drops the reservations up to this time, and returns the others. */
+  #reservationsAfter(peerId: PeerId, timeMs: number): Reservation[] {
     const reservations = this.#followed.get(peerId)?.reservations ?? []
-    while ((reservations[0]?.untilMs ?? Infinity) <= askedMs) reservations.shift()
+    while ((reservations[0]?.reservedMs ?? Infinity) <= timeMs) reservations.shift()
     return reservations
   }
 }

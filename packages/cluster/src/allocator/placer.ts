@@ -14,7 +14,7 @@ import { RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
 import { lackingBytes, subtractReserved } from './version-groups.ts'
 
 export interface PlacerComponents {
-  readonly consensus: Pick<Consensus, 'peers' | 'state'>
+  readonly consensus: Pick<Consensus, 'peers'>
   readonly clock: Clock
   readonly members: Pick<Candidates, 'isReady' | 'measure' | 'reserve'>
   /** All members, including the lost ones. */
@@ -52,7 +52,7 @@ const RECENT_MS = 100
 const SAFE_SHARE = 0.01
 /** How long a plan waits for room that is only reserved or queued. It outlasts the reservation of a dead sender. */
 const SETTLE_MS = RESERVATION_MS + 4_000
-const SETTLE_PAUSE_MS = 500
+const SETTLE_PAUSE_MS = { first: 200, max: 1_000 }
 const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex: 0, untilMs: 0 }
 
 export class Placer {
@@ -103,16 +103,13 @@ export class Placer {
 
     let admission = decide()
     if (isEstimate || !isSafe(admission)) {
-      const revision = await this.#readRevision()
       const untilMs = clock.nowMs() + SETTLE_MS
-      // A member measures before it reports its state. So its space is final only in the report after a settled one.
-      for (let wasSettled = false; ;) {
-        const isSettled = await members.measure(revision, signal)
+      for (let pauseMs = SETTLE_PAUSE_MS.first; ; pauseMs = Math.min(2 * pauseMs, SETTLE_PAUSE_MS.max)) {
+        const isSettled = await members.measure(signal)
         admission = decide()
-        if (clock.nowMs() >= untilMs || !mayImprove(demand, admission, wasSettled)) break
+        if (clock.nowMs() >= untilMs || !mayImprove(demand, admission, isSettled)) break
 
-        if (wasSettled || !isSettled) await delay(clock, SETTLE_PAUSE_MS, signal)
-        wasSettled = isSettled
+        await delay(clock, pauseMs, signal)
       }
     }
 
@@ -197,11 +194,6 @@ export class Placer {
       this.#components.members.reserve(peerId, bytes)
       this.forgetCandidates()
     }
-  }
-
-  async #readRevision(): Promise<number> {
-    await using view = await this.#components.consensus.state()
-    return view.revision
   }
 
   #replacePeers(asked: Unit): Unit {

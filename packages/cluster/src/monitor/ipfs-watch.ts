@@ -3,7 +3,6 @@
  * that no caller has to wait to find out.
  */
 import {
-  type AbortOptions,
   type IpfsConnector,
   type IpfsIdentity,
   type IpfsStorage,
@@ -50,6 +49,7 @@ export type IpfsHealth =
 
 const SOON_MS = 1_000
 const REFRESH_WAIT_MS = 1_000
+const MEASURE_WAIT_MS = 2_000
 
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
@@ -78,6 +78,7 @@ export class IpfsWatch implements Startable {
   #earlierDamage = 0
   #storage: IpfsStorage | null = null
   #storageAgeMs = 0
+  #isMeasurementDue = false
   #lastCheckMs = performance.now()
   #checking: Promise<IpfsHealth> | null = null
   #soon: NodeJS.Timeout | undefined
@@ -139,6 +140,14 @@ export class IpfsWatch implements Startable {
     if (this.#components.ipfs.policy.isStorageCheap && this.error === null) {
       await waitBriefly(this.check(), REFRESH_WAIT_MS)
     }
+  }
+
+  /** Like `refreshStorage`, but the result contains all earlier changes, unless the node needs two seconds for this. */
+  async measureStorage(): Promise<void> {
+    if (!this.#components.ipfs.policy.isStorageCheap || this.error !== null) return
+
+    this.#isMeasurementDue = true
+    await waitBriefly(this.checkAnew(), MEASURE_WAIT_MS)
   }
 
   /** Checks the node within a second. Call this when its pins have changed. */
@@ -215,7 +224,8 @@ export class IpfsWatch implements Startable {
 
   async #readState(): Promise<IpfsHealth> {
     const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
-    const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
+    const options = { measuresSpace: this.#isMeasurementDue, signal: AbortSignal.any([limit, this.#stopped.signal]) }
+    this.#isMeasurementDue = false
 
     this.#ageStorage()
     try {

@@ -589,9 +589,10 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /**
    * The identity, the health and the disk usage of the node. Cheap enough for every health check.
    *
+   * @param options.measuresSpace - count the reclaimable bytes now. Otherwise their number may be some minutes old.
    * @throws {IpfsError} also when the folder of the blocks is gone, or its disk does not work.
    */
-  state(options?: AbortOptions): Promise<IpfsState>
+  state(options?: AbortOptions & { readonly measuresSpace?: boolean }): Promise<IpfsState>
   /**
    * The pin of each CID, in order, whoever has made it. Reads no block.
    *

@@ -83,7 +83,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
   readonly state: IpfsConnector['state'] = async (options) => {
     const lastIndexAtStart = this.#hasToldStart ? undefined : (await this.#pinset?.unapplied())?.lastIndex
-    const state = await this.#call('state', { lastIndexAtStart }, options)
+    const state = await this.#call('state', { lastIndexAtStart, measuresSpace: options?.measuresSpace }, options)
     this.#hasToldStart = true
     return state
   }

@@ -62,7 +62,10 @@ export type ReadMode = 'checked' | 'unchecked' | 'direct'
 export interface NodeCalls {
   id(request: object): IpfsIdentity
   /** The first successful call of a peer has the last index that its log had at the start. */
-  state(request: { readonly lastIndexAtStart?: number | undefined }): IpfsState & { readonly storage: IpfsStorage }
+  state(request: {
+    readonly lastIndexAtStart?: number | undefined
+    readonly measuresSpace?: boolean | undefined
+  }): IpfsState & { readonly storage: IpfsStorage }
   neighbours(request: object): readonly string[]
   /** The unverified records of an IPNS key in the DHT, in base64. */
   findRecords(request: { readonly name: string }): readonly string[]

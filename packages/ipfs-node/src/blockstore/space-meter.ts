@@ -16,6 +16,7 @@ interface Store extends MeasuredStore {
 
 /** A report waits this long for a new count. A later result goes into the next report. */
 const WAIT_MS = 200
+const RECOUNT_WAIT_MS = 1_000
 /** Reports use at most a fiftieth of the time, apart from the first milliseconds of each count. */
 const TIME_SHARE = 50
 const CHEAP_MS = 25
@@ -55,14 +56,25 @@ export class SpaceMeter {
   /** Counts only after a change. With much garbage, the result may be some minutes old. */
   async report(): Promise<number> {
     if (this.#counting === undefined && performance.now() >= this.#idleUntilMs) {
-      this.#counting = this.#countIfChanged().finally(() => {
-        this.#counting = undefined
-      })
-      await Promise.race([this.#counting, setTimeout(WAIT_MS, undefined, { ref: false })])
+      await Promise.race([this.#startCount(), setTimeout(WAIT_MS, undefined, { ref: false })])
     }
 
     const deletedSince = this.#store.index.counts.deletedBytes - this.#last.deletedBytes
     return Math.max(0, this.#last.leasedBytes - deletedSince) + this.#countDeadBytes()
+  }
+
+  /** Brings the next report up to date, unless this takes more than a second. */
+  async recount(): Promise<void> {
+    // A running count may have missed the last changes.
+    const counted = Promise.resolve(this.#counting).then(() => this.#startCount())
+    await Promise.race([counted, setTimeout(RECOUNT_WAIT_MS, undefined, { ref: false })])
+  }
+
+  #startCount(): Promise<void> {
+    this.#counting ??= this.#countIfChanged().finally(() => {
+      this.#counting = undefined
+    })
+    return this.#counting
   }
 
   async #countIfChanged(): Promise<void> {

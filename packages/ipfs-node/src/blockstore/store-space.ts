@@ -93,6 +93,11 @@ export class StoreSpace {
     return { ...storage, reclaimableBytes: Math.min(reclaimableBytes, storage.usedBytes) }
   }
 
+  /** See `SpaceMeter.recount`. */
+  async recount(): Promise<void> {
+    await this.#meter.recount()
+  }
+
   /** The present space for content. It is exact only if these bytes do not fit. Undefined: they are free. */
   async measure(bytes: number): Promise<IpfsStorage | undefined> {
     if (bytes <= this.#grantedBytes) return undefined

@@ -43,12 +43,13 @@ export function createStoreHandlers(
 
   return {
     id,
-    async state({ lastIndexAtStart }) {
+    async state({ lastIndexAtStart, measuresSpace }) {
       await store.diskCheck.check()
       await store.check()
       if (lastIndexAtStart !== undefined) checkPeerStart(store.db, lastIndexAtStart)
 
       const faults = { writeError: await store.diskCheck.findWriteError(), readError: store.disk.readError }
+      if (measuresSpace === true) await store.space.recount()
       const storage = await store.space.reportStorage()
       const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => parseCid(text))
       const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
