@@ -94,7 +94,7 @@ async function showStatus(context: Context): Promise<void> {
   for (const sentence of sentencesOf(status, copyTexts)) context.note(sentence)
 }
 
-/** Without the field `departures`, no machine is known to be free to go. */
+/** Leaves out the field `departures` if this peer is no member, or the request fails. */
 async function describeAsJson(context: Context, status: ClusterStatus): Promise<unknown> {
   const json = CLUSTER_STATUS.write(status) as object
   if (status.relation !== 'member') return json

@@ -347,7 +347,7 @@ export class Allocator {
       const movable = [...due].filter(canMove)
       hasSpare ||= movable.length > 0
       const groupOf = await findGroups(movable)
-      // After a successful trial, only queued bytes can be in the way.
+      // A running peer has passed the trial. So its shards may go to peers that look full because of their queues.
       return (record) => (due.has(record) ? { group: groupOf(record), needsRoom: !canStay && isShard(record) } : null)
     }
     const result = await this.#movePins(peerId, prepare, signal)

@@ -13,7 +13,7 @@ const RETRY_MS = 1_000
 const FIRST_ANSWER_MS = 1_000
 /** After this time, a member has learned of a pin, and has measured its node again. See `IpfsWatch`. */
 const RESERVE_MS = 6_000
-/** After this time, the pin of a reservation is in the state of the leader. */
+/** The leader assumes that the pin of a reservation is committed after this time. Nothing checks this. */
 const COMMIT_MS = 500
 const MEASURE_MS = 3_000
 

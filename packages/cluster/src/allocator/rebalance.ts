@@ -227,7 +227,7 @@ export class Rebalancer {
       const disks = [...staying, ...targets]
       if (targets.length === 1) return disks
 
-      // The room of the targets is checked already.
+      // `#listTargets` has checked the room. The staying disks count as named, so the planner adds one target.
       const candidates = disks.map(({ candidate, loadBytes, capacityBytes }) => ({
         ...candidate,
         loadBytes,

@@ -49,7 +49,7 @@ export async function findRemovalRefusal(
   /** Counts each pin once, although it may get several new copies. */
   let leavingBytes = 0
   let unplacedBytes = 0
-  /** The further versions of these groups would count their shared blocks again. */
+  /** Groups with a version that does not fit whole. The trial skips their other pins, to count no block twice. */
   const decided = new Set<VersionGroup>()
   for await (const { record, group } of listMoves(components, peerId, signal)) {
     if (group !== undefined && decided.has(group)) continue

@@ -1,6 +1,6 @@
 /**
  * Runs on the leader: finds the versions of a name that share blocks, and their size together. For a sharded name,
- * these are the versions of each shard.
+ * these are the versions of each shard. A whole version joins all shards that share its blocks into one group.
  *
  * A name proves nothing, because it may be a label for unrelated pins. So the members compare the content.
  */
@@ -195,7 +195,7 @@ export class VersionGroups {
     const best: Sharing = new Map()
     const total = (shared: Map<Pin, number> | undefined): number => sum(shared?.values() ?? [], Number)
 
-    // The newest version is in each call, so that it connects the others.
+    // The first pins are in each call, so that they connect the others.
     const older = splitList(pins.slice(MAX_SHARDS), MAX_OVERLAP_ROOTS - MAX_SHARDS)
     for (const page of older.length === 0 ? [[]] : older) {
       const asked = [...pins.slice(0, MAX_SHARDS), ...page]

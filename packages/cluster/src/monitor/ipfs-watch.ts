@@ -142,7 +142,7 @@ export class IpfsWatch implements Startable {
     }
   }
 
-  /** Like `refreshStorage`, but the result contains all earlier changes, unless the node needs two seconds for this. */
+  /** Like `refreshStorage`, but the node first counts its reclaimable bytes. A slow count leaves the old figure. */
   async measureStorage(): Promise<void> {
     if (!this.#components.ipfs.policy.isStorageCheap || this.error !== null) return
 

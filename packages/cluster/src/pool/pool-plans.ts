@@ -114,7 +114,7 @@ export class PoolPlans implements Startable {
     return this.ask({ kind: 'shards', units: [], copies }, options)
   }
 
-  /** Whether an earlier request of this upload has got a plan. */
+  /** Whether this upload has asked for a plan, or a member has failed for it. */
   has(uploadId: string): boolean {
     return this.#uploads.has(uploadId)
   }

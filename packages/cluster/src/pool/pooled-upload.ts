@@ -402,7 +402,7 @@ export class PooledUpload implements UploadRoute {
   }
 
   /**
-   * Nothing follows a leg without a limit, or the legs of a plan.
+   * Yields the members for the stream, in order. `#toNamedLegs` and `#toLegs` never return, so nothing follows them.
    *
    * @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs.
    */
@@ -442,7 +442,7 @@ export class PooledUpload implements UploadRoute {
 
   *#toNamedLegs(peerId: PeerId): Generator<Leg, never> {
     this.isSpread ||= peerId !== this.#context.members.self
-    // Only a finite leg can be sent again.
+    // Not `Infinity`: the reader keeps sections for a retry only if the leg has a limit.
     for (;;) yield { peerId, maxBytes: Number.MAX_SAFE_INTEGER, mayReclaim: true }
   }
 

@@ -83,7 +83,7 @@ const infoRequest = z.object({
   withConnections: z.boolean(),
   /** The member first asks the caller for its report. A peer uses this when its own report has news. */
   askBack: z.boolean(),
-  /** The member first measures its space again. */
+  /** The member measures its space again for this response. A Kubo does not. */
   measuresSpace: optional(z.literal(true)),
 })
 export type InfoRequest = ValueOf<typeof infoRequest>

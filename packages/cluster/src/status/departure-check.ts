@@ -136,7 +136,7 @@ function judgeLoss(findings: Findings, peerId: PeerId, revision: number): Depart
   return judgeNeeds(findings, peerId, revision, ['last-copy', 'few-copies'])
 }
 
-/** A smaller cluster needs fewer votes and copies. An IPFS node stays in it while another member uses this node. */
+/** For `peers rm`: only a last copy keeps the peer, unless another member goes on using the same IPFS node. */
 function judgeRemoval(findings: Findings, peerId: PeerId, revision: number): DepartureVerdict {
   const node = findings.responding.get(peerId)?.node
   const users = [...findings.responding.values()].filter((each) => each.node === node)

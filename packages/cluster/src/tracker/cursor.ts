@@ -234,7 +234,7 @@ export class Cursor {
     if (isUploaded(cid) || (!jobs.hasCaughtUp && this.#unapplied.has(cidKey(cid)))) return true
     if (record === undefined || before === undefined) return false
 
-    // Each peer has the first block of a shard. To hand this block over, it would let the holders read the whole shard.
+    // Each peer has the first block of a shard. A hand-over of this block would make the holders hash the whole shard.
     if (isShard(record) && !settings.isAllocatedHere(before)) return false
 
     const { pin } = record

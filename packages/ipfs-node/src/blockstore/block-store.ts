@@ -54,7 +54,7 @@ export interface Transfer {
   reserve(bytes: number): void
   /** For a transfer that is not known to fit. It fails before removed content is deleted. */
   makeTentative(): void
-  /** Blocks that do not fit into the free space are dropped, without an error. Nothing is deleted for them. */
+  /** Blocks that do not fit or cannot be written are dropped, without an error. Nothing is deleted for them. */
   makeOptional(): void
   /** Says that a later request will name the root of these blocks. See `Transfers.recentParts`. */
   keepAsPart(): void
