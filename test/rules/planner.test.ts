@@ -69,6 +69,17 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(pool.peers.map((each) => countCopies([each], files))).toEqual([0, 1, 0])
   })
 
+  it('is refused if its named peer cannot write', async () => {
+    await using pool = await startPool([50, 50])
+    const [peer] = pool.peers
+    const query = `replication=1&user-allocations=${pool.peers[1]?.peerId}`
+    pool.peers[1]?.breakWrites()
+
+    await expect(peer.add('root', query, randomFiles(50, FILE_BYTES))).rejects.toThrow('read-only')
+    await until(() => (peer.cluster.clusterStatus().ipfsProblems ?? []).length > 0)
+    await expect(peer.add('root', query, { small: 'file' })).rejects.toThrow('cannot write')
+  })
+
   it('deletes nothing if its changed files do not fit', async () => {
     await using pool = await startPool([4, 4, 4])
     const [peer] = pool.peers

@@ -163,11 +163,12 @@ function problemOf(candidate: Candidate, request: Unit): string | null {
   return bytes <= leftBytes ? null : `it has room for ${bytesText(leftBytes)}, and the pin has ${bytesText(bytes)}`
 }
 
-/** @throws {RefusedError} when too many of the named members are lost, or lack room. */
+/** @throws {RefusedError} when too many of the named members are lost, cannot write, or lack room. */
 function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void {
   const named = candidates.filter(({ peerId }) => request.userAllocations.includes(peerId))
   const problems = named.flatMap((each) => {
-    const problem = problemOf(mayStay(each) ? { ...each, problem: null } : each, request)
+    const mayReturn = mayStay(each) && each.isUnwritable !== true
+    const problem = problemOf(mayReturn ? { ...each, problem: null } : each, request)
     return problem === null ? [] : `${nameOf(each)}: ${problem}`
   })
   if (problems.length === 0 || named.length - problems.length >= request.min) return

@@ -288,7 +288,7 @@ export class PooledUpload implements UploadRoute {
 
     if (wish.userAllocations.length > 0) {
       const named = await this.#chooseNamed(wish, stream.size.bytes)
-      if (failed.has(named)) throw err
+      if (failed.has(named) || !wish.userAllocations.includes(named)) throw err
       return this.#toNamedLegs(named)
     }
 
