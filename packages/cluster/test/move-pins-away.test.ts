@@ -185,6 +185,31 @@ describe('movePinsAway', () => {
     expect((await move())[0]?.problem).toMatch(/IPFS node.*--force/)
   })
 
+  it.each([
+    ['gives up if a copy that replaces the peer fails for minutes', 'unpin_queued', /run the command again.*no room/u],
+    ['goes on if only a further copy fails', 'pinned', /^removed$/u],
+  ] as const)('%s', async (_, ownStatus, expected) => {
+    const [pin, holders] = [pinOf('film'), [memberOf('one'), memberOf('two')]]
+    consensus.members.push(...holders)
+    await consensus.put(pin)
+    for (const { peerId } of consensus.members) {
+      rpc.respond(peerId, UNFINISHED, () => (peerId === leader.peerId ? [pin.cid] : []))
+      rpc.respond(peerId, STATUS, () => statusOf(peerId === leaving.peerId ? ownStatus : 'pinned', 1))
+      rpc.respond(peerId, VERIFY_COPIES, () => statusOf('pinned'))
+    }
+    rpc.respond(leader.peerId, STATUS, () => statusOf('pin_error').map((info) => ({ ...info, error: 'no room' })))
+
+    let minutes = 0
+    const nowMs = performance.now.bind(performance)
+    using _clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs() + minutes * 60_000)
+    rpc.respond(leaving.peerId, INFO, () => {
+      minutes += 2
+      return toResponse({ addedPins: Number(minutes < 12), revision: consensus.position().revision })
+    })
+
+    expect(await move().then(() => 'removed', String)).toMatch(expected)
+  })
+
   it('waits until a peer has pinned what was added there', async () => {
     const responses = [toResponse({ addedPins: 1 }), toResponse()]
     rpc.respond(leaving.peerId, INFO, () => responses.shift() ?? toResponse())

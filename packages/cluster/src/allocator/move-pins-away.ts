@@ -6,6 +6,7 @@ import {
   NotFoundError,
   type PeerId,
   PeerUnreachableError,
+  type PinInfo,
   type PinsetView,
   RefusedError,
   type RemovalProgress,
@@ -16,6 +17,7 @@ import {
   hasCopy,
   isAllocatedTo,
   nameOf,
+  SAFE_COPIES,
   take,
   UNPINNING_STATUSES,
   visibleCidsOf,
@@ -117,8 +119,11 @@ export async function* movePinsAway(
         : undefined
     if (copies > 0 && performance.now() >= nextSearchMs) {
       failed = await findFailedCopy(components, peerId, failed)
-      if (failed !== undefined && performance.now() - failed.sinceMs > MAX_FAILING_MS)
-        throw cannotMove(name, failed.problem)
+      if (failed !== undefined && performance.now() - failed.sinceMs > MAX_FAILING_MS) {
+        throw new RefusedError(
+          `${name} was not removed, because other peers cannot hold all of its pins. Solve this problem or add a peer, and run the command again. ${failed.problem}`,
+        )
+      }
       nextSearchMs = performance.now() + SEARCH_MS
     }
     yield {
@@ -165,7 +170,7 @@ async function findFailedCopy(
   const first = await Array.fromAsync(take(infos, MAX_CIDS_PER_REQUEST)).catch(() => [])
 
   const failed = first
-    .filter(({ peers }) => peers.some((peer) => peer.peerId === leaving && hasCopy(peer)))
+    .filter(({ peers }) => needsCopyOf(leaving, peers))
     .flatMap(({ cid, peers }) => peers.map((peer) => ({ ...peer, key: `${cidKey(cid)} ${peer.peerId}` })))
     .find(({ status }) => status === 'pin_error')
   if (failed === undefined) return undefined
@@ -173,6 +178,15 @@ async function findFailedCopy(
   const { key, peerName, peerId, error } = failed
   const sinceMs = key === last?.key ? last.sinceMs : performance.now()
   return { key, sinceMs, problem: `A copy has failed on ${peerName || peerId}: ${error}` }
+}
+
+/** A failure on a further peer does not block the removal if enough others have the pin. */
+function needsCopyOf(leaving: PeerId, peers: readonly PinInfo[]): boolean {
+  const own = peers.find(({ peerId }) => peerId === leaving)
+  if (own === undefined || !hasCopy(own)) return false
+
+  const others = peers.filter((peer) => peer !== own && hasCopy(peer))
+  return UNPINNING_STATUSES.includes(own.status) || others.length < SAFE_COPIES
 }
 
 function nullIfUnreachable(error: unknown): null {

@@ -44,6 +44,12 @@ interface Components {
   readonly rpc: Pick<Rpc, 'call'>
 }
 
+interface SurveyOptions {
+  /** `MAX_UNFINISHED_PINS` counts only the pins about which the IPFS nodes have to be asked. */
+  readonly readsAll: boolean
+  readonly signal: AbortSignal
+}
+
 interface CopyFindings {
   readonly revision: number
   readonly responding: CopySurvey['respondents']
@@ -78,12 +84,16 @@ export class DepartureCheck {
 
   /** See `Cluster.departures`. */
   async check(options: DepartureOptions = {}): Promise<Departures> {
-    return await this.#waitForVerdicts(judgeLoss, options)
+    return await this.#waitForVerdicts(() => this.#queueSurvey(), judgeLoss, options)
   }
 
   /** Returns why `peers rm` must not remove this running member yet, or undefined. */
   async checkRemoval(peerId: PeerId, { signal }: AbortOptions): Promise<string | undefined> {
-    const { members } = await this.#waitForVerdicts(judgeRemoval, { waitsFor: [peerId], signal })
+    // A full peer may lack any number of pins, and that is a reason to remove it.
+    const ended = signal ? AbortSignal.any([signal, this.#stopped.signal]) : this.#stopped.signal
+    const survey = (): Promise<Findings> => surveyCluster(this.#components, { readsAll: true, signal: ended })
+
+    const { members } = await this.#waitForVerdicts(survey, judgeRemoval, { waitsFor: [peerId], signal })
     return mustStayTexts(members.filter((member) => member.peerId === peerId))[0]
   }
 
@@ -92,12 +102,16 @@ export class DepartureCheck {
     await this.#last
   }
 
-  async #waitForVerdicts(judge: Judge, { waitsFor = [], signal }: DepartureOptions): Promise<Departures> {
+  async #waitForVerdicts(
+    survey: () => Promise<Findings>,
+    judge: Judge,
+    { waitsFor = [], signal }: DepartureOptions,
+  ): Promise<Departures> {
     const untilMs = performance.now() + WAIT_MS
     let revision: number | undefined
 
     for (; ; await sleep(RETRY_MS, undefined, { signal })) {
-      const findings = await raceSignal(this.#queueSurvey(), signal, {
+      const findings = await raceSignal(survey(), signal, {
         translateError: ({ reason }) => reason as Error,
       })
       // Under steady writes, the newest pin always has one copy. So later pins must not extend the wait.
@@ -120,7 +134,7 @@ export class DepartureCheck {
 
       const startMs = performance.now()
       try {
-        return await surveyCluster(this.#components, signal)
+        return await surveyCluster(this.#components, { readsAll: false, signal })
       } finally {
         this.#pausedUntilMs = performance.now() + Math.max(MIN_PAUSE_MS, performance.now() - startMs)
       }
@@ -166,14 +180,15 @@ function decide(findings: Findings, revision: number, judge: Judge): Departures 
   }
 }
 
-async function surveyCluster(components: Components, signal: AbortSignal): Promise<Findings> {
+async function surveyCluster(components: Components, options: SurveyOptions): Promise<Findings> {
+  const { signal } = options
   const { consensus, dialer } = components
   const wasCaughtUp = await catchUp(consensus, { signal })
   const before = consensus.status()
 
   const asked = before.members.filter((member) => member.reachable)
   const read = (survey: CopySurvey, view: PinsetView): Promise<CopyFindings> =>
-    judgeSurvey(components, survey, { ...before, revision: view.revision }, signal)
+    judgeSurvey(components, survey, { ...before, revision: view.revision }, options)
   const { result: copies, isConfirmed } = await runConfirmedSurvey(components, asked, read, { signal })
 
   const after = consensus.status()
@@ -193,7 +208,7 @@ async function judgeSurvey(
   { reports, rpc }: Components,
   survey: CopySurvey,
   status: ClusterStatus & Pick<PinsetView, 'revision'>,
-  signal: AbortSignal,
+  { readsAll, signal }: SurveyOptions,
 ): Promise<CopyFindings> {
   const listMachines = (): readonly Machine[] =>
     status.members.map(({ peerId, mayBeAway }) => {
@@ -214,7 +229,7 @@ async function judgeSurvey(
     }
   }
 
-  const isExempt = (group: CopyGroup): boolean => lacksCopy(group) && !mayBeUnverified(group)
+  const isExempt = (group: CopyGroup): boolean => (readsAll || lacksCopy(group)) && !mayBeUnverified(group)
   const unverified: CopyGroup[] = []
   let hasUnreachablePins = false
   for await (const group of survey.groups({ maxUnfinishedPins: MAX_UNFINISHED_PINS, isExempt })) {
