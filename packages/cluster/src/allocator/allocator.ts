@@ -37,7 +37,7 @@ import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
 import { type FindGroup, VersionGroups } from './version-groups.ts'
 
 export interface AllocatorComponents extends CandidatesComponents {
-  readonly consensus: Pick<Consensus, 'peers' | 'position' | 'state' | 'find' | 'logUpdates'>
+  readonly consensus: Pick<Consensus, 'peers' | 'lastIndex' | 'state' | 'find' | 'logUpdates'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly logger: Logger
 }

@@ -13,15 +13,15 @@ const RETRY_MS = 1_000
 const FIRST_ANSWER_MS = 1_000
 /** After this time, a member has learned of a pin, and has measured its node again. See `IpfsWatch`. */
 const RESERVE_MS = 6_000
-/** The leader assumes that the pin of a reservation is committed after this time. Nothing checks this. */
-const COMMIT_MS = 500
+/** After this time, the pin of a reservation is in the log of the leader. */
+const APPEND_MS = 500
 const MEASURE_MS = 3_000
 
 const MIN_FREE_BYTES = 32_000_000
 const MIN_FREE_SHARE = 0.01
 
 export interface CandidatesComponents {
-  readonly consensus: Pick<Consensus, 'peers' | 'position'>
+  readonly consensus: Pick<Consensus, 'peers' | 'lastIndex'>
   readonly reports: Pick<MemberReports, 'ask' | 'get' | 'refresh'>
   readonly clock: Clock
   readonly logger: Logger
@@ -113,8 +113,8 @@ export class Candidates {
    */
   async measure(signal: AbortSignal): Promise<boolean> {
     const { clock, consensus, reports } = this.#components
-    const { revision } = consensus.position()
-    const committedMs = clock.nowMs() - COMMIT_MS
+    const revision = consensus.lastIndex()
+    const appendedMs = clock.nowMs() - APPEND_MS
     const members = consensus
       .peers()
       .membership.members.filter(({ peerId, mayBeAway }) => !mayBeAway && this.goneMs(peerId, clock.nowMs()) === 0)
@@ -126,7 +126,7 @@ export class Candidates {
       const response = results[at]?.response
       // A Kubo does not measure on request.
       const isExact = response?.ipfs && response.ipfs.servesEverybody !== true && response.revision >= revision
-      if (isExact) this.#reservationsAfter(peerId, committedMs)
+      if (isExact) this.#reservationsAfter(peerId, appendedMs)
     }
 
     const isCurrent = results.every(({ response }) => response === null || response.revision >= revision)

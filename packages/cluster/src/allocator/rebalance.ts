@@ -125,6 +125,7 @@ export class Rebalancer {
     const bySize = Array.from({ length: 64 }, (): Unit[] => [])
     await visit(this.#units, signal, (unit) => {
       if (this.#applyRules(unit)) bySize[Math.floor(Math.log2(this.#bytesOf(unit)))]?.push(unit)
+      else this.#leaveAlone(unit)
     })
 
     const movable = bySize.toReversed().flat()
@@ -264,6 +265,15 @@ export class Rebalancer {
     const neededBytes = this.#bytesOf(unit) * lackingShare(unit.origin, disk)
     const leftBytes = unit.holders.includes(disk) ? disk.freeBytes : disk.freeBytes - neededBytes
     return neededBytes === 0 || leftBytes >= spareShare * disk.capacityBytes
+  }
+
+  /** The holders of some versions will not get the others, so they need no room for them. */
+  #leaveAlone(unit: Unit): void {
+    for (const disk of unit.holders) {
+      const bytes = this.#bytesOf(unit) * lackingShare(unit.origin, disk)
+      disk.loadBytes -= bytes
+      disk.freeBytes += bytes
+    }
   }
 
   #assign(unit: Unit, holders: readonly Disk[]): void {
