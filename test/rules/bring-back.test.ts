@@ -88,6 +88,21 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     }
   })
 
+  it('stay removed if their lost copy does not fit, and can be kept with one copy', async () => {
+    await using pool = await fillPool({ limits: [3, 3, 1], copies: 2, counts: [20] })
+    const { peer, peers, pins } = pool
+    await pool.removeAll()
+    await peers[1]?.must(['ipfs', 'gc', '--local'])
+    await peers[1]?.add('root', `replication=1&user-allocations=${peers[1].peerId}`, randomFiles(25, FILE_BYTES))
+    const before = pool.readDisks()
+
+    const rescue = ['pin', 'add', pins[0]?.root ?? '', '--private', '--replication', '1']
+    await expect(peer.must(['undelete', 'pin-0'])).rejects.toThrow(rescue.join(' '))
+    await peer.must([...rescue, '--wait'])
+
+    expect(pool.readDisks()).toEqual(before)
+  })
+
   it('stay on a holder whose heartbeats are late', async () => {
     await using pool = await fillPool(LAYOUTS['whole pins'])
     const before = pool.readDisks()

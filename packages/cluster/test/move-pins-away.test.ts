@@ -47,8 +47,8 @@ describe('movePinsAway', () => {
     expect(rpc.calls.filter((call) => call.includes(LEAVE.name))).toHaveLength(2)
   })
 
-  function statusOf(status: PinInfoResponse['status'], attemptCount = 0): PinInfoResponse[] {
-    return [{ status, timestampMs: 1, error: '', attemptCount, ipfsPeerId: '', ipfsAddresses: [] }]
+  function statusOf(status: PinInfoResponse['status'], attemptCount = 0, ipfsPeerId = ''): PinInfoResponse[] {
+    return [{ status, timestampMs: 1, error: '', attemptCount, ipfsPeerId, ipfsAddresses: [] }]
   }
 
   it('waits for the copies of a peer that misses one answer', async () => {
@@ -194,8 +194,8 @@ describe('movePinsAway', () => {
     await consensus.put(pin)
     for (const { peerId } of consensus.members) {
       rpc.respond(peerId, UNFINISHED, () => (peerId === leader.peerId ? [pin.cid] : []))
-      rpc.respond(peerId, STATUS, () => statusOf(peerId === leaving.peerId ? ownStatus : 'pinned', 1))
-      rpc.respond(peerId, VERIFY_COPIES, () => statusOf('pinned'))
+      rpc.respond(peerId, STATUS, () => statusOf(peerId === leaving.peerId ? ownStatus : 'pinned', 1, peerId))
+      rpc.respond(peerId, VERIFY_COPIES, () => statusOf('pinned', 1, peerId))
     }
     rpc.respond(leader.peerId, STATUS, () => statusOf('pin_error').map((info) => ({ ...info, error: 'no room' })))
 

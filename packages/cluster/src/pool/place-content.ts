@@ -115,7 +115,10 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
   if (record === undefined && !needsShards) {
     // Somebody may add the files of a removed pin again.
     const [presence] = await context.survey.find([{ cid: root, mode: 'recursive' }], options)
-    const placement = presence && mayBeSpread(presence, copies) && (await shardInPlace(context, root, wish, options))
+    const placement =
+      presence &&
+      mayBeSpread(presence, copies) &&
+      (await shardInPlace(context, root, { ...wish, needsRoom: true }, options))
     if (placement) return placement
   }
 
@@ -144,10 +147,7 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
     )
     // The pin may have peers that are off. Only its write can tell whether they are enough.
     const staysWhole = plan.kind === 'placed' || (plan.kind === 'lacks-peers' && unit.related.length > 0)
-    if (!staysWhole) return undefined
-
-    const stored = await keepWhole(context, root, orderHolders(context, unit, plan), options)
-    return plan.peers[0] === undefined ? stored : { ...stored, holders: plan.peers[0], isPlanned: true }
+    return staysWhole ? await followWholePlan(context, unit, plan, options) : undefined
   }
 
   const whole = await tryWhole(record === undefined ? 'any' : 'whole')
@@ -209,6 +209,16 @@ async function measureWhole(
   return { cid: root, bytes: whole?.bytes ?? sizeOf(measured), present, related, parts }
 }
 
+async function followWholePlan(
+  context: PoolContext,
+  unit: PlannedUnit,
+  plan: Plan,
+  options: UploadOptions,
+): Promise<StoredContent> {
+  const stored = await keepWhole(context, unit.cid, orderHolders(context, unit, plan), options)
+  return plan.peers[0] === undefined ? stored : { ...stored, holders: plan.peers[0], isPlanned: true }
+}
+
 /** The members that could protect the unit until its pin. The first one has to gather the fewest bytes. */
 function orderHolders(
   { content, members }: PoolContext,
@@ -231,6 +241,7 @@ function orderHolders(
  *
  * @param wish.mayLackBlocks - also keep the rest of a removed pin that has lost blocks.
  * @returns undefined if blocks are missing.
+ * @throws {NoSpaceError} with `needsRoom`, when the missing copies do not fit.
  * @throws {RefusedError} when a member that is off may have the missing blocks of a removed pin.
  */
 export async function shardInPlace(
@@ -241,7 +252,9 @@ export async function shardInPlace(
     maxCopies,
     previous,
     mayLackBlocks = false,
-  }: Pick<Wish, 'copies' | 'maxCopies' | 'previous'> & { readonly mayLackBlocks?: boolean },
+    needsRoom,
+  }: Pick<Wish, 'copies' | 'maxCopies' | 'previous'> &
+    Pick<Packing, 'needsRoom'> & { readonly mayLackBlocks?: boolean },
   options: UploadOptions,
 ): Promise<StoredContent | undefined> {
   const { consensus, content, members, survey } = context
@@ -250,7 +263,7 @@ export async function shardInPlace(
   const packing = {
     copies,
     maxCopies,
-    needsRoom: false,
+    needsRoom,
     maxPieceBytes: shardBytes,
     earlier: await readEarlierShards(previous, reader.getBlock),
   }
@@ -263,9 +276,15 @@ export async function shardInPlace(
     const storedCopies = counts.reduce((least, count) => Math.min(least, count), copies)
     const whole = stored[0]?.holders.filter((peerId) => stored.every(({ holders }) => holders.includes(peerId))) ?? []
     if (whole.length >= storedCopies) {
-      const unit = { cid: root, bytes: sizeOf(cut), present: [], related: whole, parts: sumParts(stored) }
-      const plan = await members.plans.ask({ kind: 'whole', units: [unit], copies }, options)
-      if (plan.kind === 'placed') return await keepWhole(context, root, whole, options)
+      // The holders of another version may have most of the blocks, and then come before the stored copies.
+      const parts = sumParts(await findBases(context, stored, packing.earlier, options))
+      const present = previous === undefined ? whole : []
+      const unit = { cid: root, bytes: sizeOf(cut), present, related: whole, parts }
+      const plan = await members.plans.ask(
+        { kind: 'any', units: [unit], copies, maxCopies, uploadId: options.uploadId, root },
+        options,
+      )
+      if (plan.kind === 'placed') return await followWholePlan(context, unit, plan, options)
     }
     return await keepShards(context, cut, packing, options)
   }

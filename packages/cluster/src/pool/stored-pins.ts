@@ -9,6 +9,7 @@ import { type AbortOptions, PeerUnreachableError, type PinRequest, RefusedError 
 import { isReservedOwner, nameOf } from '@pinset/model'
 import { randomUUID } from 'node:crypto'
 
+import { MIN_SHARD_BYTES } from '../allocator/plan.ts'
 import { sum } from '../allocator/sum.ts'
 import { catchUp } from '../catch-up.ts'
 import type { PinPlacer, PlacedWrite, PlaceOptions } from '../privacy/visibility-gate.ts'
@@ -36,7 +37,7 @@ export class StoredPins implements PinPlacer {
     options: PlaceOptions,
     write: PlacedWrite<Result>,
   ): Promise<Result> {
-    if (!given.some((request) => this.#mayHaveHolders(request))) return await write(given)
+    if (!given.some((request) => this.#mayHaveHolders(request, options))) return await write(given)
 
     const open = await this.#selectReturning(given, options)
     if (open.length === 0) return await write(given)
@@ -46,7 +47,7 @@ export class StoredPins implements PinPlacer {
     await this.#checkSilentMembers(presences, options)
     const requests = given.map((request) => withHolders(request, presences.get(request)))
 
-    const spread = requests[given.findIndex((request) => this.#mayNeedShards(request, presences.get(request)))]
+    const spread = requests[given.findIndex((request) => this.#mayNeedShards(request, presences.get(request), options))]
     if (spread === undefined) return await write(requests)
     if (given.length > 1) throw new RefusedError('a pin with shards needs a write of its own')
     return await this.#writeSpread(spread, options, write)
@@ -58,7 +59,7 @@ export class StoredPins implements PinPlacer {
     const tinyBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) * TINY_SHARE)
     if ((request.bytes ?? Infinity) <= tinyBytes) return request
 
-    const cids = (await this.#selectReturning([request], { signal })).map(({ cid }) => cid)
+    const cids = (await this.#selectReturning([request], { isUpload: true, signal })).map(({ cid }) => cid)
     const [removedBytes] = await findRemovedSizes(consensus, cids, { signal })
     if (removedBytes === undefined) return request
 
@@ -102,11 +103,8 @@ export class StoredPins implements PinPlacer {
     throw isUserList ? new PeerUnreachableError(reason) : new RefusedError(reason)
   }
 
-  async #writeSpread<Result>(
-    request: PinRequest,
-    { signal }: AbortOptions,
-    write: PlacedWrite<Result>,
-  ): Promise<Result> {
+  async #writeSpread<Result>(request: PinRequest, options: PlaceOptions, write: PlacedWrite<Result>): Promise<Result> {
+    const { signal } = options
     const { consensus, members } = this.#context
     const newest = await findNewestVersion(consensus, request, { signal })
     const wish = {
@@ -114,6 +112,7 @@ export class StoredPins implements PinPlacer {
       maxCopies: request.replicationFactorMax,
       previous: newest?.record.pin,
       mayLackBlocks: true,
+      needsRoom: isUndelete(request, options),
     }
     const uploadId = randomUUID()
 
@@ -121,8 +120,8 @@ export class StoredPins implements PinPlacer {
       const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, signal })
       if (placement === undefined) return await write([request])
 
-      const { bytes, holders, shards } = placement
-      return await write([{ ...request, bytes, holders }], shards && { shards })
+      const { bytes, holders, isPlanned, shards } = placement
+      return await write([{ ...request, bytes, holders }], { isPlanned, shards })
     } finally {
       await members.endUpload(uploadId)
     }
@@ -139,9 +138,10 @@ export class StoredPins implements PinPlacer {
   }
 
   /** The requests whose content may be stored, and has no pin. */
-  async #selectNew(given: readonly PinRequest[], { signal }: AbortOptions): Promise<readonly PinRequest[]> {
+  async #selectNew(given: readonly PinRequest[], options: PlaceOptions): Promise<readonly PinRequest[]> {
+    const { signal } = options
     const { consensus } = this.#context
-    const open = given.filter((request) => this.#mayHaveHolders(request))
+    const open = given.filter((request) => this.#mayHaveHolders(request, options))
     const cids = open.map(({ cid }) => cid)
     const select = async (): Promise<readonly PinRequest[]> => {
       const { records } = await consensus.find(cids, { signal })
@@ -153,17 +153,19 @@ export class StoredPins implements PinPlacer {
     return selected.length < open.length && (await catchUp(consensus, { signal })) ? await select() : selected
   }
 
-  /** False if all peers keep the pin. Reads only memory. */
-  #mayHaveHolders(request: PinRequest): boolean {
+  /** False if there are no peers to choose, and no room to check. Reads only memory. */
+  #mayHaveHolders(request: PinRequest, options: PlaceOptions): boolean {
     const { consensus } = this.#context
     if (request.cid.multihash.code === IDENTITY) return false
 
     const copies = this.countCopies(request)
-    return copies > 0 && copies < consensus.peers().membership.members.length
+    const { length } = consensus.peers().membership.members
+    return (copies > 0 && copies < length) || (copies > 1 && isUndelete(request, options))
   }
 
-  #mayNeedShards(request: PinRequest, presence: Presence | undefined): boolean {
+  #mayNeedShards(request: PinRequest, presence: Presence | undefined, options: PlaceOptions): boolean {
     if (presence === undefined || request.userAllocations.length > 0) return false
+    if (isUndelete(request, options) && (request.bytes ?? 0) > MIN_SHARD_BYTES) return true
 
     // With a size, the members have had all of it, also if only one of them still has the root.
     const wasComplete = request.bytes !== undefined && presence.withRoot.length > 0
@@ -174,6 +176,11 @@ export class StoredPins implements PinPlacer {
   countCopies({ replicationFactorMin, replicationFactorMax }: PinRequest): number {
     return replicationFactorMin || replicationFactorMax || this.#context.consensus.defaultReplication().min
   }
+}
+
+/** Only an undelete can be refused for its missing copies. An import must lose no pin, and a pin by CID is the way out. */
+function isUndelete({ bytes, mode }: PinRequest, { isList, isUpload }: PlaceOptions): boolean {
+  return bytes !== undefined && mode === 'recursive' && isList !== true && isUpload !== true
 }
 
 function withHolders(request: PinRequest, presence: Presence | undefined): PinRequest {

@@ -36,10 +36,10 @@ export interface VisibilityGateComponents extends SecretFilesComponents {
 
 export type PlacedWrite<Result> = (
   requests: readonly PinRequest[],
-  options?: Pick<PinWriteOptions, 'shards'>,
+  options?: Pick<PinWriteOptions, 'isPlanned' | 'shards'>,
 ) => Promise<Result>
 
-export interface PlaceOptions extends AbortOptions {
+export interface PlaceOptions extends AbortOptions, Pick<PinWriteOptions, 'isUpload'> {
   readonly isList?: boolean
 }
 

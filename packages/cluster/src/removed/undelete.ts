@@ -7,6 +7,7 @@ import {
   type IndexedRequest,
   messageOf,
   type NameSettings,
+  NoSpaceError,
   NotFoundError,
   type OwnedName,
   type PinsetView,
@@ -46,7 +47,9 @@ export async function undelete(
   }
 
   await checkStored(components, removed, options)
-  const result = await writeRequest(components, removed, renew(removed, target), options)
+  const result = await writeRequest(components, removed, renew(removed, target), options).catch((cause: unknown) => {
+    throw cause instanceof NoSpaceError ? explainNoSpace(removed.cid, cause) : cause
+  })
 
   // A garbage collection may have been faster than the pin.
   await checkStored(components, removed, options).catch((cause: unknown) => {
@@ -152,6 +155,13 @@ async function checkNumber(view: PinsetView, request: SizedRequest, { signal }: 
 
   const [found] = next === undefined ? [] : await findRequests(view, [next])
   if (found !== undefined && (found.request.version || Infinity) <= version) throw nameIsTaken(name)
+}
+
+function explainNoSpace(cid: CID, cause: NoSpaceError): NoSpaceError {
+  return new NoSpaceError(
+    `The content is still stored, but some copies are gone, and do not fit. To keep it with one copy, run \`pinset pin add ${cid.toString()} --private --replication 1\`. Or add a peer, and try again.`,
+    { cause },
+  )
 }
 
 function nameIsTaken(name: string): RefusedError {
