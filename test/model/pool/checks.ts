@@ -3,6 +3,7 @@ import { countStatuses, UNFINISHED_STATUSES } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import assert from 'node:assert/strict'
 
+import type { Disk } from './disk.ts'
 import { countCopies, describe, sum, type Version } from './model.ts'
 import type { Line, Pool } from './pool.ts'
 
@@ -10,6 +11,7 @@ import type { Line, Pool } from './pool.ts'
 const ALMOST_FULL_SHARE = 0.95
 /** Even an empty pack has a header. */
 const EMPTY_DISK_BYTES = 1_000
+const MAX_TOP_BYTES = 20_000
 
 /**
  * Waits for the background work of a step. No wanted block is lost, accepted content gets all its copies, and the
@@ -104,11 +106,20 @@ async function checkReportedCopies(pool: Pool, peer: number): Promise<void> {
   }
 }
 
+/** All members should keep the top of a sharded pin, but one full member must not stop the uploads. */
+function lacksRoomForTops(disk: Disk): boolean {
+  disk.read()
+  return disk.limitBytes - disk.usedBytes < MAX_TOP_BYTES
+}
+
 async function checkWorkHasEnded({ disks }: Pool): Promise<void> {
   const revision = Math.max(...disks.map(({ peer }) => peer.cluster.clusterStatus().commitIndex))
-  for (const { name, peer } of disks) {
+  for (const disk of disks) {
+    const { name, peer } = disk
     const { pins, revision: tracked = 0 } = await peer.cluster.id()
-    const hasEnded = tracked >= revision && pins !== null && countStatuses(pins, UNFINISHED_STATUSES) === 0
+    const failed = pins?.byStatus.pin_error ?? 0
+    const excused = failed > 0 && lacksRoomForTops(disk) ? failed : 0
+    const hasEnded = tracked >= revision && pins !== null && countStatuses(pins, UNFINISHED_STATUSES) === excused
     assert(
       hasEnded,
       `accepted work does not end: ${name} has ${JSON.stringify(pins?.byStatus)} at ${tracked} of ${revision}`,
