@@ -295,7 +295,7 @@ describe('the trial of a removal', () => {
     const factors = { replicationFactorMin: 1, replicationFactorMax: 2 }
     for (const size of [30, 50]) await leader.put(1, size, 'old', { factors })
 
-    expect(await leader.tryRemoval('old')).toMatch(/50.* of it cannot fit/u)
+    expect(await leader.tryRemoval('old')).toMatch(/50.* or more cannot fit/u)
   })
 
   it('counts shared blocks of versions once, and no queued bytes', async () => {
@@ -305,13 +305,13 @@ describe('the trial of a removal', () => {
     expect(await leader.tryRemoval('old')).toBeUndefined()
 
     await leader.put(1, 10, 'old', { name: 'other' })
-    expect(await leader.tryRemoval('old')).toMatch(/^21.* must move.*b has room for 15/u)
+    expect(await leader.tryRemoval('old')).toMatch(/^at least 21.* must move.*b has room for 15/u)
   })
 
   it('counts each version that shares no blocks', async () => {
     const leader = await leaderOf({ old: { free: 50, used: 30 }, b: { free: 15, used: 100 } })
     await leader.put(3, 10, 'old', { name: 'site', areAlike: false })
-    expect(await leader.tryRemoval('old')).toMatch(/^30.* must move/u)
+    expect(await leader.tryRemoval('old')).toMatch(/^at least 30.* must move/u)
   })
 
   it('needs no room for a name whose first versions have moved', async () => {

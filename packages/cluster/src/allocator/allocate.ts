@@ -174,7 +174,7 @@ function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void 
   if (problems.length === 0 || named.length - problems.length >= request.min) return
 
   throw new RefusedError(
-    `a named peer cannot keep ${request.cid.toString()} (${problems.sort().join('; ')}). Start this peer, free its space, or name other peers with --allocations`,
+    `a named peer cannot keep ${request.cid.toString()} (${problems.sort().join('; ')}). See \`pinset cluster status\`, or name other peers with --allocations`,
   )
 }
 

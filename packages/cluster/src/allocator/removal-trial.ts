@@ -77,8 +77,8 @@ export async function findRemovalRefusal(
 
   const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
   return (
-    `${bytesText(leavingBytes)} must move, but ${bytesText(unplacedBytes)} of it cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
-    'Add a peer, remove pins, or allow fewer copies with --replication'
+    `at least ${bytesText(leavingBytes)} must move, but ${bytesText(unplacedBytes)} or more cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
+    'Add a peer, remove pins, or allow fewer copies with `pinset pin set NAME --replication N`'
   )
 }
 
