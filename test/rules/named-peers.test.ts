@@ -91,6 +91,23 @@ describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
     expect(refused.stderr).toContain('Start p1')
   })
 
+  it.skipIf(!hasKubo)('is read past the Kubo of the asked peer', async () => {
+    await using kubo = await TestKubo.start()
+    await using pool = await startCluster([{ 'ipfs.api': await kubo.url() }, {}])
+    const [asked, named] = pool.peers as Three
+    const before = await kubo.run('refs', 'local')
+    const query = `name=drafts&visibility=private&replication=1&user-allocations=${named.peerId}`
+    const cids = await named.add('root', query, { 'notes/one': 'first', 'notes/two': 'second', '.env': 'KEY=1' })
+    await named.untilPinned(cids[''])
+
+    await asked.must(['get', 'drafts', '--output', `${await asked.writeFiles({})}/copy`])
+    expect((await asked.ask('root', `GET /ipfs/${cids['notes']}/one`)).text).toBe('first')
+    expect(String(await asked.cluster.content.resolve(`/ipfs/${cids['']}/notes/two`))).toBe(cids['notes/two'])
+    await expect(asked.must(['pin', 'set', 'drafts', '--public'])).rejects.toThrow('.env')
+
+    expect(await kubo.run('refs', 'local')).toHaveLength(before.length)
+  })
+
   it.skipIf(!hasKubo)('gets no further copy on a Kubo, and does not move to it, until it is public', async () => {
     await using kubo = await TestKubo.start()
     await using pool = await startCluster([{ 'ipfs.api': await kubo.url() }, {}])

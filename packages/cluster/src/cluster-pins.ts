@@ -120,6 +120,8 @@ function guardContent({ content, ipfs, privateContent }: ClusterComponents): Clu
     blocks: (cids, options) => content.blocks(cids, options),
     has: (cids, options) => content.has(cids, options),
     async resolve(given, options) {
+      const stored = await content.resolvePastNode(given, options)
+      if (stored !== undefined) return stored
       if (!options?.origins?.length) return await ipfs.resolve(given, options)
 
       const path = /^\/?ipns\b/u.test(given) ? (await ipfs.resolveName(given, options)).path : given

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 
 import { PoolContent, type PoolContentComponents } from '../src/pool/pool-content.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf } from './fakes/samples.ts'
+import { cidOf, memberOf, withReports } from './fakes/samples.ts'
 import { startConsensus } from './solo-consensus.ts'
 
 const [FIRST, SECOND] = [cidOf('first'), cidOf('second')]
@@ -29,10 +29,16 @@ async function createContent({ hangingMembers = 0 } = {}): Promise<PoolContent> 
   }
   const ipfs: PoolContentComponents['ipfs'] = {
     blocks: () => ({ [Symbol.asyncIterator]: () => ({ next: hang }) }),
+    policy: { hidesPrivatePins: true },
     has: async (cids) => cids.map((cid) => cid.equals(FIRST)),
     open: async () => ({ getBlock: hang, [Symbol.dispose]() {} }),
   }
-  return new PoolContent({ consensus, rpc, bulk, ipfs, watch: { error: null } })
+  return new PoolContent({
+    ...withReports({ consensus, rpc }),
+    bulk,
+    ipfs,
+    watch: { error: null, writeError: undefined },
+  })
 }
 
 describe('a late read @long', { timeout: 20_000 }, () => {

@@ -109,7 +109,7 @@ export async function createContent(
     },
   )
 
-  const poolContent = new PoolContent({ consensus, ipfs, watch, rpc, bulk: transport.bulk })
+  const poolContent = new PoolContent({ consensus, ipfs, reports, watch, rpc, bulk: transport.bulk })
   const publicContent = new PublicContent({
     consensus,
     rpc,

@@ -88,7 +88,7 @@ async function peerWithNewcomer(
   const init = { peerId: SELF, name: 'first', tags: {}, version: '1', newcomerWaitMs }
   const privateContent = new PrivateContent({ consensus, reports, rpc }, { isKeptHere: false })
   const bulk = {} as BulkRpc
-  const content = new PoolContent({ consensus, ipfs, watch, rpc, bulk })
+  const content = new PoolContent({ consensus, ipfs, reports, watch, rpc, bulk })
   const parts = { consensus, allocator, bulk, content, ipfs, privateContent, reports, rpc, tracker, watch }
   return {
     peer: createCluster(

@@ -14,18 +14,22 @@ import {
   InvalidRequestError,
   type IpfsContent,
   IpfsError,
+  type NodePolicy,
+  NotFoundError,
   NotStoredError,
   type OpenOptions,
   type PeerId,
   type Rpc,
 } from '@pinset/interface'
-import { bothVersionsOf, isShard } from '@pinset/model'
+import { attempt, bothVersionsOf, isAllocatedTo, isShard, parseCid, visibilityOf } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
+import { resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 
 import { askStat, hasContent } from '../members/member-copies.ts'
+import type { MemberReports } from '../members/member-reports.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { CHECK_BLOCKS, MAX_CIDS_PER_REQUEST, splitList } from '../rpc/methods.ts'
 import { READ } from './calls.ts'
@@ -33,7 +37,10 @@ import { type FailoverInit, LATE_MS, readWithFailover, streamUntilLate } from '.
 
 export interface PoolContentComponents {
   readonly consensus: Pick<Consensus, 'find' | 'hasShards' | 'status'>
-  readonly ipfs: Pick<IpfsContent, 'blocks' | 'has' | 'open'>
+  readonly ipfs: Pick<IpfsContent, 'blocks' | 'has' | 'open'> & {
+    readonly policy: Pick<NodePolicy, 'hidesPrivatePins'>
+  }
+  readonly reports: Pick<MemberReports, 'get'>
   readonly watch: Pick<IpfsWatch, 'error' | 'writeError'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly bulk: Pick<BulkRpc, 'download'>
@@ -75,6 +82,8 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
 
     // The node sees none of these links. It would take a piece whose holders are off for foreign content.
     const onlyMembers = options.onlyMembers === true || (await this.#isPrivate(root, options))
+    if (onlyMembers && (await this.#mayPublishByReading(root, options))) return await this.openStored(root, options)
+
     const [stored, online] = await Promise.all([
       this.openStored(root, options),
       ipfs.open(root, { ...options, onlyMembers }),
@@ -129,6 +138,24 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     else await Promise.allSettled(this.listOthers().map(ask))
     signal?.throwIfAborted()
     return cids.map((cid) => !lacking.has(cid))
+  }
+
+  /** Resolves a path that the node must not read. Undefined: the node can resolve it. */
+  async resolvePastNode(path: string, options: AbortOptions = {}): Promise<CID | undefined> {
+    const [first = '', ...names] = path
+      .replace(/^\/?(?:ipfs|ipld):?\/+/u, '')
+      .split('/')
+      .filter(Boolean)
+    const root = attempt(() => parseCid(first))
+    if (root === undefined || !(await this.#mayPublishByReading(root, options))) return undefined
+
+    const [isStored] = await this.has([root], { blocks: true, members: true, signal: options.signal })
+    if (isStored !== true) return undefined
+
+    using reader = await this.open(root, { signal: options.signal })
+    const missing = (name: string): Error =>
+      new NotFoundError(`there is nothing at this path: no file or folder is named "${name}"`)
+    return await resolvePath(reader.getBlock, root, names, missing)
   }
 
   /** Ask all of these for blocks. A busy member may not count as reachable, and one that is gone fails at once. */
@@ -213,12 +240,24 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   /** Whether missing blocks come from the members directly, so that the node does not store them. */
   async #bypassesNode(root: CID, { signal }: AbortOptions): Promise<boolean> {
     const { consensus, watch } = this.#components
-    if (watch.writeError !== undefined) return true
+    if (watch.writeError !== undefined || (await this.#mayPublishByReading(root, { signal }))) return true
     if (!consensus.hasShards()) return false
 
     // A CID without a pin may be inside of a sharded pin. Other clusters ask for single shards.
     const { records } = await consensus.find(bothVersionsOf(root), { signal })
     return records.every((record) => record === undefined || record.pin.placement.kind === 'shards' || isShard(record))
+  }
+
+  /** A Kubo stores each block that it reads, and gives it to everybody. So it must not read what others keep private. */
+  async #mayPublishByReading(root: CID, { signal }: AbortOptions): Promise<boolean> {
+    const { consensus, ipfs, reports } = this.#components
+    if (ipfs.policy.hidesPrivatePins) return false
+    if (this.listOthers().every((peerId) => reports.get(peerId).node?.servesEverybody === true)) return false
+
+    // A CID without a pin may be inside of a private pin.
+    const { records } = await consensus.find(bothVersionsOf(root), { signal })
+    const pins = records.flatMap((record) => (record?.pin.mode === 'recursive' ? record.pin : []))
+    return !pins.some((pin) => visibilityOf(pin) === 'public' || isAllocatedTo(pin, consensus.status().peerId))
   }
 
   async #isPrivate(root: CID, { signal }: AbortOptions): Promise<boolean> {
