@@ -124,7 +124,7 @@ export class Candidates {
 
     for (const [at, { peerId }] of members.entries()) {
       const response = results[at]?.response
-      // A Kubo does not measure on request.
+      // A large Kubo may need too long to measure.
       const isExact = response?.ipfs && response.ipfs.servesEverybody !== true && response.revision >= revision
       if (isExact) this.#reservationsAfter(peerId, appendedMs)
     }

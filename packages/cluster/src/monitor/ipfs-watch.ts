@@ -142,9 +142,9 @@ export class IpfsWatch implements Startable {
     }
   }
 
-  /** Like `refreshStorage`, but the node first counts its reclaimable bytes. A slow count leaves the old figure. */
+  /** Lets the node measure its space now, also a Kubo. After two seconds, the old figures stay. */
   async measureStorage(): Promise<void> {
-    if (!this.#components.ipfs.policy.isStorageCheap || this.error !== null) return
+    if (this.error !== null) return
 
     this.#isMeasurementDue = true
     await waitBriefly(this.checkAnew(), MEASURE_WAIT_MS)
