@@ -94,11 +94,20 @@ export async function placeContent(
   wish: Wish,
   options: UploadOptions,
 ): Promise<StoredContent> {
-  const failed = context.members.plans.failedMembers(options.uploadId)
+  return await avoidFailures(context, options, () => placeOnce(context, root, wish, options))
+}
+
+/** Repeats `place` whenever a further member has failed. Its next plan leaves this member out. */
+export async function avoidFailures<Result>(
+  { members }: PoolContext,
+  { uploadId }: UploadOptions,
+  place: () => Promise<Result>,
+): Promise<Result> {
+  const failed = members.plans.failedMembers(uploadId)
   for (;;) {
     const failures = failed.size
     try {
-      return await placeOnce(context, root, wish, options)
+      return await place()
     } catch (err) {
       if (failed.size === failures) throw err
     }

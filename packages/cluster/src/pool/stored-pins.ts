@@ -16,7 +16,7 @@ import type { PinPlacer, PlacedWrite, PlaceOptions } from '../privacy/visibility
 import { RemovedCids } from '../removed/removed-cids.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
-import { findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
+import { avoidFailures, findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
 import { mayBeSpread, type Presence } from './survey.ts'
 
 /** A small upload up to this share of the free space skips the slow search of the removed pins. */
@@ -117,7 +117,9 @@ export class StoredPins implements PinPlacer {
     const uploadId = randomUUID()
 
     try {
-      const placement = await shardInPlace(this.#context, request.cid, wish, { uploadId, signal })
+      const placement = await avoidFailures(this.#context, { uploadId }, () =>
+        shardInPlace(this.#context, request.cid, wish, { uploadId, signal }),
+      )
       if (placement === undefined) return await write([request])
 
       const { bytes, holders, isPlanned, shards } = placement
