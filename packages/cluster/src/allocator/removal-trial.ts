@@ -48,6 +48,8 @@ export async function findRemovalRefusal(
   let loaded = candidates.map(withoutQueue)
   /** Counts each pin once, although it may get several new copies. */
   let leavingBytes = 0
+  /** The part of each group that is not in `leavingBytes` yet. */
+  const uncounted = new Map<VersionGroup, number>()
   let unplacedBytes = 0
   /** Groups with a version that does not fit whole. The trial skips their other pins, to count no block twice. */
   const decided = new Set<VersionGroup>()
@@ -59,15 +61,15 @@ export async function findRemovalRefusal(
     const { reserved, ...decision } = planMove(unit, { group, mayCut: isWorthCutting(record) }, loaded)
     if (decision.kind === 'short') return decision.reason
 
-    if (decision.kind === 'forced') {
-      leavingBytes += bytes
-      unplacedBytes += bytes
-    } else {
-      leavingBytes += Math.min(group?.bytes ?? bytes, sum(reserved.values(), Number))
-      loaded = loaded.map((each) => addPinned(each, reserved.get(each.peerId) ?? 0))
-    }
+    if (decision.kind === 'forced') unplacedBytes += bytes
+    else loaded = loaded.map((each) => addPinned(each, reserved.get(each.peerId) ?? 0))
 
+    const uncountedBytes = group === undefined ? bytes : (uncounted.get(group) ?? group.bytes)
+    const newBytes = Math.min(uncountedBytes, sum(reserved.values(), Number))
+    leavingBytes += newBytes
     if (group === undefined) continue
+
+    uncounted.set(group, uncountedBytes - newBytes)
     if (decision.kind === 'fits') subtractReserved(group, reserved)
     else decided.add(group)
   }
@@ -77,7 +79,7 @@ export async function findRemovalRefusal(
 
   const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
   return (
-    `at least ${bytesText(leavingBytes)} must move, but ${bytesText(unplacedBytes)} or more cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
+    `at least ${bytesText(leavingBytes)} must move, but ${bytesText(Math.min(leavingBytes, unplacedBytes))} or more cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
     'Add a peer, remove pins, or allow fewer copies with `pinset pin set NAME --replication N`'
   )
 }
