@@ -437,3 +437,20 @@ describe('a damaged pin in a rebuilt index', () => {
     expect(areComplete(root, removed)).toEqual([true, false])
   })
 })
+
+describe('an upload in parts', () => {
+  it('keeps its first part if removed content has just enough space for the second', async () => {
+    await start({ maxBytes: 1000 * KB })
+    await pin(createDag(800 * KB))
+    remove(await pin(createDag(100 * KB)))
+    const dag = createDag(160 * KB)
+
+    for (const blocks of [dag.blocks.slice(0, 8), dag.blocks.slice(8)]) {
+      const part = node.store.begin()
+      part.keepAsPart()
+      await upload(blocks, part)
+    }
+
+    expect(areComplete(dag)).toEqual([true])
+  })
+})

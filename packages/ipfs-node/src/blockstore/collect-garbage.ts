@@ -75,7 +75,7 @@ type Lease = Pick<BlockRow, 'id' | 'leasedMs'>
 type NextLease = (stepBytes: number) => Planned | undefined
 
 /** A block that a step may delete. `leasedMs` is its time in the queue. */
-type Planned = Lease & Pick<BlockRow, 'multihash' | 'codec' | 'length'>
+type Planned = Lease & Pick<BlockRow, 'multihash' | 'codec' | 'length'> & { readonly hadPin: 0 | 1 }
 
 interface Step {
   readonly deleted: MultihashDigest[]
@@ -99,7 +99,7 @@ const REFERENCES = [
 const ENQUEUE = `INSERT OR IGNORE INTO garbage SELECT leasedMs, id, NOT hadPin FROM blocks
   WHERE id BETWEEN ? AND ? AND ${HAS_ONLY_LEASE}`
 const DEQUEUE = 'DELETE FROM garbage WHERE leasedMs = ? AND id = ?'
-const QUEUE = 'SELECT garbage.*, multihash, codec, length FROM garbage CROSS JOIN blocks USING (id)'
+const QUEUE = 'SELECT garbage.*, multihash, codec, length, hadPin FROM garbage CROSS JOIN blocks USING (id)'
 const OLDEST = `${QUEUE} ORDER BY garbage.leasedMs, garbage.id LIMIT 1`
 const OLDEST_OF_FIRST = `${QUEUE} WHERE endsFirst ORDER BY garbage.leasedMs, garbage.id LIMIT 1`
 const UNLINK = 'DELETE FROM links WHERE parent = ? RETURNING child'
@@ -129,6 +129,8 @@ class Collection {
   readonly #failures: unknown[] = []
   /** Packs that cannot be compacted. Their dead bytes give no space, so the next round ends more leases. */
   readonly #stuck = new Set<number>()
+  /** The part of `neededBytes` that a waiting write has asked for only to spare the next collections. */
+  readonly #extraBytes: number
   #lackingBytes: number
   /** The lacking bytes that a compaction would not give yet. */
   #bytesToDelete = 0
@@ -139,6 +141,7 @@ class Collection {
   constructor(store: BlockStore, options: CollectOptions) {
     this.#store = store
     this.#options = options
+    this.#extraBytes = store.space.extraBytes()
     this.#lackingBytes = options.neededBytes ?? 0
   }
 
@@ -200,6 +203,10 @@ class Collection {
     const next: NextLease = (stepBytes) => {
       const lease = db.get<Planned>(query)
       if (lease === undefined || lease.leasedMs <= expiredMs) return lease
+      if (this.#sparesPart(lease, stepBytes)) {
+        this.#hasSpared = true
+        return undefined
+      }
       return lease.leasedMs <= protectedMs && stepBytes + sparedBytes < this.#bytesToDelete ? lease : undefined
     }
 
@@ -214,6 +221,16 @@ class Collection {
       bytes += step.bytes
       yield* step.deleted
     }
+  }
+
+  /** A recent part may belong to the upload that waits. So it gives only space that this upload cannot do without. */
+  #sparesPart({ hadPin, leasedMs }: Planned, stepBytes: number): boolean {
+    const { neededBytes = 0, uploadBytes } = this.#options
+    if (uploadBytes === undefined || neededBytes === Infinity || hadPin === 1) return false
+
+    const { fromMs = Infinity } = this.#store.transfers.recentParts ?? {}
+    const freedBytes = neededBytes - this.#bytesToDelete + stepBytes
+    return leasedMs >= fromMs && freedBytes >= Math.max(1, uploadBytes, neededBytes - this.#extraBytes)
   }
 
   /** @returns false if no pack was worth it. */
