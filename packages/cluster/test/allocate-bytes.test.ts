@@ -7,6 +7,7 @@ import { override, recordCalls } from '../../../test/peers/overrides.ts'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import type { Unit } from '../src/allocator/allocate.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
+import { plan as planCopies } from '../src/allocator/plan.ts'
 import { findRemovalRefusal } from '../src/allocator/removal-trial.ts'
 import { VersionGroups } from '../src/allocator/version-groups.ts'
 import { CUT, INFO, OVERLAP, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
@@ -239,6 +240,17 @@ describe('Allocator: pins of known size', () => {
 
     const { candidates } = await leader.admit({ bytes: 10 * GB })
     expect(candidates).toMatchObject([{ freeBytes: 60 * GB }])
+  })
+
+  it.each(['whole', 'shards'] as const)('gives stored blocks no room that an upload has reserved: %s', async (kind) => {
+    const leader = await leaderOf({ a: { free: 90, used: 10, reclaimable: 10 }, b: { free: 50 } })
+    await leader.admit({ bytes: 95 * GB }, 'other')
+    const { candidates } = await leader.admit()
+
+    const stored = { bytes: 10 * GB, related: [idOf('a')], parts: [{ peerId: idOf('a'), storedBytes: 10 * GB }] }
+    const unit = { ...stored, cid: cidOf('x'), min: 1, max: 1, userAllocations: [], present: [], needsRoom: true }
+    const demand = kind === 'whole' ? { kind, unit } : { kind, units: [unit], topBytes: 0 }
+    expect(planCopies(demand, candidates)).toMatchObject({ peers: [[idOf('b')]] })
   })
 
   it('counts the bytes that a peer still fetches for an earlier leader', async () => {

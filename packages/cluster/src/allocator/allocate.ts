@@ -188,6 +188,10 @@ function mayFit(candidate: Candidate, request: Unit): boolean {
   const { peerId } = candidate
   const { bytes = 0, holder, parts, related } = request
   if (hasRoom(candidate, request) || peerId === holder) return true
+
+  // Stored blocks without a pin are a part of the room, which another upload may have reserved.
+  const isMeasured = parts?.some((each) => each.peerId === peerId && each.storedBytes !== undefined) === true
+  if (isMeasured && request.needsRoom === true) return false
   return related?.includes(peerId) === true && (parts !== undefined || bytes > SMALL_VERSION_BYTES)
 }
 

@@ -240,12 +240,22 @@ function isSafe({ decision, candidates }: Admission): boolean {
 }
 
 function mayImprove(demand: Demand, { decision, candidates }: Admission, isSettled: boolean): boolean {
-  if (decision.kind === (demand.kind === 'divided' ? 'cut' : 'placed')) return false
+  if (decision.kind === 'cut' && demand.kind === 'divided') return false
+  if (decision.kind === 'placed') {
+    return countKeptCopies(demand, decision) < countKeptCopies(demand, plan(demand, candidates.map(withoutQueue)))
+  }
   if (decision.kind === 'refused' && decision.lacks === 'peers') return false
 
   // Until the removals have ended, any pin may go.
   const atBest = candidates.map((each) => (isSettled ? withoutQueue(each) : toEmpty(each)))
   return plan(demand, atBest).kind !== decision.kind
+}
+
+/** The number of planned copies that are stored already. */
+function countKeptCopies(demand: Demand, decision: Decision): number {
+  const units = demand.kind === 'shards' ? demand.units : [demand.unit]
+  const chosen = decision.kind === 'placed' ? decision.peers : []
+  return units.flatMap(({ related = [] }, at) => related.filter((peerId) => chosen[at]?.includes(peerId))).length
 }
 
 function toEmpty(candidate: Candidate): Candidate {

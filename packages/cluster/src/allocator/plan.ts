@@ -175,6 +175,9 @@ function placeInOrder(units: readonly Unit[], ordered: readonly Unit[], members:
     let unpinnedBytes = countReclaimableBytes(member)
     for (const unit of units.filter(({ related }) => related?.includes(member.peerId))) {
       const bytes = Math.min(countLackingBytes(member, unit), unpinnedBytes)
+      const isTaken = bytes > (loaded.get(member.peerId)?.freeBytes ?? Infinity)
+      if (isTaken && unit.needsRoom === true) continue
+
       unpinnedBytes -= bytes
       stored.get(unit)?.set(member.peerId, bytes)
       charge(member.peerId, bytes)
