@@ -163,7 +163,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-forgets-an-upload',
     file: `${cluster}/tracker/cursor.ts`,
-    find: ' || isUploaded(cid)',
+    find: 'isUploaded(cid) || ',
     replace: '',
     harm: 'A peer does not keep an upload for the allocated peers, although it has the only copy.',
     test: handOver,

@@ -128,7 +128,7 @@ describe('a write that does not fit', () => {
     await start({ maxBytes: 2000 * KB })
     const thesis = await pin(createDag(1800 * KB))
     await upload(createDag(150 * KB).blocks)
-    for await (const _ of node.garbage.collect({ signal }));
+    for await (const _ of node.garbage.collect({ expiredMs: Infinity, signal }));
     expect((await node.store.space.usage()).bytes, 'too little garbage for a compaction').toBeGreaterThan(1950 * KB)
     remove(thesis)
     expect(await node.garbage.freeUpSpace(100 * KB)).toBe(true)

@@ -22,6 +22,7 @@ const CHANGE_DISTANCE = 997
 export const REASONS = {
   'the copies may not fit': /\bfit\b|\bfull\b|room for|not enough peers|cannot (keep|hold)/u,
   'a silent member may have blocks': /does not respond|only a part/u,
+  'a repair may have replaced the content': /no running peer has the whole/u,
   'the retention may remove the version': /^404/u,
 }
 
@@ -100,7 +101,11 @@ const bringBack: Action = (pool, { peer, age }) => {
   const version = removed[age % removed.length]
   if (version === undefined) return []
 
-  const mayRefuse = { ...lacksRoom(pool, [version]), 'a silent member may have blocks': pool.dead !== undefined }
+  const mayRefuse = {
+    ...lacksRoom(pool, [version]),
+    'a silent member may have blocks': pool.dead !== undefined,
+    'a repair may have replaced the content': !pool.isSettled,
+  }
   const send = async (): Promise<Refusal> => {
     const [line] = await pool.read<{ id: string }>(peer, `GET /removed?cid=${version.cid}&consistency=linearizable`)
     assert(line, `a removed pin is not listed: ${describe(version)}`)
