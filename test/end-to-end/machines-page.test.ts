@@ -189,6 +189,7 @@ describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the we
     await expect.poll(() => machines().first().innerText(), WAIT).toMatch(failed)
     await expect.poll(() => page.locator('.graph .edge-down').count(), WAIT).toBe(2)
     await page.getByText('The connection between peer-1 and peer-3 is down').waitFor()
+    await machines().getByText('peer-1 must stay: the other voters').waitFor()
     await page.setViewportSize({ width: 360, height: 640 })
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme })

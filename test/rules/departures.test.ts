@@ -1,10 +1,11 @@
 /** The probes, the status and the metrics agree on which machine may go. */
+import { isAllocatedTo } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { cidOf, send, startCluster, type TestPeer, until } from '../peers/index.ts'
-import { randomFiles, startPool } from '../peers/pool.ts'
+import { findShards, randomFiles, startPool } from '../peers/pool.ts'
 
 const probe = async (peer: TestPeer, path: string): Promise<number> => (await send(`${peer.urls.api}${path}`)).status
 const untilYes = (peer: TestPeer, path: string): Promise<void> => until(async () => (await probe(peer, path)) === 200)
@@ -108,6 +109,28 @@ describe('a departure @long', { timeout: 180_000 }, () => {
     for (const { peerId } of holders) {
       expect(members).toContainEqual(expect.objectContaining({ peerId, verdict: 'last-copy' }))
     }
+  })
+
+  it('by force leaves pins incomplete while the others lack room', async () => {
+    await using pool = await startPool([4, 4, 4])
+    const [peer, , lost] = pool.peers as [TestPeer, TestPeer, TestPeer]
+    const folder = await peer.writeFiles(randomFiles(45, 100_000))
+    const root = (await peer.must(['add', '-Q', '--name', 'photos', '--replication', '2', '--wait', folder])).trim()
+    await peer.add('root', 'name=notes&replication=3', { a: 'a' })
+    await peer.must(['status', '--wait'])
+
+    await lost.shutDown()
+    await peer.must(['invite'])
+    expect((await peer.run(['peers', 'rm', '--force', 'p2'])).stderr).toContain('invitations without a name')
+
+    const { shards } = await peer.admin.status(root)
+    const whole = (await findShards(peer, root)).filter((shard) => !isAllocatedTo(shard, lost.peerId))
+    expect.soft(shards?.complete).toBeLessThanOrEqual(whole.length)
+    expect.soft(await peer.must(['status'])).toMatch(/notes.*\t2 of 3\t.*\nphotos.*\t1 of 2\t/u)
+    expect.soft(await Array.fromAsync(peer.admin.statusAll({ filter: ['cluster_error'] }))).not.toEqual([])
+    expect.soft(await peer.admin.copies()).toMatchObject({ incomplete: 2, hasRemovedHolder: true })
+    expect.soft((await peer.ask('root', 'GET /may-go?any=true')).text).toContain('may have no other copy')
+    await expect(peer.must(['status', '--wait', '--wait-timeout', '1s'])).rejects.toThrow('copies of a removed peer')
   })
 
   it('is refused if it would end the quorum, and a peer serves without a quorum', async () => {

@@ -27,7 +27,7 @@ import { cut } from './output/table.ts'
 import { noteRoutingOff } from './views/pin-notes.ts'
 import { lineReporter } from './views/progress.ts'
 import { type Arrived, countArrived, findFurthest, problemsOf } from './views/status-list.ts'
-import { findProblemPins } from './views/status-summary.ts'
+import { findProblemPins, REMOVED_HOLDER } from './views/status-summary.ts'
 
 export interface WaitOptions {
   readonly target: 'pinned' | 'unpinned'
@@ -320,6 +320,9 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
 
   try {
     for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(SLOWEST_POLL_MS, pauseMs * 1.5)) {
+      // This comes first, so that the peers count the copies that they have just taken over.
+      const { hasRemovedHolder = false } = await client.copies()
+
       const peers: PeerInfo[] = []
       for await (const peer of client.peers()) {
         if (peer.pins !== null || !mayMiss.has(peer.id)) peers.push(peer)
@@ -332,8 +335,9 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
         .toSorted(byName)
         .map(({ name, id, pins }) => `${name || id}: ${pins === null ? 'does not answer' : pinCountsText(pins)}`)
         .join('; ')
+      if (hasRemovedHolder) progress += `; ${REMOVED_HOLDER}`
       report(progress)
-      if (isDone) return
+      if (isDone && !hasRemovedHolder) return
 
       if (isFirst) {
         for (const pin of await missingPins(context)) context.note(`missing: ${pin}`)

@@ -69,6 +69,7 @@ describe('DepartureCheck', () => {
     ['content that nobody has', 'a', { a: lacks() }, ''],
     ['content that a silent member may have', 'a', { a: lacks(), e: 'off' }, 'e last-copy'],
     ['two dead voters', '', { d: 'off', e: 'off' }, 'a votes, b votes, c votes'],
+    ['a last copy on a needed voter', 'ad', { d: 'off', e: 'off' }, 'a last-copy, b votes, c votes'],
   ])('judges %s', async (_, allocations, responses, needed) => {
     await consensus.putAll([pinOn(allocations), { ...pinOn(allocations), owner: 'alice' }])
     for (const [name, response] of Object.entries(responses)) {

@@ -265,7 +265,8 @@ describe('listStatuses()', () => {
 
     const views = vi.spyOn(consensus, 'state')
     expect(await all({ statuses: ['pin_error', 'unexpectedly_unpinned', 'cluster_error'] })).toHaveLength(1)
-    expect(views).not.toHaveBeenCalled()
+    // This view only names the allocated peers. Each page of pins would open another.
+    expect(views).toHaveBeenCalledOnce()
   })
 
   it('all() with "pinned" reads no pins if no member has one, even if there are many', async () => {

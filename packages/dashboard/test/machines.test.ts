@@ -54,7 +54,7 @@ describe('conditionsOf', () => {
       ['off', 'failed', 'No answer'],
       ['rotten', 'failed', '1 copy to repair'],
       ['worn', 'failed', 'Cannot store files'],
-      ['full', 'warning', 'Disk almost full'],
+      ['full', 'warning', 'Almost full'],
       ['b2', 'running', 'All 2 pins'],
       ['b10', 'running', 'Running'],
       ['a', 'away', 'Away'],

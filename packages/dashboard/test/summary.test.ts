@@ -18,6 +18,7 @@ interface Machine {
   readonly arrivingTotalBytes?: number
   /** Of 100 GB. */
   readonly freeBytes?: number
+  readonly limit?: string
 }
 
 /** The sentences for a cluster of these machines, seen from the first one. */
@@ -54,7 +55,7 @@ function said(
   const peers = entries.map(([name, machine]) => {
     const { off = false, silent = off, ipfsError = '', pins = { pinned: 12 }, arrivingBytes = 0 } = machine
     const { arrivingTotalBytes: total, freeBytes = 5e10 } = machine
-    const storage = { usedBytes: 1e11 - freeBytes, freeBytes }
+    const storage = { usedBytes: 1e11 - freeBytes, freeBytes, limit: machine.limit }
     const counts = {
       byStatus: pins,
       damaged: machine.damaged,
@@ -271,9 +272,15 @@ describe('the sentence at the top', () => {
   it('warns before a disk is full', () => {
     expect(said({ nas: { freeBytes: 4e9 }, attic: {}, office: {} })).toEqual([
       'warning',
-      'The disk of nas is almost full',
+      'nas is almost full',
       'Remove what you no longer need, and then see `pinset ipfs gc --help`. Or use a larger disk.',
     ])
+    expect(said({ nas: { freeBytes: 4e9, limit: 'the limit' } })[2]).toMatch(/Or raise the limit\.$/u)
+  })
+
+  it('warns while the copies of a removed machine are missing', () => {
+    const [tone, title] = said({ nas: {}, office: {} }, { incomplete: 1, hasRemovedHolder: true })
+    expect([tone, title]).toEqual(['warning', 'The copies of a removed machine are not replaced yet'])
   })
 
   it('counts a machine that has not heard of the newest pin yet as incomplete', () => {

@@ -252,5 +252,6 @@ export const COPY_COUNTS: Json<CopyCounts> = message('CopyCounts', {
   unreachable: integer,
   onOneDisk: optional(integer),
   lacksRoom: optional(z.boolean()),
+  hasRemovedHolder: optional(z.boolean()),
   isExact: z.boolean(),
 })

@@ -106,6 +106,8 @@ export interface CopyCounts {
   readonly onOneDisk?: number | undefined
   /** True if a pin has no copy because it exceeds a quota or the space of a peer. Otherwise missing. */
   readonly lacksRoom?: boolean | undefined
+  /** True if a pin is still allocated to a removed peer, so it is incomplete. Otherwise missing. */
+  readonly hasRemovedHolder?: boolean | undefined
   /**
    * False if there were too many pins to look at, or if a member is behind. Then all numbers except `total` may be too
    * low.
@@ -116,7 +118,7 @@ export interface CopyCounts {
 /**
  * Whether a machine may go with its disk, or why it must stay.
  *
- * - `votes`: the others could not write.
+ * - `votes`: the others could not write. A last copy is reported first.
  * - `last-copy`: it may have the only copy of a pin.
  * - `few-copies`: a pin that should have three or more copies would keep only one.
  * - `unknown`: the copies could not be counted.
@@ -185,7 +187,10 @@ export interface AwayPeer extends Pick<PinInfo, 'peerId' | 'peerName' | 'ipfsPee
   readonly seenWithCopyMs?: number | undefined
 }
 
-/** The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. */
+/**
+ * The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. So has a removed
+ * peer, until another peer replaces it in the allocations.
+ */
 export interface GlobalPinInfo {
   readonly cid: CID
   readonly name: string

@@ -46,9 +46,14 @@ interface OwnCounts {
 }
 
 interface Tally {
-  readonly copies: Record<Exclude<keyof CopyCounts, 'silentPeers' | 'isExact' | 'lacksRoom'>, number> & {
+  readonly copies: Record<
+    Exclude<keyof CopyCounts, 'silentPeers' | 'isExact' | 'lacksRoom' | 'hasRemovedHolder'>,
+    number
+  > & {
     lacksRoom?: true
+    hasRemovedHolder?: true
   }
+  readonly members: ReadonlySet<PeerId>
   readonly silentPeers: Set<PeerId>
   readonly byPeer: Map<PeerId, PinCounts>
 }
@@ -128,7 +133,7 @@ async function count(owned: Owned, queue: Queue, options: PinStatusOptions): Pro
 }
 
 async function countEach(owned: Owned, options: PinStatusOptions): Promise<Tally> {
-  const tally = createTally()
+  const tally = createTally(owned)
   for await (const info of ownStatuses(owned, options)) addPin(tally, info)
   return tally
 }
@@ -147,7 +152,7 @@ async function countFromAllocations(owned: Owned, queue: Queue, options: PinStat
     if (ownedBy(record, owned.owner) !== undefined) recent.push(record.pin.cid)
   }
 
-  const tally = createTally()
+  const tally = createTally(owned)
   const finished = new Map((await view.allocations(owned.owner)).map((group) => [allocationKey(group), group]))
 
   const situation = situationKey(view.revision, peers)
@@ -235,25 +240,28 @@ function allocationKey({ allocations }: { readonly allocations: readonly PeerId[
   return allocations.toSorted().join()
 }
 
-function createTally(): Tally {
+function createTally({ cluster }: Owned): Tally {
   const copies = { total: 0, incomplete: 0, unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0, onOneDisk: 0 }
-  return { copies, silentPeers: new Set(), byPeer: new Map() }
+  const members = new Set(cluster.clusterStatus().members.map(({ peerId }) => peerId))
+  return { copies, members, silentPeers: new Set(), byPeer: new Map() }
 }
 
 /** @param pins - how many pins have this status. */
 function addPin(
-  { copies, silentPeers, byPeer }: Tally,
+  { copies, members, silentPeers, byPeer }: Tally,
   info: Pick<GlobalPinInfo, 'allocations' | 'peers' | 'away' | 'shards'>,
   pins = 1,
 ): void {
-  const { peers } = info
+  const peers = info.peers.filter(({ peerId }) => members.has(peerId))
+  const hasRemovedHolder = info.allocations.some((peerId) => !members.has(peerId))
   const holders = peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
   const silent = holders.filter(({ status }) => status === 'cluster_error')
   const isUnfinished = peers.some(({ status }) => FETCHING_STATUSES.includes(status))
 
   copies.total += pins
   if (isUnfinished) copies.unfinished += pins
-  if (isUnfinished || silent.length > 0) copies.incomplete += pins
+  if (isUnfinished || silent.length > 0 || hasRemovedHolder) copies.incomplete += pins
+  if (hasRemovedHolder) copies.hasRemovedHolder = true
   if (peers.some(({ status }) => status === 'pin_error')) copies.failed += pins
 
   const { isReachable, onlyOn } = countCopies(info)

@@ -139,8 +139,16 @@ function voteClause(member: MemberStatus | undefined): string {
 
 async function removePeer(context: Context, what: string, { force = false }): Promise<void> {
   const peer = await findPeer(context.client, what)
+  // They are only for a note, so a failure must not prevent the removal.
+  const invitations = await Array.fromAsync(context.client.invitations()).catch(() => [])
+
   await removeWithReport(context, context.client, { peer, what, force })
   await context.print({ removed: peer }, `removed ${what === peer ? peer : `${what} (${peer})`}`)
+  if (!context.json && invitations.some(({ name }) => name === '')) {
+    context.note(
+      `invitations without a name have ended, because ${what} may know them; \`pinset invite\` makes a new one`,
+    )
+  }
 }
 
 /**

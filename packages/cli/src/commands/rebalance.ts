@@ -33,7 +33,7 @@ async function explainEmptyPlan({ client }: Context): Promise<string> {
 function planText(plan: RebalancePlan, names: ReadonlyMap<PeerId, string>, dryRun: boolean): string {
   const { pins, copies, changes } = plan
   const size = copies === 0 ? '' : `, size ${sumText(plan)}`
-  const first = `${countText(pins, 'pin')} ${dryRun ? 'would move' : 'will move'}: ${countText(copies, 'new copy', 'new copies')}${size}`
+  const first = `${countText(pins, 'pin or shard', 'pins or shards')} ${dryRun ? 'would move' : 'will move'}: ${countText(copies, 'new copy', 'new copies')}${size}`
   const lines = changes.map((change) => {
     const name = visible(names.get(change.peerId) ?? change.peerId)
     return `  ${name}: ${change.pins > 0 ? '+' : ''}${change.pins}`

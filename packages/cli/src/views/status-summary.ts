@@ -9,6 +9,9 @@ import { oneDiskText, printStatusRows, statusToRow } from './status-list.ts'
 /** Nobody reads a longer list. */
 export const MAX_LISTED = 100
 
+export const REMOVED_HOLDER =
+  'the copies of a removed peer are not replaced yet; if this does not change, add a peer or make room'
+
 /**
  * Whether the pinset is too large for a list. Always false for a user who sees only one owner, because the counters are
  * those of all owners.
@@ -59,6 +62,7 @@ function summary(counts: CopyCounts, members: readonly MemberStatus[], listed: n
     `${countText(total, 'pin')}: ${texts.join(', ')}`,
     ...(withoutCopy > 0 ? [`${atLeast}${countText(withoutCopy, 'pin has', 'pins have')} no reachable copy`] : []),
     ...oneDiskText(counts.onOneDisk ?? 0),
+    ...(counts.hasRemovedHolder === true ? [REMOVED_HOLDER] : []),
     ...members
       .filter(({ peerId }) => silentPeers.includes(peerId))
       .map((member) => `${nameOf(member)}${member.reachable ? ' or its IPFS node' : ''} does not answer`),

@@ -55,6 +55,7 @@ export async function summarizeCopies(
     view.held(peerId).allocated + (mayBeAway ? 0 : view.held(peerId).everywhere)
   const silentPeers = members.flatMap((member) => (isSilent(member.peerId) && heldBy(member) > 0 ? member.peerId : []))
   const counts: Counts = { ...NO_PROBLEMS, total: view.count, silentPeers, isExact: true }
+  if (view.allocatedPeers.some((id) => !members.some(({ peerId }) => peerId === id))) counts.hasRemovedHolder = true
 
   const responding = members.filter(({ peerId }) => !isSilent(peerId))
   const survey = new CopySurvey(components.rpc, view, responding, { signal })

@@ -119,7 +119,9 @@ export class DepartureCheck {
 
       const departures = decide(findings, revision ?? Infinity, judge)
       const verdicts = departures.members.flatMap(({ peerId, verdict }) => (waitsFor.includes(peerId) ? verdict : []))
-      const isFinal = verdicts.includes('votes') || verdicts.every((verdict) => verdict === 'may-go')
+      // No copy that arrives can help a member that must stay even without any pins.
+      const needsVote = waitsFor.some((peerId) => judge(findings, peerId, -Infinity) === 'votes')
+      const isFinal = needsVote || verdicts.every((verdict) => verdict === 'may-go')
       if (isFinal || performance.now() > untilMs) return departures
     }
   }
@@ -144,10 +146,10 @@ export class DepartureCheck {
   }
 }
 
-/** For a machine that is wiped or turned off, and stays a member. */
+/** For a machine that is wiped or turned off, and stays a member. A lost file is worse than a lost quorum. */
 function judgeLoss(findings: Findings, peerId: PeerId, revision: number): DepartureVerdict {
-  if (!hasQuorumWithout(findings.status, peerId)) return 'votes'
-  return judgeNeeds(findings, peerId, revision, ['last-copy', 'few-copies'])
+  const verdict = judgeNeeds(findings, peerId, revision, ['last-copy', 'few-copies'])
+  return verdict === 'last-copy' || hasQuorumWithout(findings.status, peerId) ? verdict : 'votes'
 }
 
 /** For `peers rm`: only a last copy keeps the peer, unless another member goes on using the same IPFS node. */

@@ -3,26 +3,38 @@
  * facts, because the cause is often on another member. No advice makes content public.
  */
 import { IDENTITY } from '@pinset/dag'
-import { CHECK_THE_CID, type GlobalPinInfo, OVER_QUOTA, type PinInfo, ROUTING_IS_OFF } from '@pinset/interface'
+import {
+  CHECK_THE_CID,
+  type GlobalPinInfo,
+  OVER_QUOTA,
+  type PeerId,
+  type PinInfo,
+  ROUTING_IS_OFF,
+} from '@pinset/interface'
 import { FETCHING_STATUSES, nameOf } from '@pinset/model'
 
 const ADD_AGAIN = 'add the same files again with `pinset add`'
 
-/**
- * Adds the advice to the error of each peer.
- *
- * @param options.isLocal - the other members were not asked.
- * @param options.isRoutingOff - of this peer.
- */
+interface AdviceOptions {
+  /** The other members were not asked. */
+  readonly isLocal: boolean
+  /** Of this peer. */
+  readonly isRoutingOff?: boolean
+  /** Starting these peers would not help. */
+  readonly removed?: readonly PeerId[]
+}
+
+/** Adds the advice to the error of each peer. */
 export function withAdvice(
   given: GlobalPinInfo,
-  { isLocal, isRoutingOff = false }: { readonly isLocal: boolean; readonly isRoutingOff?: boolean },
+  { isLocal, isRoutingOff = false, removed = [] }: AdviceOptions,
 ): GlobalPinInfo {
   const info = isRoutingOff && !isLocal && needsSearch(given) ? { ...given, needsRouting: true } : given
   if (info.peers.every(({ errorCode }) => errorCode === undefined)) return info
 
+  const members = info.peers.filter(({ peerId }) => !removed.includes(peerId))
   const peers = info.peers.map((peer) => {
-    const advice = chooseAdvice(peer, info, isLocal)
+    const advice = chooseAdvice(peer, { ...info, peers: members }, isLocal)
     return advice === undefined ? peer : { ...peer, error: `${peer.error.replace(/\.$/u, '')}. ${advice}` }
   })
   return { ...info, peers }

@@ -8,6 +8,7 @@
  * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
  * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A
  *   member that may be away is listed in `away` instead, and in both places if the allocations name it.
+ * - A removed peer gets `cluster_error` while the allocations name it, so that every count misses its copy.
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import type {
@@ -159,7 +160,9 @@ class Listing {
     }
 
     const isRoutingOff = this.#components.watch?.isRoutingOff === true
-    return infos.map((info) => withAdvice(info, { isLocal, isRoutingOff }))
+    return infos.map((info) =>
+      withAdvice(info, { isLocal, isRoutingOff, removed: this.#findRemoved(info.allocations) }),
+    )
   }
 
   async *#pages(): AsyncGenerator<Page> {
@@ -170,10 +173,10 @@ class Listing {
     }
 
     const infos = await this.#askForReports()
+    const hasErrors =
+      statuses?.includes('cluster_error') === true && (this.#failed.size > 0 || (await this.#hasRemovedHolder()))
     const isPresent = (status: PinStatus): boolean =>
-      status === 'cluster_error'
-        ? this.#failed.size > 0
-        : [...infos.values()].some(({ pins }) => (pins.byStatus[status] ?? 0) > 0)
+      status === 'cluster_error' ? hasErrors : [...infos.values()].some(({ pins }) => (pins.byStatus[status] ?? 0) > 0)
     const present = statuses?.filter(isPresent)
     if (present?.every((status) => UNFINISHED_STATUSES.includes(status)) === true) {
       return yield* this.#unfinished(present)
@@ -268,18 +271,36 @@ class Listing {
       createdMs: record?.pin.timestampMs ?? nowMs,
       metadata: record?.pin.metadata ?? {},
       ...(record && findAway(record)),
-      peers: this.#members.flatMap((member, at): PinInfo | [] => {
-        const { peerId, name } = member
-        const found = responses[at]?.[row]
-        if (found === undefined && member.mayBeAway && !allocationsOf(record?.pin).includes(peerId)) return []
+      peers: this.#members
+        .flatMap((member, at): PinInfo | [] => {
+          const { peerId, name } = member
+          const found = responses[at]?.[row]
+          if (found === undefined && member.mayBeAway && !allocationsOf(record?.pin).includes(peerId)) return []
 
-        const response = found ?? unanswered(nowMs, this.#failed.get(peerId))
-        const info = { ...response, peerId, peerName: name, priorityPin: false }
-        if (info.status !== 'unpinned' || record === undefined) return info
-        // A member that is behind does not know the pin yet.
-        return { ...info, status: isAllocatedTo(record.pin, peerId) ? 'pin_queued' : 'remote' }
-      }),
+          const response = found ?? unanswered(nowMs, this.#failed.get(peerId))
+          const info = { ...response, peerId, peerName: name, priorityPin: false }
+          if (info.status !== 'unpinned' || record === undefined) return info
+          // A member that is behind does not know the pin yet.
+          return { ...info, status: isAllocatedTo(record.pin, peerId) ? 'pin_queued' : 'remote' }
+        })
+        .concat(this.#findRemoved(allocationsOf(record?.pin)).map((peerId) => describeRemoved(peerId, nowMs))),
     }))
+  }
+
+  /** Empty for a local status, which says nothing about other peers. */
+  #findRemoved(peerIds: readonly PeerId[]): readonly PeerId[] {
+    if (this.#filter.local === true) return []
+
+    const isAmong = (members: readonly Member[], id: PeerId): boolean => members.some(({ peerId }) => peerId === id)
+    // A member may have joined during the listing.
+    return peerIds.filter(
+      (id) => !isAmong(this.#members, id) && !isAmong(this.#components.consensus.peers().membership.members, id),
+    )
+  }
+
+  async #hasRemovedHolder(): Promise<boolean> {
+    await using view = await this.#components.consensus.state({ signal: this.#filter.signal })
+    return this.#findRemoved(view.allocatedPeers).length > 0
   }
 
   /** The status of each pin on this member. Undefined: no response. */
@@ -361,6 +382,11 @@ function completeResponse(
 /** If most pins of a member are unfinished, listing them takes longer than asking about each pin. */
 function isMostlyComplete({ pins }: PeerResponse): boolean {
   return countStatuses(pins, UNFINISHED_STATUSES) <= countStatuses(pins, ['pinned', 'remote'])
+}
+
+function describeRemoved(peerId: PeerId, nowMs: number): PinInfo {
+  const error = 'no other peer has taken over its copy yet; if this does not change, add a peer or make room'
+  return { ...unanswered(nowMs, error), peerId, peerName: 'a removed peer', priorityPin: false }
 }
 
 function unanswered(timestampMs: number, error = 'the peer did not answer for this CID'): PinInfoResponse {

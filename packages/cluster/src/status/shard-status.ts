@@ -53,7 +53,7 @@ function listHolders(shards: readonly GlobalPinInfo[]): readonly ShardHolder[] {
   return [...holders.values()]
 }
 
-/** Whether each allocated peer that was asked has its copy. False if all of them have left the cluster. */
+/** Whether each allocated peer in this status has its copy. False if there is no such peer. */
 function isFinished(info: GlobalPinInfo): boolean {
   const allocated = info.peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
   return allocated.length > 0 && allocated.every(({ status }) => status === 'pinned')

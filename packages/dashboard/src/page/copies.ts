@@ -50,14 +50,11 @@ export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info:
   const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
   const [worst] = copies.toSorted((a, b) => BY_URGENCY.indexOf(a.mark) - BY_URGENCY.indexOf(b.mark))
 
-  // All peers of a shard may have left the cluster, while the other peers have their parts.
-  const isPartLost = info.shards !== undefined && complete === 0 && worst?.mark === 'done'
+  // A removed peer may have had a copy, while all members have theirs.
+  const isPartLost = complete < wanted && worst?.mark === 'done'
   const { mark = 'off', share } = (isPartLost ? undefined : worst) ?? {}
 
-  const departed = (info.shards ? info : pin).allocations.filter(
-    (peerId) => !members.some((member) => member.peerId === peerId),
-  )
-  let text = `${complete} of ${wanted + departed.length}`
+  let text = `${complete} of ${wanted}`
   if (mark === 'failed') {
     text += `, ${worst?.text.toLowerCase()}`
   } else if (away.length > 0) {

@@ -71,6 +71,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies, tolerat
     describeWriteError(status, peers) ??
     describeDisconnection(status) ??
     describeDamage(status, peers) ??
+    (copies?.hasRemovedHolder === true ? REMOVED_HOLDER : undefined) ??
     describeFullDisks(status, peers) ??
     (copies === undefined ? CONNECTING : describeIncompletePins(members, held, copies)) ??
     (findHold(status) === undefined ? undefined : ON_HOLD) ??
@@ -90,6 +91,13 @@ const ELECTION: Summary = {
   tone: 'busy',
   title: 'The machines are choosing a leader',
   detail: 'This takes a few seconds. Until then, nothing can be added or removed.',
+}
+
+const REMOVED_HOLDER: Summary = {
+  tone: 'warning',
+  title: 'The copies of a removed machine are not replaced yet',
+  detail: 'If this does not change, add a machine, or make room on the others.',
+  isAboutPins: true,
 }
 
 const ON_HOLD: Summary = {
@@ -226,11 +234,16 @@ function describeFullDisks({ members }: ClusterStatus, peers: Known['peers']): S
   if (full.length === 0) return undefined
 
   const names = machinesText(full.map(nameOf).sort())
+  const remedies = new Set(full.map(({ peerId }) => moreRoomText(peers.get(peerId)?.storage)))
   return {
     tone: 'warning',
-    title: full.length === 1 ? `The disk of ${names} is almost full` : `The disks of ${names} are almost full`,
-    detail: 'Remove what you no longer need, and then see `pinset ipfs gc --help`. Or use a larger disk.',
+    title: `${names} ${full.length === 1 ? 'is' : 'are'} almost full`,
+    detail: `Remove what you no longer need, and then see \`pinset ipfs gc --help\`. Or ${allOf([...remedies].slice(0, 3))}.`,
   }
+}
+
+function moreRoomText(storage: IpfsStorage | null | undefined): string {
+  return storage?.limit === undefined ? 'use a larger disk' : `raise ${storage.limit}`
 }
 
 /** The alert `PinsetIpfsDiskNearlyFull` in `monitoring/alerts.yml` has the same limit. */

@@ -5,8 +5,9 @@ import { countText } from '../amounts.ts'
 import { nameOf } from '../members.ts'
 
 const REASONS: Readonly<Record<Exclude<DepartureVerdict, 'may-go'>, string>> = {
-  votes: 'the other voters would be too few to write; start the missing peers, or add one',
-  'last-copy': 'some pins may have no other copy; wait for their copies, or give them more',
+  votes: 'the other voters would be too few to write; add a peer, or start any that are off',
+  'last-copy':
+    'some pins may have no other copy; `pinset status` shows what they lack. For a pin with one copy by choice, run `pinset pin set NAME --replication 2`',
   'few-copies': 'some pins lack copies already; wait for them, or start the missing peers',
   unknown: 'the copies cannot be counted while many of them move, or without a leader; try again',
 }
@@ -21,5 +22,6 @@ export function mustStayTexts(members: Departures['members']): readonly string[]
 
 /** For example `1 machine may fail without the loss of a file`. */
 export function copyToleranceText(machines: number): string {
-  return `${machines === 0 ? 'no machine' : countText(machines, 'machine')} may fail without the loss of a file`
+  if (machines === 0) return 'some files depend on a single machine'
+  return `${countText(machines, 'machine')} may fail without the loss of a file`
 }

@@ -63,7 +63,7 @@ function describeRunning(member: MemberStatus, { status, peers }: Machines): Sta
   const damage = damageText(info.pins)
   if (damage !== '') return failed(damage, 'It repairs them from other machines. Check its disk.')
   if (isAlmostFull(info.storage)) {
-    return warning('Disk almost full', 'Remove what you no longer need, and then see `pinset ipfs gc --help`.')
+    return warning('Almost full', 'Remove what you no longer need, and then see `pinset ipfs gc --help`.')
   }
   return describePins(info.pins)
 }
@@ -81,7 +81,8 @@ function describePins(pins: PinCounts): State {
   if (missing > 0) return warning(`${countText(missing, 'pin')} missing`, '`pinset status` shows the reason.')
   if (done < all) return fine('arriving', `${numberText(done - remote)} of ${countText(wanted, 'pin')}`)
   if (wanted === 0) return fine('done', 'Ready')
-  if (remote > 0) return fine('done', `Has its ${countText(wanted, 'pin')}`)
+  // A number would count each shard as a pin.
+  if (remote > 0) return fine('done', 'Has its share')
   return fine('done', wanted === 1 ? 'Has the pin' : `All ${countText(wanted, 'pin')}`)
 }
 

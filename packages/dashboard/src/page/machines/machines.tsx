@@ -1,6 +1,6 @@
 /** The view "Machines": the state and the disk of each machine, the connections between them, and invitations. */
-import type { ClusterStatus, IpfsStorage } from '@pinset/interface'
-import { countText, nameOf, spaceOf, storageText } from '@pinset/model'
+import type { ClusterStatus, Departures, IpfsStorage } from '@pinset/interface'
+import { copyToleranceText, countText, mustStayTexts, nameOf, spaceOf, storageText } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { cluster, session } from '../app.ts'
@@ -8,7 +8,9 @@ import { DialogButton, openDialog } from '../parts/dialog.tsx'
 import { Button, withCode } from '../parts/elements.tsx'
 import { useReading } from '../parts/hooks.ts'
 import { Icon, StateMark } from '../parts/icons.tsx'
+import { client } from '../session.ts'
 import { isAlmostFull } from '../summary.ts'
+import { fullSentence } from '../text.ts'
 import { AddMachine } from './add-machine.tsx'
 import { type Condition, conditionsOf } from './conditions.ts'
 import { ConnectionPicture } from './connection-picture.tsx'
@@ -20,11 +22,14 @@ import { RemoveMachine } from './remove-machine.tsx'
 
 /** Changes of the connections have no events. */
 const REFRESH_MS = 3000
+/** Each verdict asks all machines. */
+const DEPARTURES_MS = 10_000
 
 export function Machines({ status }: { readonly status: ClusterStatus }): JSX.Element {
   useReading((signal) => cluster.readStatus(signal), { everyMs: REFRESH_MS })
   const invite = (): void => openDialog(<Invite />)
   const conditions = conditionsOf({ status, peers: cluster.peers.value })
+  const { tolerates, members: verdicts = [] } = useDepartures(status) ?? {}
 
   return (
     <div class="view machines">
@@ -40,9 +45,12 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
         </div>
         <ul class="rows card">
           {conditions.map((condition) => (
-            <Machine key={condition.member.peerId} {...condition} />
+            <Machine key={condition.member.peerId} {...condition} verdicts={verdicts} />
           ))}
         </ul>
+        {tolerates?.copies !== undefined && (
+          <p class="machines-tolerance small">{fullSentence(copyToleranceText(tolerates.copies))}</p>
+        )}
         {session.may('admin') && <OpenInvitations />}
         {session.user.value.seesAllOwners && <Publications everyMs={REFRESH_MS} />}
         {session.user.value.seesAllOwners && <Follows everyMs={REFRESH_MS} />}
@@ -53,7 +61,23 @@ export function Machines({ status }: { readonly status: ClusterStatus }): JSX.El
   )
 }
 
-function Machine({ member, level, mark, text, advice }: Condition): JSX.Element {
+/** Undefined: not known now, or there is no other machine. */
+function useDepartures({ relation, members }: ClusterStatus): Departures | undefined {
+  const hasOthers = relation === 'member' && members.length > 1
+  const key = [relation, ...members.map(({ peerId, reachable }) => `${peerId} ${reachable}`)].join()
+  const read = async (signal: AbortSignal): Promise<Departures | undefined> =>
+    hasOthers ? await client.departures({ signal }) : undefined
+
+  const { value, error } = useReading(read, { key, everyMs: DEPARTURES_MS })
+  return error === undefined ? value : undefined
+}
+
+interface MachineProps extends Condition {
+  readonly verdicts: Departures['members']
+}
+
+function Machine({ member, level, mark, text, advice, verdicts }: MachineProps): JSX.Element {
+  const [mustStay] = mustStayTexts(verdicts.filter(({ peerId }) => peerId === member.peerId))
   const storage = member.reachable ? (cluster.peers.value.get(member.peerId)?.storage ?? null) : null
   const notes = [member.site, member.wanted === 'learner' && 'no vote', member.mayBeAway && 'may be away']
   return (
@@ -75,6 +99,7 @@ function Machine({ member, level, mark, text, advice }: Condition): JSX.Element 
       </p>
       {storage !== null && <Disk {...storage} />}
       {advice !== undefined && <p class="machine-advice small">{withCode(advice)}</p>}
+      {mustStay !== undefined && <p class="machine-advice small">{withCode(`${mustStay}.`)}</p>}
       {session.may('admin') && cluster.members.value.length > 1 && (
         <DialogButton
           label="Remove"
