@@ -1,7 +1,7 @@
 /** How long blocks stay without a pin, and which go first. */
 import * as dagCbor from '@ipld/dag-cbor'
-import { type Block, cidOf } from '@pinset/dag'
-import { silentLogger } from '@pinset/interface'
+import { type Block, carHeader, carSection, cidOf } from '@pinset/dag'
+import { IncompleteDagError, silentLogger } from '@pinset/interface'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +9,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
+import { createBlockHandlers, Leases } from '../src/calls/block-calls.ts'
 import type { Call } from '../src/calls/call-server.ts'
 import { createChangeHandlers } from '../src/calls/pin-calls.ts'
 import { type IpfsNode, openNode } from '../src/node.ts'
@@ -242,6 +243,17 @@ describe('the reclaimable bytes', () => {
     expect(await report()).toBe(70)
   })
 
+  it('give no room beyond the limit', async () => {
+    await start()
+    await pin(createDag(50 * KB))
+    remove(await pin(createDag(50 * KB)))
+    await node.close()
+
+    await start({ maxBytes: 75 * KB })
+
+    expect(await report()).toBe(20)
+  })
+
   it('leave out a running fetch', async () => {
     await start()
     const { cid, blocks } = createDag(30 * KB)
@@ -439,6 +451,30 @@ describe('a damaged pin in a rebuilt index', () => {
 })
 
 describe('an upload in parts', () => {
+  it('keeps a part that has named its root too early', async () => {
+    await start({ maxBytes: 1000 * KB })
+    await pin(createDag(800 * KB))
+    remove(await pin(createDag(100 * KB)))
+    const dag = createDag(160 * KB)
+    const { importBlocks } = createBlockHandlers(node, new Leases(node))
+    const send = async (blocks: readonly Block[]): Promise<unknown> => {
+      const call: Pick<Call, 'read' | 'report' | 'signal'> = {
+        signal,
+        report() {},
+        async *read(onRoots) {
+          yield Buffer.concat([carHeader([dag.cid]), ...blocks.flatMap(carSection)])
+          onRoots([dag.cid])
+        },
+      }
+      return await importBlocks({ lease: 'upload' }, call as Call)
+    }
+
+    await expect(send(dag.blocks.slice(8))).rejects.toThrow(IncompleteDagError)
+    await send(dag.blocks.slice(0, 8))
+
+    expect(areComplete(dag)).toEqual([true])
+  })
+
   it('keeps its first part if removed content has just enough space for the second', async () => {
     await start({ maxBytes: 1000 * KB })
     await pin(createDag(800 * KB))

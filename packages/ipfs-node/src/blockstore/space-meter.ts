@@ -54,11 +54,14 @@ export class SpaceMeter {
   }
 
   /** Counts only after a change. With much garbage, the result may be some minutes old. */
-  async report(): Promise<number> {
+  async refresh(): Promise<void> {
     if (this.#counting === undefined && performance.now() >= this.#idleUntilMs) {
       await Promise.race([this.#startCount(), setTimeout(WAIT_MS, undefined, { ref: false })])
     }
+  }
 
+  /** The last count, corrected for the deletions and compactions since then. */
+  get reclaimableBytes(): number {
     const deletedSince = this.#store.index.counts.deletedBytes - this.#last.deletedBytes
     return Math.max(0, this.#last.leasedBytes - deletedSince) + this.#countDeadBytes()
   }

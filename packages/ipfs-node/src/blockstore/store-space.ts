@@ -86,11 +86,15 @@ export class StoreSpace {
     return { blocks, bytes, freeBytes: Math.max(0, Math.min(diskBytes, maxBytes - bytes)) }
   }
 
-  /** The space for content. Cheap enough for every health check; see `SpaceMeter.report`. */
+  /** The space for content. Cheap enough for every health check; see `SpaceMeter.refresh`. */
   async reportStorage(): Promise<IpfsStorage> {
-    const reclaimableBytes = await this.#meter.report()
+    await this.#meter.refresh()
     const storage = await this.#readStorage()
-    return { ...storage, reclaimableBytes: Math.min(reclaimableBytes, storage.usedBytes) }
+
+    // A compaction copies blocks before it frees their pack. The bytes beyond the limit never become room.
+    const excessBytes = Math.max(0, storage.usedBytes - (this.#init.maxBytes ?? Infinity))
+    const reclaimableBytes = Math.min(this.#meter.reclaimableBytes, storage.usedBytes) - excessBytes
+    return { ...storage, reclaimableBytes: Math.max(0, reclaimableBytes) }
   }
 
   /** See `SpaceMeter.recount`. */

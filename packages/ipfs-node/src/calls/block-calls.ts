@@ -9,7 +9,7 @@ import {
   storedLinks,
   writeBlockStream,
 } from '@pinset/dag'
-import { type ImportStats, InvalidRequestError } from '@pinset/interface'
+import { type ImportStats, IncompleteDagError, InvalidRequestError } from '@pinset/interface'
 import { type CallRequest, type FileRange, incompleteDag } from '@pinset/ipfs-connector'
 import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
@@ -101,6 +101,8 @@ export function createBlockHandlers(
         if (roots.length === 0) transfer.keepAsPart()
         return stats
       } catch (err) {
+        // Other members or a later request may have the missing blocks.
+        if (err instanceof IncompleteDagError) transfer.keepAsPart()
         leases.release(lease)
         throw err
       }
