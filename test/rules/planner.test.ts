@@ -248,6 +248,23 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
     expect(await findWrongFiles(peer, root, files)).toEqual([])
   })
 
+  it('return as shards if their versions fit only apart', async () => {
+    await using pool = await startPool([12, 3, 3, 12], settings)
+    const [peer] = pool.peers
+    const [shared, first, second] = [12, 12, 12].map((count) => Object.values(randomFiles(count, FILE_BYTES)))
+    const roots: string[] = []
+    for (const own of [first, second]) {
+      const files = Object.fromEntries([shared, own].flatMap((each = []) => each).entries())
+      roots.push(await add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source'))
+    }
+    expect(bytesOnDisk(...pool.peers.slice(1, 3))).toBeLessThan(FILE_BYTES)
+
+    await pool.peers[3]?.shutDown()
+
+    for (const root of roots) await untilShardsComplete(peer, root)
+    expect(bytesOnDisk(...pool.peers.slice(1, 3)) / (36 * FILE_BYTES)).toBeCloseTo(1, 1)
+  })
+
   it('are read once', async () => {
     await using pool = await startPool([4, 4, 4, 4], settings)
     const [peer] = pool.peers

@@ -24,11 +24,19 @@ export type MovePlan = { readonly peers: readonly PeerId[]; readonly reserved: S
     | { readonly kind: 'short'; readonly reason: string; readonly lacks: 'peers' | 'room' }
   )
 
-/** Tries, in this order: all versions together, the pin alone, shards, a peer without room, and fewer copies. */
+/**
+ * Tries, in this order: all versions together, the pin alone, a peer without room, and fewer copies. The first two
+ * may use shards.
+ */
 export function planMove(unit: Unit, rules: MoveRules, members: readonly Candidate[]): MovePlan {
   const { group, mayCut = false, needsRoom = false } = rules
   const planWhole = (changes: Partial<Unit>): Decision =>
     plan({ kind: 'whole', unit: { ...unit, ...changes } }, members)
+  const planCut = (changes: Partial<Unit>): MovePlan | undefined => {
+    if (!mayCut) return undefined
+    const decision = plan({ kind: 'any', unit: { ...unit, ...changes } }, members.map(withoutQueue))
+    return decision.kind === 'cut' ? { ...decision, peers: unit.present } : undefined
+  }
   const toMove = (decision: Extract<Decision, { kind: 'placed' }>): Pick<MovePlan, 'peers' | 'reserved'> => ({
     peers: decision.peers[0] ?? [],
     reserved: decision.reserved,
@@ -38,13 +46,19 @@ export function planMove(unit: Unit, rules: MoveRules, members: readonly Candida
     const parts = Array.from(group.lacking, ([peerId, bytes]) => ({ peerId, pinnedBytes: group.bytes - bytes }))
     const together = planWhole({ bytes: group.bytes, parts })
     if (together.kind === 'placed') return { kind: 'fits', ...toMove(together) }
+
+    // On different peers, whole versions would store their shared blocks twice.
+    const cut = planCut({ bytes: group.bytes, parts })
+    if (cut !== undefined) return cut
   }
 
   const alone = planWhole({})
   if (alone.kind === 'placed') return { kind: 'fits', ...toMove(alone) }
 
-  const divided = mayCut ? plan({ kind: 'any', unit }, members.map(withoutQueue)) : alone
-  const last = divided.kind === 'cut' ? divided : planWhole({ needsRoom })
+  const cut = planCut({})
+  if (cut !== undefined) return cut
+
+  const last = planWhole({ needsRoom })
   if (last.kind === 'cut') return { ...last, peers: unit.present }
   if (last.kind === 'placed') return { kind: 'forced', ...toMove(last) }
 

@@ -88,8 +88,9 @@ export class OversizedPins implements Startable {
     using reader = await content.open(cid, { origins, onlyMembers: isPrivate, signal })
     const expectedBytes = pin.bytes ?? (await readDeclaredBytes(cid, reader.getBlock))
     const plan = await this.#plan(pin, expectedBytes ?? 0, signal)
-    // The leader moves a pin that fits on other members.
-    if (expectedBytes !== undefined && plan.kind === 'placed') return
+    // The leader moves a pin that fits on other members. It asks for shards if the other versions do not fit there.
+    const fitsWhole = expectedBytes !== undefined && plan.kind === 'placed'
+    if (fitsWhole && !this.#requested.has(cidKey(cid))) return
     if (plan.kind === 'lacks-peers') return
 
     const previous = await this.#findPrevious(record, signal)
