@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it, onTestFailed } from 'vitest'
 import { Context } from '../../packages/cli/src/context.ts'
 import type { Io } from '../../packages/cli/src/io.ts'
 import { createProgram } from '../../packages/cli/src/program.ts'
-import { cidText, folderToCar, startPeer, type TestPeer } from '../peers/index.ts'
+import { cidText, folderToCar, startPeer, type TestPeer, until } from '../peers/index.ts'
 import { isWindows } from '../tools.ts'
 
 const CID = await cidText('new')
@@ -122,6 +122,9 @@ async function startFilledPeer(): Promise<void> {
   ]) {
     await peer.must(toWords(line))
   }
+
+  // The pins by CID become private in the background, because their block is an upload.
+  await until(async () => (await Array.fromAsync(peer.admin.requests())).every(({ visibility }) => visibility))
 }
 
 async function readState(): Promise<unknown> {

@@ -22,6 +22,7 @@ const ALWAYS = new Set([
   '/version',
   '/cluster',
   '/health',
+  '/serving',
   '/openapi.json',
   '/metrics',
   '/users',
@@ -53,9 +54,10 @@ describe('every endpoint', () => {
     const sample = await sampleRequest(await prepareForSamples(shared.peers[0]), endpoint)
     const response = await ask(sample)
 
-    expect([200, 204], response.text).toContain(response.status)
+    // The only peer of a cluster may never go.
+    expect(name === 'mayGo' ? [503] : [200, 204], response.text).toContain(response.status)
     expect(response.complete).toBe(endpoint.response.kind !== 'events')
-    expect(() => readAll(endpoint, response.text)).not.toThrow()
+    if (response.status === 200) expect(() => readAll(endpoint, response.text)).not.toThrow()
     expect(compareWithOpenApi(name, response)).toEqual([])
 
     const asCar = await ask({ ...sample, path: `${sample.path.replace(/\?.*/u, '')}?format=car` })
