@@ -14,7 +14,11 @@ const COMPILE_CACHE = join(import.meta.dirname, '..', '..', 'node_modules', '.ca
 const MEMORY_DISK = '/dev/shm'
 const MIN_FREE_BYTES = 1e9
 /** With the default sizes, the garbage collector takes a sixth of the time. */
-const HEAP_FLAGS = ['--min-semi-space-size=64', '--initial-old-space-size=800']
+const HEAP_FLAGS = [
+  '--min-semi-space-size=64',
+  '--initial-old-space-size=800',
+  '--external-memory-accounted-in-global-limit',
+]
 
 export interface CampaignOptions {
   /** All processes take their seeds from this iterator. */
