@@ -56,8 +56,8 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
       if (!measuresSpace) return response
 
       // The space comes last, so that a copy that ends meanwhile counts as queued or as stored.
-      await watch.measureStorage()
-      return { ...response, storage: watch.storage }
+      const isMeasured = await watch.measureStorage()
+      return { ...response, storage: watch.storage, ...(isMeasured && { isMeasured }) }
     }),
     rpc.handle(STATUS, (request, { signal }) => findStatuses(components, request, signal)),
     rpc.handle(VERIFY_COPIES, async (checks, { signal }) => {
@@ -151,6 +151,7 @@ export async function describePeer(
     ipfsError,
     ...(watch.writeError !== undefined && { writeError: watch.writeError }),
     ...(watch.routingError !== undefined && { routingError: watch.routingError }),
+    ...(!tracker.mayHaveCopies && { hasNeverHadNode: true }),
     ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId)),
     storage: watch.storage,
     tags,

@@ -124,9 +124,10 @@ export class Candidates {
 
     for (const [at, { peerId }] of members.entries()) {
       const response = results[at]?.response
+      if (response?.isMeasured !== true || response.revision < revision) continue
+
       // A large Kubo may need too long to measure.
-      const isExact = response?.ipfs && response.ipfs.servesEverybody !== true && response.revision >= revision
-      if (isExact) this.#reservationsAfter(peerId, appendedMs)
+      if (response.ipfs && response.ipfs.servesEverybody !== true) this.#reservationsAfter(peerId, appendedMs)
     }
 
     const isCurrent = results.every(({ response }) => response === null || response.revision >= revision)

@@ -105,6 +105,8 @@ export async function* movePinsAway(
     if (left.pins === 0) {
       const lacking = waitingCopies(response) || (await running.advance(signal))
       if (lacking === 'safe' && response.revision >= left.revision) {
+        if (response.hasNeverHadNode) return
+
         // Its IPFS node may have content that its tracker does not know yet.
         objection = await departures.checkRemoval(peerId, { signal })
         if (objection === undefined) return

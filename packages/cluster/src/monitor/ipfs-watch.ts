@@ -142,12 +142,12 @@ export class IpfsWatch implements Startable {
     }
   }
 
-  /** Lets the node measure its space now, also a Kubo. After two seconds, the old figures stay. */
-  async measureStorage(): Promise<void> {
-    if (this.error !== null) return
+  /** Lets the node measure its space now, also a Kubo. False: it has failed or is late, so the old figures stay. */
+  async measureStorage(): Promise<boolean> {
+    if (this.error !== null) return false
 
     this.#isMeasurementDue = true
-    await waitBriefly(this.checkAnew(), MEASURE_WAIT_MS)
+    return await waitBriefly(this.checkAnew(), MEASURE_WAIT_MS)
   }
 
   /** Checks the node within a second. Call this when its pins have changed. */

@@ -83,7 +83,7 @@ const infoRequest = z.object({
   withConnections: z.boolean(),
   /** The member first asks the caller for its report. A peer uses this when its own report has news. */
   askBack: z.boolean(),
-  /** The member measures its space again for this response. A Kubo does not. */
+  /** The member measures its space again for this response. */
   measuresSpace: optional(z.literal(true)),
 })
 export type InfoRequest = ValueOf<typeof infoRequest>
@@ -105,6 +105,10 @@ const peerResponse = z.object({
   /** See `IpfsState.writeError`. */
   writeError: optional(note),
   routingError: optional(note),
+  /** The IPFS node has never responded, so this peer has no copies. */
+  hasNeverHadNode: optional(z.literal(true)),
+  /** `storage` was measured for this response. */
+  isMeasured: optional(z.literal(true)),
   /** Members to whose IPFS nodes the node of this peer cannot connect. */
   ipfsDisconnected: list(peerId, MAX_ADDRESSES),
   storage: z

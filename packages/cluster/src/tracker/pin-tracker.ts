@@ -356,6 +356,11 @@ export class PinTracker implements Startable {
     return row.absence === 'not-found' && watch.error === null ? 'never-found' : 'nothing'
   }
 
+  /** False if the IPFS node has never responded. */
+  get mayHaveCopies(): boolean {
+    return this.#marker.mayHaveCopies
+  }
+
   /** Pins whose status has changed. See `ChangedPins.since`. */
   changesSince(number: number): Changes {
     return this.#parts.changed.since(number)
