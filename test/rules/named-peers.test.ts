@@ -105,6 +105,9 @@ describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
     expect(String(await asked.cluster.content.resolve(`/ipfs/${cids['']}/notes/two`))).toBe(cids['notes/two'])
     await expect(asked.must(['pin', 'set', 'drafts', '--public'])).rejects.toThrow('.env')
 
+    await named.shutDown()
+    await expect(asked.cluster.content.resolve(`/ipfs/${cids['']}/notes/one`)).rejects.toThrow('no running peer')
+
     expect(await kubo.run('refs', 'local')).toHaveLength(before.length)
   })
 

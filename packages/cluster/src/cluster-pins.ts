@@ -115,19 +115,21 @@ async function confirmRouting(
 
 /** The content of the IPFS node. No gateway is asked for a path below a private CID. */
 function guardContent({ content, ipfs, privateContent }: ClusterComponents): ClusterPins['content'] {
+  const mayLeave = async (path: string, options: AbortOptions = {}): Promise<boolean> => {
+    const [root = ''] = path.replace(/^\/?(?:ipfs|ipld):?\/+/u, '').split('/')
+    const [result = false] = await privateContent.mayLeave([parseCid(root)], options).catch(explainNoLeader)
+    return result
+  }
+
   return {
     open: (root, options) => content.open(root, options),
     blocks: (cids, options) => content.blocks(cids, options),
     has: (cids, options) => content.has(cids, options),
     async resolve(given, options) {
-      const stored = await content.resolvePastNode(given, options)
-      if (stored !== undefined) return stored
-      if (!options?.origins?.length) return await ipfs.resolve(given, options)
-
       const path = /^\/?ipns\b/u.test(given) ? (await ipfs.resolveName(given, options)).path : given
-      const [root = ''] = path.replace(/^\/?(?:ipfs|ipld):?\/+/u, '').split('/')
-      const [mayLeave = false] = await privateContent.mayLeave([parseCid(root)], options).catch(explainNoLeader)
-      return await ipfs.resolve(path, mayLeave ? options : { ...options, origins: [] })
+      const hidesOrigins = Boolean(options?.origins?.length) && !(await mayLeave(path, options))
+      const allowed = hidesOrigins ? { ...options, origins: [] } : options
+      return (await content.resolvePastNode(path, allowed)) ?? (await ipfs.resolve(path, allowed))
     },
   }
 }

@@ -141,7 +141,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   }
 
   /** Resolves a path that the node must not read. Undefined: the node can resolve it. */
-  async resolvePastNode(path: string, options: AbortOptions = {}): Promise<CID | undefined> {
+  async resolvePastNode(path: string, options: Pick<OpenOptions, 'origins' | 'signal'> = {}): Promise<CID | undefined> {
     const [first = '', ...names] = path
       .replace(/^\/?(?:ipfs|ipld):?\/+/u, '')
       .split('/')
@@ -150,9 +150,9 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     if (root === undefined || !(await this.#mayPublishByReading(root, options))) return undefined
 
     const [isStored] = await this.has([root], { blocks: true, members: true, signal: options.signal })
-    if (isStored !== true) return undefined
+    if (isStored !== true && !(await this.#isPrivate(root, options))) return undefined
 
-    using reader = await this.open(root, { signal: options.signal })
+    using reader = await this.open(root, { origins: options.origins ?? [], signal: options.signal })
     const missing = (name: string): Error =>
       new NotFoundError(`there is nothing at this path: no file or folder is named "${name}"`)
     return await resolvePath(reader.getBlock, root, names, missing)
