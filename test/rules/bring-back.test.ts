@@ -103,6 +103,36 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     expect(pool.readDisks()).toEqual(before)
   })
 
+  it('come back elsewhere if their only holder cannot write', async () => {
+    await using pool = await fillPool({ limits: [9, 3], copies: 1, counts: [15] })
+    await pool.removeAll()
+    pool.peer.breakWrites()
+    await pool.peer.add('root', 'replication=1', { file: 'reveals the broken disk' })
+    await until(() => (pool.peer.cluster.clusterStatus().ipfsProblems ?? []).length > 0)
+
+    await pool.peer.must(['undelete', 'pin-0'])
+
+    const [[held]] = pool.readDisks() as [string[]]
+    await until(() => pool.readDisks()[1]?.[0] === held)
+  })
+
+  it('stay on their holder if a version elsewhere shares only a little', async () => {
+    await using pool = await fillPool({ limits: [9, 5], copies: 1, counts: [30] })
+    const { peer, peers, pins } = pool
+    const files = { 'file-0': pins[0]?.files['file-0'] ?? '' }
+    const { '': newer } = await peer.add(
+      'root',
+      `name=pin-0&allow-empty=true&user-allocations=${peers[1]?.peerId}`,
+      files,
+    )
+    await peer.untilPinned(newer)
+    await peer.must(['rm', 'pin-0@1'])
+
+    await peer.must(['undelete', 'pin-0@1'])
+
+    expect((await peer.admin.get(pins[0]?.root ?? '')).pin.placement).toEqual({ kind: 'peers', peers: [peer.peerId] })
+  })
+
   it('stay on a holder whose heartbeats are late', async () => {
     await using pool = await fillPool(LAYOUTS['whole pins'])
     const before = pool.readDisks()

@@ -71,7 +71,7 @@ const WOULD_PUBLISH = 'its Kubo would give this private pin to everybody; to all
  * Peers are added only if the current allocations have fewer than `min` copies, or if the user has named them. A
  * current allocation is dropped only if there are more than `max`. `preferences` says which peers are chosen.
  *
- * With `needsRoom`, an added peer must have room, or be named or related. Otherwise the pin may get other peers too,
+ * With `needsRoom`, an added peer must be named, or pass `mayFit`. Otherwise the pin may get other peers too,
  * but only to reach `min`: they may have most of its blocks from other pins.
  *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
@@ -183,7 +183,10 @@ export function mayStay({ problem, isLost }: Candidate): boolean {
   return problem === null || !isLost
 }
 
-/** A related peer has the blocks, and needs no room. Nobody has compared a small version, so this counts in full. */
+/**
+ * Whether this peer has room, or probably has the blocks in other pins. Nobody has compared a small version, so it
+ * counts in full.
+ */
 function mayFit(candidate: Candidate, request: Unit): boolean {
   const { peerId } = candidate
   const { bytes = 0, holder, parts, related } = request

@@ -42,7 +42,7 @@ const ALMOST_FULL_SHARE = 0.05
 /** Plan with 90 % of the free space. The top needs room, and shards do not fill a disk exactly. */
 const USABLE_SHARE = 0.9
 /** To keep a version whole, a new peer may copy this share of it that a full peer has already. */
-const MAX_REPEATED_SHARE = 0.05
+export const MAX_REPEATED_SHARE = 0.05
 /** An average machine holds about this many shards, so that unequal disks can fill evenly. */
 const SHARDS_PER_MEMBER = 32
 export const MIN_SHARD_BYTES = 256 << 10

@@ -18,7 +18,7 @@ import {
 import { allocationsOf, findRequests, nameOf, shardsOf, take } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { MIN_SHARD_BYTES } from '../allocator/plan.ts'
+import { MAX_REPEATED_SHARE, MIN_SHARD_BYTES } from '../allocator/plan.ts'
 import { sum } from '../allocator/sum.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import type { Plan, PlannedUnit } from './calls.ts'
@@ -245,8 +245,8 @@ function orderHolders(
 }
 
 /**
- * Like `placeContent`, but no piece moves. The content gets shards if they save a move, or if further copies fit
- * only as shards.
+ * Like `placeContent`, but the pieces stay on their holders, unless they share blocks with a version elsewhere. The
+ * content gets shards if they save a move, or if further copies fit only as shards.
  *
  * @param wish.mayLackBlocks - also keep the rest of a removed pin that has lost blocks.
  * @returns undefined if blocks are missing.
@@ -267,7 +267,7 @@ export async function shardInPlace(
   options: UploadOptions,
 ): Promise<StoredContent | undefined> {
   const { consensus, content, members, survey } = context
-  const { shardBytes } = await members.plans.askSizes(copies, options)
+  const { shardBytes, writers } = await members.plans.askSizes(copies, options)
   using reader = await content.openStored(root, options)
   const packing = {
     copies,
@@ -281,13 +281,13 @@ export async function shardInPlace(
   if (cut === undefined || stored.length === 0) return undefined
 
   if (stored.length === cut.pieces.length) {
+    const selectWriters = (peerIds: readonly PeerId[]): PeerId[] => peerIds.filter((each) => writers.includes(each))
     const counts = stored.map(({ holders }) => holders.length)
     const storedCopies = counts.reduce((least, count) => Math.min(least, count), copies)
     const whole = stored[0]?.holders.filter((peerId) => stored.every(({ holders }) => holders.includes(peerId))) ?? []
     if (whole.length >= storedCopies) {
-      // The holders of another version may have most of the blocks, and then come before the stored copies.
       const parts = sumParts(await findBases(context, stored, packing.earlier, options))
-      const present = previous === undefined ? whole : []
+      const present = sharesMoreElsewhere(whole, parts, sizeOf(cut)) ? [] : selectWriters(whole)
       const unit = { cid: root, bytes: sizeOf(cut), present, related: whole, parts }
       const plan = await members.plans.ask(
         { kind: 'any', units: [unit], copies, maxCopies, uploadId: options.uploadId, root },
@@ -295,7 +295,9 @@ export async function shardInPlace(
       )
       if (plan.kind === 'placed') return await followWholePlan(context, unit, plan, options)
     }
-    return await keepShards(context, cut, packing, options)
+
+    const lacksCopies = stored.some(({ holders }) => selectWriters(holders).length < copies)
+    return await keepShards(context, cut, { ...packing, needsRoom: needsRoom && lacksCopies }, options)
   }
 
   // Nothing proves the sizes of the missing pieces, so only content with a known size gets shards.
@@ -312,6 +314,13 @@ export async function shardInPlace(
     )
   }
   return { ...(await keepShards(context, cut, packing, options)), bytes }
+}
+
+/** Whether the pins of another member contain clearly more of the content than those of a holder. */
+function sharesMoreElsewhere(holders: readonly PeerId[], parts: PlannedUnit['parts'], bytes: number): boolean {
+  const pinnedOn = (peerId: PeerId): number => parts.find((each) => each.peerId === peerId)?.pinnedBytes ?? 0
+  const minBytes = Math.min(...holders.map(pinnedOn)) + MAX_REPEATED_SHARE * bytes
+  return parts.some(({ peerId }) => !holders.includes(peerId) && pinnedOn(peerId) > minBytes)
 }
 
 /** Whether the running members together have the whole DAG. */

@@ -110,7 +110,10 @@ export class PoolPlans implements Startable {
   }
 
   /** The sizes that suit the members now. */
-  askSizes(copies: number, options: AbortOptions): Promise<Pick<Plan, 'maxBytes' | 'shardBytes' | 'unusedBytes'>> {
+  askSizes(
+    copies: number,
+    options: AbortOptions,
+  ): Promise<Pick<Plan, 'maxBytes' | 'shardBytes' | 'unusedBytes' | 'writers'>> {
     return this.ask({ kind: 'shards', units: [], copies }, options)
   }
 

@@ -180,7 +180,10 @@ export class StoredPins implements PinPlacer {
   }
 }
 
-/** Only an undelete can be refused for its missing copies. An import must lose no pin, and a pin by CID is the way out. */
+/**
+ * Only an undelete can be refused for its missing copies. An import must lose no pin. A pin by CID has no size, and
+ * lets the user rescue refused content.
+ */
 function isUndelete({ bytes, mode }: PinRequest, { isList, isUpload }: PlaceOptions): boolean {
   return bytes !== undefined && mode === 'recursive' && isList !== true && isUpload !== true
 }
