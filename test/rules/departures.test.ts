@@ -116,7 +116,7 @@ describe('a departure @long', { timeout: 180_000 }, () => {
     const [peer, , lost] = pool.peers as [TestPeer, TestPeer, TestPeer]
     const folder = await peer.writeFiles(randomFiles(45, 100_000))
     const root = (await peer.must(['add', '-Q', '--name', 'photos', '--replication', '2', '--wait', folder])).trim()
-    await peer.add('root', 'name=notes&replication=3', { a: 'a' })
+    const { '': notes } = await peer.add('root', 'name=notes&replication=3', { a: 'a' })
     await peer.must(['status', '--wait'])
 
     await lost.shutDown()
@@ -128,6 +128,7 @@ describe('a departure @long', { timeout: 180_000 }, () => {
     expect.soft(shards?.complete).toBeLessThanOrEqual(whole.length)
     expect.soft(await peer.must(['status'])).toMatch(/notes.*\t2 of 3\t.*\nphotos.*\t1 of 2\t/u)
     expect.soft(await Array.fromAsync(peer.admin.statusAll({ filter: ['cluster_error'] }))).not.toEqual([])
+    expect.soft((await peer.admin.status(notes)).peers.at(-1)).toMatchObject({ errorCode: 'ERR_PEER_REMOVED' })
     expect.soft(await peer.admin.copies()).toMatchObject({ incomplete: 2, hasRemovedHolder: true })
     expect.soft((await peer.ask('root', 'GET /may-go?any=true')).text).toContain('may have no other copy')
     await expect(peer.must(['status', '--wait', '--wait-timeout', '1s'])).rejects.toThrow('copies of a removed peer')

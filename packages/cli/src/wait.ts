@@ -320,15 +320,10 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
 
   try {
     for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(SLOWEST_POLL_MS, pauseMs * 1.5)) {
-      // This comes first, so that the peers count the copies that they have just taken over.
-      const { hasRemovedHolder = false } = await client.copies()
-
-      const peers: PeerInfo[] = []
-      for await (const peer of client.peers()) {
-        if (peer.pins !== null || !mayMiss.has(peer.id)) peers.push(peer)
-      }
-      const wanted = Math.max(...peers.map(({ pins }) => (pins === null ? 0 : countProgress(pins).all)))
-      const isDone = peers.every(({ pins }) => pins !== null && countProgress(pins).done === wanted)
+      const first = await readProgress(context, mayMiss)
+      const hasRemovedHolder = first.isDone && (await client.copies()).hasRemovedHolder === true
+      // The peers may just have taken over the copies of a removed peer.
+      const { peers, isDone } = first.isDone ? await readProgress(context, mayMiss) : first
 
       const isFirst = progress === undefined
       progress = peers
@@ -360,6 +355,16 @@ export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promi
   } finally {
     context.progress.remove()
   }
+}
+
+/** @param mayMiss - these peers count only if they respond. */
+async function readProgress(
+  { client }: Context,
+  mayMiss: ReadonlySet<string>,
+): Promise<{ readonly peers: readonly PeerInfo[]; readonly isDone: boolean }> {
+  const peers = (await Array.fromAsync(client.peers())).filter(({ id, pins }) => pins !== null || !mayMiss.has(id))
+  const wanted = Math.max(...peers.map(({ pins }) => (pins === null ? 0 : countProgress(pins).all)))
+  return { peers, isDone: peers.every(({ pins }) => pins !== null && countProgress(pins).done === wanted) }
 }
 
 /** Finished pins, and bytes of the others. A failed pin that is tried again changes neither. */

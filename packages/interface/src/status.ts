@@ -146,6 +146,7 @@ export const PIN_ERROR_CODES = [
   'ERR_NO_SPACE',
   'ERR_QUOTA_EXCEEDED',
   'ERR_INCOMPLETE_DAG',
+  'ERR_PEER_REMOVED',
   'ERR_IPFS',
 ] as const
 
@@ -156,6 +157,7 @@ export const PIN_ERROR_CODES = [
  * - `ERR_NO_SPACE`: the pin does not fit on the peer.
  * - `ERR_QUOTA_EXCEEDED`: no owner of the pin has room for it.
  * - `ERR_INCOMPLETE_DAG`: the peer keeps an incomplete copy until other peers have verified theirs.
+ * - `ERR_PEER_REMOVED`: the peer is no member any more, and no other peer has taken over its copy.
  * - `ERR_IPFS`: any other failure of the IPFS node.
  */
 export type PinErrorCode = (typeof PIN_ERROR_CODES)[number]

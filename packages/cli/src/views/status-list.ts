@@ -126,7 +126,7 @@ async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<vo
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
 
   // Usually all peers have the same problem.
-  for (const [error, peers] of Map.groupBy(rows, (peer) => (peer.status === 'cluster_error' ? '' : peer.error))) {
+  for (const [error, peers] of Map.groupBy(rows, (peer) => (isSilent(peer) ? '' : peer.error))) {
     if (error !== '') context.note(`${peers.map(nameOf).join(', ')}: ${error}`)
   }
   if (disksText(copies) !== '') context.note(disksText(copies))
@@ -147,9 +147,13 @@ function copyText(peer: PinInfo): string {
     : `${bytesText(bytes)}, checked ${dateText(checkedMs)}`
 }
 
-function stateText({ status, copy }: PinInfo): string {
+function isSilent({ status, errorCode }: PinInfo): boolean {
+  return status === 'cluster_error' && errorCode !== 'ERR_PEER_REMOVED'
+}
+
+function stateText({ status, copy, errorCode }: PinInfo): string {
   if (copy?.state === 'damaged') return 'needs repair'
-  if (copy?.state === 'missing') return 'missing'
+  if (copy?.state === 'missing' || errorCode === 'ERR_PEER_REMOVED') return 'missing'
   if (status === 'cluster_error') return 'does not answer'
   return FAILED_STATUSES.includes(status) ? 'failed' : status.replaceAll('_', ' ')
 }
@@ -163,9 +167,9 @@ function concernedPeers(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): rea
 
 /** One sentence for each peer on which the pin has a problem. */
 export function problemsOf(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): string[] {
-  return concernedPeers(info).flatMap(({ status, error, ...peer }) => {
-    if (status === 'cluster_error') return `${nameOf(peer)} does not answer`
-    return error === '' ? [] : `${nameOf(peer)}: ${error}`
+  return concernedPeers(info).flatMap((peer) => {
+    if (isSilent(peer)) return `${nameOf(peer)} does not answer`
+    return peer.error === '' ? [] : `${nameOf(peer)}: ${peer.error}`
   })
 }
 

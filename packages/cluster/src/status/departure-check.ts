@@ -119,7 +119,7 @@ export class DepartureCheck {
 
       const departures = decide(findings, revision ?? Infinity, judge)
       const verdicts = departures.members.flatMap(({ peerId, verdict }) => (waitsFor.includes(peerId) ? verdict : []))
-      // No copy that arrives can help a member that must stay even without any pins.
+      // Waiting for copies cannot help if the quorum needs this member.
       const needsVote = waitsFor.some((peerId) => judge(findings, peerId, -Infinity) === 'votes')
       const isFinal = needsVote || verdicts.every((verdict) => verdict === 'may-go')
       if (isFinal || performance.now() > untilMs) return departures
@@ -148,6 +148,9 @@ export class DepartureCheck {
 
 /** For a machine that is wiped or turned off, and stays a member. A lost file is worse than a lost quorum. */
 function judgeLoss(findings: Findings, peerId: PeerId, revision: number): DepartureVerdict {
+  // More copies are no advice for a single peer.
+  if (findings.status.members.length === 1) return 'votes'
+
   const verdict = judgeNeeds(findings, peerId, revision, ['last-copy', 'few-copies'])
   return verdict === 'last-copy' || hasQuorumWithout(findings.status, peerId) ? verdict : 'votes'
 }

@@ -386,7 +386,13 @@ function isMostlyComplete({ pins }: PeerResponse): boolean {
 
 function describeRemoved(peerId: PeerId, nowMs: number): PinInfo {
   const error = 'no other peer has taken over its copy yet; if this does not change, add a peer or make room'
-  return { ...unanswered(nowMs, error), peerId, peerName: 'a removed peer', priorityPin: false }
+  return {
+    ...unanswered(nowMs, error),
+    errorCode: 'ERR_PEER_REMOVED',
+    peerId,
+    peerName: 'a removed peer',
+    priorityPin: false,
+  }
 }
 
 function unanswered(timestampMs: number, error = 'the peer did not answer for this CID'): PinInfoResponse {
