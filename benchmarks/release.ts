@@ -32,6 +32,8 @@ const { values, positionals } = parseArgs({
   },
 })
 const passMs = count('--minutes', values.minutes, 1000) * 60_000
+/** A longer pass gets larger files, because a read that takes a minute counts as a broken disk. */
+const slowFileBytes = (passMs / 60_000) * 400_000
 const measure = { change: changeLine, peer: removePeer, shards: removeVersion }[positionals[0] ?? 'change']
 if (measure === undefined) throw new Error('name one of: change, peer, shards')
 
@@ -74,7 +76,7 @@ async function removePeer(cluster: TestCluster): Promise<void> {
 }
 
 async function removeVersion(cluster: TestCluster): Promise<void> {
-  const query = `name=data&replication=3&shard=true&shard-size=${1.5 * FILE_BYTES}`
+  const query = `name=data&replication=3&shard=true&shard-size=${1.5 * slowFileBytes}`
   for (const files of [2, FILES]) await upload(cluster.peer(1), query, files)
 
   await measureSlowly(cluster, async (peer) => {
@@ -85,7 +87,7 @@ async function removeVersion(cluster: TestCluster): Promise<void> {
 
 /** Restarts the peers with slow disks, and then runs the release. */
 async function measureSlowly(cluster: TestCluster, release: (peer: TestPeer) => Promise<void>): Promise<void> {
-  const passBytes = FILES * FILE_BYTES
+  const passBytes = FILES * slowFileBytes
   const logOf = ({ name }: TestPeer): string => cluster.directoryOf(`${name}.reads`)
   for (const cid of await cluster.peer(1).pins()) {
     const statuses = async (): Promise<string[]> => Object.values(await cluster.peer(1).statuses(cid))
@@ -133,7 +135,7 @@ function slowDiskOption(msPerByte: number, log: string): string {
 
 async function upload(peer: TestPeer, query: string, files: number): Promise<void> {
   const body = new FormData()
-  for (let n = 0; n < files; n += 1) body.append('file', new Blob([randomBytes(FILE_BYTES)]), `file-${n}`)
+  for (let n = 0; n < files; n += 1) body.append('file', new Blob([randomBytes(slowFileBytes)]), `file-${n}`)
 
   const url = `${peer.runFile.api}/add?wrap-with-directory=true&${query}`
   const response = await fetch(url, { method: 'POST', body, headers: login(peer) })

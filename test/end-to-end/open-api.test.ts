@@ -45,6 +45,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('setVisibility', `${cid}?visibility=public`)
   for (const metric of ['ping', 'freespace', 'pinqueue']) await ask('monitorMetric', metric)
   for (const [name, { method, path, response }] of Object.entries<RouteDefinition>(REST)) {
+    if (name === 'mayGo') continue
     if (method === 'GET' && !/[:*]/u.test(path) && response.kind !== 'events' && !checked.has(name)) {
       await ask(name as keyof typeof REST)
     }
@@ -81,9 +82,12 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   }
   check('events', events, text)
 
-  // These have the formats of `pin`, `unpin` and `id`.
+  // These have the formats of `pin`, `unpin` and `id`. Of two voters, none may go.
   const unchecked = Object.entries<RouteDefinition>(REST).filter(
     ([name, { response }]) => 'format' in response && !checked.has(name),
   )
-  expect(unchecked.map(([name]) => name).filter((name) => !/^(?:un)?pinIp..Path$/u.test(name))).toEqual(['addPeer'])
+  expect(unchecked.map(([name]) => name).filter((name) => !/^(?:un)?pinIp..Path$/u.test(name))).toEqual([
+    'mayGo',
+    'addPeer',
+  ])
 })
