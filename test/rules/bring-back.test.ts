@@ -109,11 +109,12 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     pool.peer.breakWrites()
     await pool.peer.add('root', 'replication=1', { file: 'reveals the broken disk' })
     await until(() => (pool.peer.cluster.clusterStatus().ipfsProblems ?? []).length > 0)
+    await untilReportedEmpty(pool.peers)
 
     await pool.peer.must(['undelete', 'pin-0'])
 
-    const [[held]] = pool.readDisks() as [string[]]
-    await until(() => pool.readDisks()[1]?.[0] === held)
+    const { pin } = await pool.peer.admin.get(pool.pins[0]?.root ?? '')
+    expect(pin.placement).toEqual({ kind: 'peers', peers: [pool.peers[1]?.peerId] })
   })
 
   it('stay on their holder if a version elsewhere shares only a little', async () => {
