@@ -1,4 +1,5 @@
 /** Bringing a pin back moves and deletes nothing, also on disks that are almost full. The packs are the oracle. */
+import { cidOf } from '@pinset/dag'
 import { spaceOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { join } from 'node:path'
@@ -6,7 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import { describe, expect, it, vi } from 'vitest'
 
 import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
-import { type TestPeer, until } from '../peers/index.ts'
+import { startPeer, type TestPeer, until } from '../peers/index.ts'
 import { filesOnDisk, findShards, randomFiles, startPool } from '../peers/pool.ts'
 
 const FILE_BYTES = 100_000
@@ -132,6 +133,29 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     await peer.must(['undelete', 'pin-0@1'])
 
     expect((await peer.admin.get(pins[0]?.root ?? '')).pin.placement).toEqual({ kind: 'peers', peers: [peer.peerId] })
+  })
+
+  it('lose no blocks to their own lists on a full disk', async () => {
+    await using pool = await fillPool({ limits: [1.5, 1.5, 1.5], copies: 1, counts: [30] })
+    const before = pool.readDisks()
+    await pool.removeAll()
+    for (const { node } of pool.peers) {
+      const bytes = Buffer.alloc((await node.store.space.usage()).freeBytes)
+      const cid = cidOf(bytes, 'raw', 'sha2-256', 1)
+      using transfer = node.store.begin(cid)
+      await transfer.put(cid, bytes)
+      await transfer.flush()
+      await node.pins.addPresent([{ cid, isRecursive: true, owner: 'newer' }])
+      node.pins.remove(cid)
+    }
+    // A larger member changes the size of the shards, so they need new lists.
+    await using _ = await startPeer({ settings: { 'ipfs.storageMax': '60MB' }, joins: pool.peer })
+    await untilReportedEmpty(pool.peers)
+
+    await pool.peer.must(['undelete', 'pin-0'])
+    await pool.peer.untilPinned(pool.pins[0]?.root ?? '')
+
+    expect(pool.readDisks()).toEqual(before)
   })
 
   it('stay on a holder whose heartbeats are late', async () => {

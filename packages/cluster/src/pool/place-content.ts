@@ -21,11 +21,12 @@ import type { CID } from 'multiformats/cid'
 import { MAX_REPEATED_SHARE, MIN_SHARD_BYTES } from '../allocator/plan.ts'
 import { sum } from '../allocator/sum.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
+import { splitList } from '../rpc/methods.ts'
 import type { Plan, PlannedUnit } from './calls.ts'
 import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
 import type { PoolComponents, PoolMembers, UploadOptions } from './pool-members.ts'
 import { isRefused, toRefusal } from './pool-plans.ts'
-import { type EarlierShards, packShards, packTop, readShardList, sumBytes } from './shard-lists.ts'
+import { type EarlierShards, type PackedShard, packShards, packTop, readShardList, sumBytes } from './shard-lists.ts'
 import { findBases, listKeepers, sumParts } from './shared-bytes.ts'
 import { mayBeSpread, type Survey } from './survey.ts'
 
@@ -424,12 +425,20 @@ export async function keepShards(
   ]
 
   const isForeign = await hasForeignTop(privateContent, cut, options)
+  // A member may get each list twice: for its shard, and for the top.
+  const listBytes = 2 * top.bytes
   const holds = Array.from(
     Map.groupBy(shards, ({ holders }) => holders[0]),
     async ([peerId, own]) => {
+      if (peerId === undefined) return
+      if (plan.unusedBytes < listBytes && (await wouldReclaim(context, peerId, listBytes, options))) {
+        const fresh = own.filter(({ cid }) => units.some((unit) => unit.cid === cid))
+        await holdPieces(members, peerId, fresh, options)
+      }
+
       const roots = own.map(({ cid }) => cid)
       const blocks = own.flatMap((shard) => shard.blocks)
-      if (peerId !== undefined) await members.hold(peerId, roots, blocks, { ...options, isForeign })
+      await members.hold(peerId, roots, blocks, { ...options, isForeign })
     },
   )
   // After a failure, no call may go on and protect blocks beyond the end of the upload.
@@ -442,6 +451,29 @@ export async function keepShards(
     holders: [],
     shards: shards.map(({ cid, bytes, holders }) => ({ cid, bytes, holders: peers.get(cid) ?? holders })),
   }
+}
+
+/** Whether this member would delete blocks without a pin to store these bytes. */
+async function wouldReclaim(
+  { reports }: PoolContext,
+  peerId: PeerId,
+  bytes: number,
+  { signal }: AbortOptions,
+): Promise<boolean> {
+  const { response } = await reports.ask({ peerId, name: '' }, { measuresSpace: true, signal })
+  const { freeBytes = Infinity, reclaimableBytes = 0 } = response?.storage ?? {}
+  return freeBytes < bytes && reclaimableBytes > 0
+}
+
+/** Keeps a full member from deleting the pieces of these shards to make room for their lists. */
+async function holdPieces(
+  members: PoolMembers,
+  peerId: PeerId,
+  shards: readonly PackedShard[],
+  options: UploadOptions,
+): Promise<void> {
+  const stored = shards.flatMap(({ pieces }) => pieces).filter(({ holders }) => holders.includes(peerId))
+  for (const roots of splitList(stored.map(({ cid }) => cid))) await members.hold(peerId, roots, [], options)
 }
 
 /**
