@@ -244,6 +244,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     pin: Pin,
     infoOf: (peerId: PeerId) => Partial<PinInfoResponse>,
     onTestFinished: TestContext['onTestFinished'],
+    freeBytesOf?: (peerId: PeerId) => number,
   ): Promise<{ allocator: Allocator; history: string[]; pass: (seconds: number) => Promise<void> }> {
     const clock = new VirtualClock()
     const consensus = await startConsensus()
@@ -266,7 +267,12 @@ describe('Allocator: a peer that cannot complete a pin', () => {
       ipfsAddresses: [],
     } as const
     for (const { peerId } of consensus.members) {
-      rpc.respond(peerId, INFO, () => toResponse({ pins: { byStatus: { pin_error: 1 }, arrivingBytes: 0 } }))
+      rpc.respond(peerId, INFO, () =>
+        toResponse({
+          pins: { byStatus: { pin_error: 1 }, arrivingBytes: 0 },
+          ...(freeBytesOf && { storage: { usedBytes: 1e6, freeBytes: freeBytesOf(peerId), limit: 'a limit' } }),
+        }),
+      )
       rpc.respond(peerId, UNFINISHED, () => (infoOf(peerId).status === 'pinned' ? [] : [pin.cid]))
       rpc.respond(peerId, STATUS, () => [{ ...empty, ...(allocations.includes(peerId) && infoOf(peerId)) }])
     }
@@ -321,6 +327,23 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     const { history, pass } = await clusterWith(on(source, first), () => failed, onTestFinished)
     await pass(200)
     expect(history).toEqual([])
+  })
+
+  it('gets the pin again when it has more room', async ({ onTestFinished }) => {
+    let roomy: PeerId | undefined
+    const { history, pass } = await clusterWith(
+      { ...on(first), bytes: 100_000 },
+      (peerId) => (peerId === roomy ? complete : { ...failed, errorCode: 'ERR_NO_SPACE' }),
+      onTestFinished,
+      (peerId) => (peerId === roomy ? 200_000 : 50_000),
+    )
+    await pass(100)
+    expect(history).toHaveLength(2)
+
+    roomy = first.peerId
+    await pass(60)
+
+    expect(history.slice(2)).toEqual([first.peerId])
   })
 
   it('is replaced at once if the pin does not fit, and each peer tries only once @long', async ({ onTestFinished }) => {

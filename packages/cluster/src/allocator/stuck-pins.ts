@@ -4,26 +4,30 @@
  * A peer is stuck only if the pin does not fit there, or if another member has a complete copy. So content that nobody
  * has stays where it is.
  */
-import { type Consensus, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
-import { allocationsOf, cidKey, hasCopy } from '@pinset/model'
+import type { Consensus, PeerId, PinRecord, Rpc } from '@pinset/interface'
+import { allocationsOf, cidKey, hasCopy, spaceOf } from '@pinset/model'
 import type { Clock } from '@pinset/replica/internal'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { askStatus } from '../members/member-copies.ts'
+import type { MemberReports } from '../members/member-reports.ts'
 import { MAX_UNFINISHED, UNFINISHED } from '../rpc/methods.ts'
 
 export const STUCK_STATUSES = ['pinning', 'pin_error'] as const
 const MAX_PINS = 100_000
 /**
  * The failures of a pin are forgotten when no peer was stuck on it for this time. Until then, it does not return to
- * these peers.
+ * these peers, unless they get more room.
  */
 const FORGET_MS = 3_600_000
+/** A full peer may have most blocks of a pin. So it may try again when it has gained room for this share of the pin. */
+const RETRY_SHARE = 0.1
 
 export interface StuckPinsComponents {
   readonly consensus: Pick<Consensus, 'find' | 'peers'>
   readonly rpc: Pick<Rpc, 'call'>
+  readonly reports: Pick<MemberReports, 'get'>
   readonly clock: Clock
 }
 
@@ -36,8 +40,15 @@ export interface StuckPin {
   readonly stuckMs: number
 }
 
-/** For each peer: the most bytes of a pin that it has fetched, and since when it has got no further. */
-type Failures = Map<PeerId, { readonly sinceMs: number; readonly bytes: number }>
+interface Failure {
+  /** The most bytes of the pin that the peer has fetched, and since when it has got no further. */
+  readonly bytes: number
+  readonly sinceMs: number
+  /** The free space that ends this failure. Undefined: space is not the problem, or the pin has no size. */
+  readonly retryAtBytes: number | undefined
+}
+
+type Failures = Map<PeerId, Failure>
 
 export class StuckPins {
   readonly #components: StuckPinsComponents
@@ -53,7 +64,11 @@ export class StuckPins {
 
   /** The peers that are stuck on this pin, or were replaced for that reason. */
   failedPeers(cid: CID): readonly PeerId[] {
-    return this.#failures.size === 0 ? [] : [...(this.#failures.get(cidKey(cid))?.keys() ?? [])]
+    if (this.#failures.size === 0) return []
+
+    return [...(this.#failures.get(cidKey(cid)) ?? [])]
+      .filter(([peerId, { retryAtBytes = Infinity }]) => this.#freeBytesOf(peerId) < retryAtBytes)
+      .map(([peerId]) => peerId)
   }
 
   /** Looks at the next page of unfinished pins of each of these peers. */
@@ -76,6 +91,15 @@ export class StuckPins {
       stuck.push(...(await this.#stuckAmong(allocated, peerId, signal)))
     }
     return stuck
+  }
+
+  #freeBytesOf(peerId: PeerId): number {
+    const { response } = this.#components.reports.get(peerId)
+    return response?.storage ? Math.max(0, spaceOf(response.storage).roomBytes - response.queuedBytes) : 0
+  }
+
+  #findRetryBytes({ pin: { bytes } }: PinRecord, peerId: PeerId): number | undefined {
+    return bytes === undefined ? undefined : Math.min(bytes, this.#freeBytesOf(peerId) + RETRY_SHARE * bytes)
   }
 
   async #stuckAmong(records: readonly PinRecord[], peerId: PeerId, signal: AbortSignal): Promise<readonly StuckPin[]> {
@@ -103,7 +127,7 @@ export class StuckPins {
 
       // Each attempt counts its bytes from 0, so only a new maximum is progress.
       const failure = known === undefined || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
-      failures.set(peerId, failure)
+      failures.set(peerId, { ...failure, retryAtBytes: doesNotFit ? this.#findRetryBytes(record, peerId) : undefined })
       if (this.#failures.size < MAX_PINS || this.#failures.has(key)) this.#failures.set(key, failures)
       return { record, peerId, holders, stuckMs: doesNotFit ? Infinity : nowMs - failure.sinceMs }
     })
