@@ -136,6 +136,20 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(countCopies([peer, added], files)).toBe(1)
   })
 
+  it('gets smaller shards if its new blocks fit only so', async () => {
+    await using pool = await startPool([9, 2.1])
+    const [peer] = pool.peers
+    const paths = Array.from({ length: 40 }, (_, n) => `folder-${n % 10}/file-${n}`)
+    const folder = await peer.writeFiles(Object.fromEntries(paths.map((path) => [path, randomBytes(50_000)])))
+    await add(peer, folder)
+    await using added = await startPeer({ settings: { 'ipfs.storageMax': '1MB' }, joins: peer })
+    await rewrite(folder, paths.slice(0, 10), 50_000)
+
+    await add(peer, folder)
+
+    expect(bytesOnDisk(...pool.peers, added) / (2 * 50 * 50_000)).toBeCloseTo(1, 1)
+  })
+
   it('stays whole if all peers have its previous version', async () => {
     await using pool = await startPool([2, 2, 2])
     const [peer] = pool.peers

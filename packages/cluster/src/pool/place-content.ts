@@ -30,6 +30,9 @@ import { type EarlierShards, type PackedShard, packShards, packTop, readShardLis
 import { findBases, listKeepers, sumParts } from './shared-bytes.ts'
 import { mayBeSpread, type Survey } from './survey.ts'
 
+/** If the usual shards do not fit, the second attempt uses this share of their size. */
+const FINE_SHARD_SHARE = 1 / 8
+
 export interface PoolContext extends PoolComponents {
   readonly members: PoolMembers
   readonly survey: Survey
@@ -137,16 +140,28 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
   const earlier = await readEarlierShards(isSharded ? record.pin : wish.previous, getBlock)
   const { shardBytes } = await members.plans.askSizes(copies, options)
   const maxPieceBytes = Math.max(MIN_SHARD_BYTES, Math.min(wish.shardBytes || Infinity, shardBytes))
+  const locate: CutOptions['locate'] = (cids) => members.locate(cids, options)
   let cutting: Promise<Cut> | undefined
   const cut = (): Promise<Cut> => {
-    cutting ??= cutDag(root, { locate: (cids) => members.locate(cids, options), getBlock, maxPieceBytes, earlier })
+    cutting ??= cutDag(root, { locate, getBlock, maxPieceBytes, earlier })
     return cutting
   }
 
   // A pin that waits for its blocks was admitted before.
   const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
-  const divide = async (): Promise<StoredContent> =>
-    await keepShards(context, await cut(), { copies, maxCopies, maxPieceBytes, earlier, needsRoom }, options)
+  const packing = { copies, maxCopies, maxPieceBytes, earlier, needsRoom }
+  const divide = async (): Promise<StoredContent> => {
+    try {
+      return await keepShards(context, await cut(), packing, options)
+    } catch (err) {
+      if (!(err instanceof NoSpaceError)) throw err
+
+      // The upload was admitted by its new bytes. Smaller shards fill the disks better, and repeat fewer old blocks.
+      const finer = { ...packing, maxPieceBytes: maxPieceBytes * FINE_SHARD_SHARE }
+      const finerCut = await cutDag(root, { ...finer, locate, getBlock }).catch(() => Promise.reject(err))
+      return await keepShards(context, finerCut, finer, options)
+    }
+  }
   if (needsShards) return await divide()
 
   const unit = await measureWhole(context, root, { pin: record?.pin, earlier, cut }, options)
