@@ -5,7 +5,7 @@ import { describe, expect, it, type TestContext, vi } from 'vitest'
 
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
-import { INFO, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { INFO, type PeerResponse, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 import { startConsensus } from './solo-consensus.ts'
@@ -244,7 +244,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     pin: Pin,
     infoOf: (peerId: PeerId) => Partial<PinInfoResponse>,
     onTestFinished: TestContext['onTestFinished'],
-    freeBytesOf?: (peerId: PeerId) => number,
+    reportOf?: (peerId: PeerId) => Partial<PeerResponse>,
   ): Promise<{ allocator: Allocator; history: string[]; pass: (seconds: number) => Promise<void> }> {
     const clock = new VirtualClock()
     const consensus = await startConsensus()
@@ -270,7 +270,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
       rpc.respond(peerId, INFO, () =>
         toResponse({
           pins: { byStatus: { pin_error: 1 }, arrivingBytes: 0 },
-          ...(freeBytesOf && { storage: { usedBytes: 1e6, freeBytes: freeBytesOf(peerId), limit: 'a limit' } }),
+          ...reportOf?.(peerId),
         }),
       )
       rpc.respond(peerId, UNFINISHED, () => (infoOf(peerId).status === 'pinned' ? [] : [pin.cid]))
@@ -329,24 +329,30 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     expect(history).toEqual([])
   })
 
-  it('gets the pin again when it has more room', async ({ onTestFinished }) => {
-    let roomy: PeerId | undefined
+  const withRoom = (freeBytes: number) => ({ storage: { usedBytes: 1e6, freeBytes, limit: 'a limit' } })
+  it.for([
+    ['has more room', withRoom(50_000), withRoom(200_000)],
+    ['can write again', { ...withRoom(50_000), writeError: 'read-only' }, withRoom(50_000)],
+  ] as const)('gets the pin again when it %s', async ([, before, after], { onTestFinished }) => {
+    let report: Partial<PeerResponse> = before
     const { history, pass } = await clusterWith(
       { ...on(first), bytes: 100_000 },
-      (peerId) => (peerId === roomy ? complete : { ...failed, errorCode: 'ERR_NO_SPACE' }),
+      (peerId) => (peerId === first.peerId && report === after ? complete : { ...failed, errorCode: 'ERR_NO_SPACE' }),
       onTestFinished,
-      (peerId) => (peerId === roomy ? 200_000 : 50_000),
+      (peerId) => (peerId === first.peerId ? report : withRoom(50_000)),
     )
     await pass(100)
     expect(history).toHaveLength(2)
 
-    roomy = first.peerId
+    report = after
     await pass(60)
 
     expect(history.slice(2)).toEqual([first.peerId])
   })
 
-  it('is replaced at once if the pin does not fit, and each peer tries only once @long', async ({ onTestFinished }) => {
+  it('is replaced at once if the pin does not fit, and each peer tries once an hour @long', async ({
+    onTestFinished,
+  }) => {
     const { history, pass } = await clusterWith(
       on(first),
       () => ({ ...failed, errorCode: 'ERR_NO_SPACE' }),
@@ -354,7 +360,9 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     )
     await pass(5)
     expect(history).toHaveLength(1)
-    await pass(5000)
+    await pass(3500)
     expect(history.toSorted()).toEqual([second.peerId, source.peerId])
+    await pass(200)
+    expect(history[2]).toBe(first.peerId)
   })
 })

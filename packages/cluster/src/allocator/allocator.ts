@@ -387,9 +387,7 @@ export class Allocator {
 
     const replaceable: StuckPin[] = []
     for (const stuck of stuckPins) {
-      const due = stuck.find(
-        ({ peerId, stuckMs }) => stuckMs >= this.#repinAfterMs || this.#members.isUnwritable(peerId),
-      )
+      const due = stuck.find(({ stuckMs }) => stuckMs >= this.#repinAfterMs)
       if (due === undefined) continue
       const stuckPeers = stuck.map(({ peerId }) => peerId)
       if (this.#lacksCopies(due.record.pin, stuckPeers) && this.#hasSpare(due.record.pin, [due])) replaceable.push(due)

@@ -16,10 +16,7 @@ import { MAX_UNFINISHED, UNFINISHED } from '../rpc/methods.ts'
 
 export const STUCK_STATUSES = ['pinning', 'pin_error'] as const
 const MAX_PINS = 100_000
-/**
- * The failures of a pin are forgotten when no peer was stuck on it for this time. Until then, it does not return to
- * these peers, unless they get more room.
- */
+/** A pin does not return to a replaced peer for this time, unless the cause of its failure ends. */
 const FORGET_MS = 3_600_000
 /** A full peer may have most blocks of a pin. So it may try again when it has gained room for this share of the pin. */
 const RETRY_SHARE = 0.1
@@ -36,7 +33,7 @@ export interface StuckPin {
   readonly peerId: PeerId
   /** The members with a complete copy. */
   readonly holders: readonly PeerId[]
-  /** How long no data has come, as far as this leader knows. Infinity if the pin does not fit. */
+  /** How long no data has come, as far as this leader knows. Infinity if the peer is full, or cannot write. */
   readonly stuckMs: number
 }
 
@@ -44,6 +41,9 @@ interface Failure {
   /** The most bytes of the pin that the peer has fetched, and since when it has got no further. */
   readonly bytes: number
   readonly sinceMs: number
+  /** The last survey that has found it stuck. */
+  readonly seenMs: number
+  readonly wasUnwritable: boolean
   /** The free space that ends this failure. Undefined: space is not the problem, or the pin has no size. */
   readonly retryAtBytes: number | undefined
 }
@@ -66,9 +66,8 @@ export class StuckPins {
   failedPeers(cid: CID): readonly PeerId[] {
     if (this.#failures.size === 0) return []
 
-    return [...(this.#failures.get(cidKey(cid)) ?? [])]
-      .filter(([peerId, { retryAtBytes = Infinity }]) => this.#freeBytesOf(peerId) < retryAtBytes)
-      .map(([peerId]) => peerId)
+    const failures = [...(this.#failures.get(cidKey(cid)) ?? [])]
+    return failures.flatMap(([peerId, failure]) => (this.#mayTryAgain(peerId, failure) ? [] : peerId))
   }
 
   /** Looks at the next page of unfinished pins of each of these peers. */
@@ -93,6 +92,17 @@ export class StuckPins {
     return stuck
   }
 
+  #mayTryAgain(peerId: PeerId, { retryAtBytes = Infinity, seenMs, wasUnwritable }: Failure): boolean {
+    if (this.#isUnwritable(peerId)) return false
+
+    const hasExpired = this.#components.clock.nowMs() - seenMs >= FORGET_MS
+    return wasUnwritable || hasExpired || this.#freeBytesOf(peerId) >= retryAtBytes
+  }
+
+  #isUnwritable(peerId: PeerId): boolean {
+    return this.#components.reports.get(peerId).response?.writeError !== undefined
+  }
+
   #freeBytesOf(peerId: PeerId): number {
     const { response } = this.#components.reports.get(peerId)
     return response?.storage ? Math.max(0, spaceOf(response.storage).roomBytes - response.queuedBytes) : 0
@@ -110,6 +120,7 @@ export class StuckPins {
     const own = responses.find((each) => each.peerId === peerId)?.results
 
     const nowMs = clock.nowMs()
+    const isUnwritable = this.#isUnwritable(peerId)
     return records.flatMap((record, at) => {
       const info = own?.[at]
       if (info === undefined) return []
@@ -127,9 +138,14 @@ export class StuckPins {
 
       // Each attempt counts its bytes from 0, so only a new maximum is progress.
       const failure = known === undefined || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
-      failures.set(peerId, { ...failure, retryAtBytes: doesNotFit ? this.#findRetryBytes(record, peerId) : undefined })
+      failures.set(peerId, {
+        ...failure,
+        seenMs: nowMs,
+        wasUnwritable: isUnwritable,
+        retryAtBytes: doesNotFit ? this.#findRetryBytes(record, peerId) : undefined,
+      })
       if (this.#failures.size < MAX_PINS || this.#failures.has(key)) this.#failures.set(key, failures)
-      return { record, peerId, holders, stuckMs: doesNotFit ? Infinity : nowMs - failure.sinceMs }
+      return { record, peerId, holders, stuckMs: doesNotFit || isUnwritable ? Infinity : nowMs - failure.sinceMs }
     })
   }
 }
