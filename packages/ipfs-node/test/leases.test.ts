@@ -254,6 +254,23 @@ describe('the reclaimable bytes', () => {
     expect(await report()).toBe(20)
   })
 
+  it('do not grow during a compaction', async () => {
+    await start()
+    remove(await pin(createDag(500 * KB)))
+    await pin(createDag(2500 * KB))
+    const interrupted = new AbortController()
+    const { index } = node.store
+    const truncatePack = index.truncatePack.bind(index)
+    vi.spyOn(index, 'truncatePack').mockImplementation((pack, bytes) => {
+      interrupted.abort()
+      return truncatePack(pack, bytes)
+    })
+
+    await expect(Array.fromAsync(node.garbage.collect({ signal: interrupted.signal }))).rejects.toThrow('abort')
+
+    expect(await report()).toBe(500)
+  })
+
   it('leave out a running fetch', async () => {
     await start()
     const { cid, blocks } = createDag(30 * KB)

@@ -369,6 +369,8 @@ export class BlockIndex {
       for (const row of this.#rows(stored.multihash)) this.#change(row, { pack: null, isDamaged: 0 })
     }
 
+    // All bytes after the new end were dead.
+    this.#db.run('UPDATE packs SET deadBytes = max(0, deadBytes - max(0, bytes - ?)) WHERE id = ?', bytes, pack)
     if (bytes === 0) this.#db.run('DELETE FROM packs WHERE id = ?', pack)
     else this.resizePack(pack, bytes)
     return lost.length
