@@ -26,6 +26,7 @@ interface Disk {
   used?: number
   queued?: number
   reclaimable?: number
+  writeError?: string
   tags?: Record<string, string>
 }
 
@@ -36,9 +37,15 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
   for (const [name, disk] of Object.entries(disks)) {
     consensus.members.push(memberOf(name))
     rpc.respond(idOf(name), INFO, () => {
-      const { free, used = 0, queued = 0, reclaimable = 0, tags = {} } = disk
+      const { free, used = 0, queued = 0, reclaimable = 0, tags = {}, writeError } = disk
       const storage = { usedBytes: used * GB, freeBytes: free * GB, reclaimableBytes: reclaimable * GB }
-      return toResponse({ storage, queuedBytes: queued * GB, tags, revision: consensus.position().revision })
+      return toResponse({
+        storage,
+        queuedBytes: queued * GB,
+        tags,
+        ...(writeError && { writeError }),
+        revision: consensus.position().revision,
+      })
     })
     rpc.respond(idOf(name), OVERLAP, (cids) => {
       const pins = cids.map((cid) => blocks.get(cid.toString()) ?? {})
@@ -497,5 +504,17 @@ describe('Allocator: moves', () => {
     await leader.pass(3)
     for (const name of names) expect(Object.values(await leader.placements(name))).toEqual([5])
     expect([await leader.freeOf('b'), await leader.freeOf('c')]).toEqual([5, 5])
+  })
+})
+
+describe('a member that cannot write', () => {
+  it('keeps only the pins that name it in a rebalance', async () => {
+    const leader = await leaderOf({ a: { free: 10, writeError: 'read-only' }, b: { free: 10 } })
+    await leader.put(1, 1, 'a', { name: 'named', factors: { userAllocations: [idOf('a')] } })
+    await leader.put(1, 1, 'a', { name: 'other' })
+
+    await leader.rebalance()
+
+    expect([await leader.placements('named'), await leader.placements('other')]).toEqual([{ a: 1 }, { b: 1 }])
   })
 })

@@ -8,7 +8,7 @@ import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
 import { allocationsOf, cidKey } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
-import { averageOf, type Candidate } from './allocate.ts'
+import { averageOf, type Candidate, mayStay } from './allocate.ts'
 import { plan, works } from './plan.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
@@ -63,6 +63,8 @@ export class Rebalancer {
   /** The pins that stay, because a move could tear their versions apart. */
   uncomparedPins = 0
   readonly #disks: readonly Disk[]
+  /** The members that get no pins now, but are not lost. */
+  readonly #unavailable: readonly PeerId[]
   readonly #units: Unit[] = []
   readonly #origins = new Map<string | VersionGroup, Origin>()
   /** Origins whose holders are known to follow the rules of `allocate`. */
@@ -72,6 +74,8 @@ export class Rebalancer {
   #usualBytes = 1
 
   constructor(candidates: readonly Candidate[]) {
+    this.#unavailable = candidates.filter((each) => !works(each) && mayStay(each)).map(({ peerId }) => peerId)
+
     const usable = candidates.filter(works)
     const usualCapacity = averageOf(usable.map(({ capacityBytes }) => capacityBytes)) ?? 1
     this.#disks = usable.map((candidate, position) => ({
@@ -152,7 +156,8 @@ export class Rebalancer {
   /**
    * Gives the unit its number of copies and the peers that the user has named. Keeps as many holders as possible.
    *
-   * @returns false if too few peers can hold the unit, or if a version would lose a copy. Then it stays as it is.
+   * @returns false if too few peers can hold the unit, or if a version or a named peer would lose a copy. Then it stays
+   *   as it is.
    */
   #applyRules(unit: Unit): boolean {
     const { origin, holders } = unit
@@ -163,6 +168,8 @@ export class Rebalancer {
     }
 
     const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = origin.pin
+    if (userAllocations.some((peerId) => origin.pinsOn.has(peerId) && this.#unavailable.includes(peerId))) return false
+
     const allowed = this.#disks.filter(({ candidate }) => !origin.avoided.has(candidate.peerId))
     const fitting = allowed.filter((disk) => this.#hasRoom(unit, disk, 0))
     const candidates = fitting.map(({ candidate, loadBytes }) => ({ ...candidate, problem: null, loadBytes }))
