@@ -42,6 +42,7 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
       return toResponse({
         storage,
         queuedBytes: queued * GB,
+        isMeasured: true,
         tags,
         ...(writeError && { writeError }),
         revision: consensus.position().revision,
