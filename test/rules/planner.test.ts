@@ -136,13 +136,16 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(countCopies([peer, added], files)).toBe(1)
   })
 
-  it('gets smaller shards if its new blocks fit only so', async () => {
+  it.each([
+    ['do not fit', '1MB'],
+    ['would repeat old blocks', '3MB'],
+  ])('gets smaller shards if the usual shards %s', async (_, limit) => {
     await using pool = await startPool([9, 2.1])
     const [peer] = pool.peers
     const paths = Array.from({ length: 40 }, (_, n) => `folder-${n % 10}/file-${n}`)
     const folder = await peer.writeFiles(Object.fromEntries(paths.map((path) => [path, randomBytes(50_000)])))
     await add(peer, folder)
-    await using added = await startPeer({ settings: { 'ipfs.storageMax': '1MB' }, joins: peer })
+    await using added = await startPeer({ settings: { 'ipfs.storageMax': limit }, joins: peer })
     await rewrite(folder, paths.slice(0, 10), 50_000)
 
     await add(peer, folder)

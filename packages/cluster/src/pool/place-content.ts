@@ -30,8 +30,8 @@ import { type EarlierShards, type PackedShard, packShards, packTop, readShardLis
 import { findBases, listKeepers, sumParts } from './shared-bytes.ts'
 import { mayBeSpread, type Survey } from './survey.ts'
 
-/** If the usual shards do not fit, the second attempt uses this share of their size. */
-const FINE_SHARD_SHARE = 1 / 8
+/** See `needsSmallerShards`. */
+const SMALL_SHARD_SHARE = 1 / 8
 
 export interface PoolContext extends PoolComponents {
   readonly members: PoolMembers
@@ -64,6 +64,16 @@ export interface Packing {
   readonly earlier: EarlierShards
   /** False: keep the stored copies, also if further copies do not fit. */
   readonly needsRoom: boolean
+}
+
+/** The shards of a cut, and the planner's decision on them. */
+interface ShardPlan {
+  readonly cut: Cut
+  readonly top: PackedShard
+  readonly below: readonly PackedShard[]
+  /** The shards that lack peers, in the order of `plan.peers`. */
+  readonly units: readonly PlannedUnit[]
+  readonly plan: Plan
 }
 
 /** Whether the content gets shards, also if it fits on single machines. */
@@ -151,16 +161,14 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
   const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
   const packing = { copies, maxCopies, maxPieceBytes, earlier, needsRoom }
   const divide = async (): Promise<StoredContent> => {
-    try {
-      return await keepShards(context, await cut(), packing, options)
-    } catch (err) {
-      if (!(err instanceof NoSpaceError)) throw err
+    const usual = await planShards(context, await cut(), packing, options)
+    if (!needsSmallerShards(context, usual)) return await holdShards(context, usual, options)
 
-      // The upload was admitted by its new bytes. Smaller shards fill the disks better, and repeat fewer old blocks.
-      const finer = { ...packing, maxPieceBytes: maxPieceBytes * FINE_SHARD_SHARE }
-      const finerCut = await cutDag(root, { ...finer, locate, getBlock }).catch(() => Promise.reject(err))
-      return await keepShards(context, finerCut, finer, options)
-    }
+    const small = { ...packing, maxPieceBytes: maxPieceBytes * SMALL_SHARD_SHARE }
+    // The top of this cut may be too large.
+    const smallCut = await cutDag(root, { ...small, locate, getBlock }).catch(() => undefined)
+    const second = smallCut && (await planShards(context, smallCut, small, options))
+    return await holdShards(context, second === undefined || isRefused(second.plan) ? usual : second, options)
   }
   if (needsShards) return await divide()
 
@@ -185,6 +193,20 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
     if (stored === undefined) throw err
     return stored
   }
+}
+
+/**
+ * An upload is admitted by its new bytes. But a changed shard needs more if it leaves a full member: its new peer
+ * stores the old blocks again. Smaller shards repeat fewer blocks, and fill the disks better.
+ */
+function needsSmallerShards({ content, members }: PoolContext, { cut, plan, units }: ShardPlan): boolean {
+  if (isRefused(plan)) return plan.kind === 'lacks-room'
+
+  const usable = [members.self, ...content.listReachable()].filter((peerId) => plan.writers.includes(peerId))
+  const left = units.flatMap(({ parts }, at) =>
+    parts.filter(({ peerId }) => usable.includes(peerId) && !plan.peers[at]?.includes(peerId)),
+  )
+  return sum(left, ({ pinnedBytes = 0 }) => pinnedBytes) > MAX_REPEATED_SHARE * sizeOf(cut)
 }
 
 /** @throws {NoSpaceError} when the named peers of a new version lack room for its new blocks. */
@@ -400,10 +422,19 @@ async function cutStored(
 export async function keepShards(
   context: PoolContext,
   cut: Cut,
-  { copies, maxCopies, maxPieceBytes, earlier, needsRoom }: Packing,
+  packing: Packing,
   options: UploadOptions & TopOptions,
 ): Promise<StoredContent> {
-  const { consensus, content, members, privateContent } = context
+  return await holdShards(context, await planShards(context, cut, packing, options), options)
+}
+
+async function planShards(
+  context: PoolContext,
+  cut: Cut,
+  { copies, maxCopies, maxPieceBytes, earlier, needsRoom }: Packing,
+  options: UploadOptions,
+): Promise<ShardPlan> {
+  const { consensus, members } = context
   const { uploadId, signal } = options
   const below = packShards(await findBases(context, cut.pieces, earlier, options), maxPieceBytes, earlier)
   const top = packTop(cut, below)
@@ -421,6 +452,15 @@ export async function keepShards(
     { kind: 'shards', units, topBytes: top.bytes, copies, maxCopies, needsRoom, uploadId, root: cut.top[0]?.cid },
     options,
   )
+  return { cut, top, below, units, plan }
+}
+
+async function holdShards(
+  context: PoolContext,
+  { cut, top, below, units, plan }: ShardPlan,
+  options: UploadOptions & TopOptions,
+): Promise<StoredContent> {
+  const { content, members, privateContent } = context
   if (isRefused(plan)) throw toRefusal(plan)
 
   const findHolders = ({ cid, holders }: Shard): readonly PeerId[] => {
