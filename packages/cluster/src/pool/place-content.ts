@@ -64,6 +64,8 @@ export interface Packing {
   readonly earlier: EarlierShards
   /** False: keep the stored copies, also if further copies do not fit. */
   readonly needsRoom: boolean
+  /** Cuts the stored content into smaller pieces. See `needsSmallerShards`. */
+  readonly cutAgain?: (maxPieceBytes: number) => Promise<Cut | undefined>
 }
 
 /** The shards of a cut, and the planner's decision on them. */
@@ -159,17 +161,9 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
 
   // A pin that waits for its blocks was admitted before.
   const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
-  const packing = { copies, maxCopies, maxPieceBytes, earlier, needsRoom }
-  const divide = async (): Promise<StoredContent> => {
-    const usual = await planShards(context, await cut(), packing, options)
-    if (!needsSmallerShards(context, usual)) return await holdShards(context, usual, options)
-
-    const small = { ...packing, maxPieceBytes: maxPieceBytes * SMALL_SHARD_SHARE }
-    // The top of this cut may be too large.
-    const smallCut = await cutDag(root, { ...small, locate, getBlock }).catch(() => undefined)
-    const second = smallCut && (await planShards(context, smallCut, small, options))
-    return await holdShards(context, second === undefined || isRefused(second.plan) ? usual : second, options)
-  }
+  const cutAgain = (bytes: number): Promise<Cut> => cutDag(root, { locate, getBlock, maxPieceBytes: bytes, earlier })
+  const packing = { copies, maxCopies, maxPieceBytes, earlier, needsRoom, cutAgain }
+  const divide = async (): Promise<StoredContent> => await keepShards(context, await cut(), packing, options)
   if (needsShards) return await divide()
 
   const unit = await measureWhole(context, root, { pin: record?.pin, earlier, cut }, options)
@@ -335,7 +329,11 @@ export async function shardInPlace(
     }
 
     const lacksCopies = stored.some(({ holders }) => selectWriters(holders).length < copies)
-    return await keepShards(context, cut, { ...packing, needsRoom: needsRoom && lacksCopies }, options)
+    if (!lacksCopies) return await keepShards(context, cut, { ...packing, needsRoom: false }, options)
+
+    const cutAgain: Packing['cutAgain'] = (maxPieceBytes) =>
+      cutStored(context, root, { ...packing, maxPieceBytes }, options)
+    return await keepShards(context, cut, { ...packing, cutAgain }, options)
   }
 
   // Nothing proves the sizes of the missing pieces, so only content with a known size gets shards.
@@ -425,7 +423,15 @@ export async function keepShards(
   packing: Packing,
   options: UploadOptions & TopOptions,
 ): Promise<StoredContent> {
-  return await holdShards(context, await planShards(context, cut, packing, options), options)
+  const usual = await planShards(context, cut, packing, options)
+  if (!needsSmallerShards(context, usual)) return await holdShards(context, usual, options)
+
+  const maxPieceBytes = packing.maxPieceBytes * SMALL_SHARD_SHARE
+  // The top of this cut may be too large.
+  const smallCut = await packing.cutAgain?.(maxPieceBytes).catch(() => undefined)
+  const isComplete = smallCut?.pieces.every(({ holders }) => holders.length > 0) === true
+  const second = isComplete ? await planShards(context, smallCut, { ...packing, maxPieceBytes }, options) : usual
+  return await holdShards(context, isRefused(second.plan) ? usual : second, options)
 }
 
 async function planShards(
