@@ -22,7 +22,7 @@ export interface Piece {
   readonly bytes: number
   /** The members that have all its blocks, sorted. Empty: it comes from outside of the cluster. */
   readonly holders: readonly PeerId[]
-  /** The pin of the previous version that has the most of its bytes. */
+  /** The pin or shard of another version that has the most of its bytes. */
   readonly base?: { readonly pin: Pin; readonly keepers: readonly PeerId[]; readonly bytes: number } | undefined
 }
 

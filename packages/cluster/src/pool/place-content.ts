@@ -83,18 +83,18 @@ export function wantsShards({ previous, shardBytes }: Wish): boolean {
   return shardBytes !== undefined || previous?.placement.kind === 'shards'
 }
 
-/** Returns undefined if the name is empty or has no versions. */
-export async function findNewestVersion(
+/** The newest version comes first. An empty name has none. */
+export async function findVersions(
   consensus: PoolContext['consensus'],
   { owner = '', name = '' }: Partial<Pick<PinRequest, 'name' | 'owner'>>,
+  maxCount: number,
   options: AbortOptions,
-): Promise<{ readonly record: PinRecord; readonly request: StoredRequest } | undefined> {
-  if (name === '') return undefined
+): Promise<readonly { readonly record: PinRecord; readonly request: StoredRequest }[]> {
+  if (name === '') return []
 
   await using view = await consensus.state(options)
-  const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), 1))
-  const [newest] = await findRequests(view, entries)
-  return newest
+  const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), maxCount))
+  return await findRequests(view, entries)
 }
 
 /**
@@ -292,9 +292,11 @@ export async function shardInPlace(
     copies,
     maxCopies,
     previous,
+    older = [],
     mayLackBlocks = false,
     needsRoom,
   }: Pick<Wish, 'copies' | 'maxCopies' | 'previous'> &
+    Pick<EarlierShards, 'older'> &
     Pick<Packing, 'needsRoom'> & { readonly mayLackBlocks?: boolean },
   options: UploadOptions,
 ): Promise<StoredContent | undefined> {
@@ -306,7 +308,7 @@ export async function shardInPlace(
     maxCopies,
     needsRoom,
     maxPieceBytes: shardBytes,
-    earlier: await readEarlierShards(previous, reader.getBlock),
+    earlier: { ...(await readEarlierShards(previous, reader.getBlock)), older },
   }
   const cut = await cutStored(context, root, packing, options)
   const stored = cut?.pieces.filter(({ holders }) => holders.length > 0) ?? []

@@ -17,7 +17,7 @@ import { randomUUID } from 'node:crypto'
 import { importEntries } from '../pins/import-entries.ts'
 import { CUT } from '../rpc/methods.ts'
 import { OversizedPins } from './oversized-pins.ts'
-import { findNewestVersion, hasAllBlocks, placeContent, type PoolContext } from './place-content.ts'
+import { findVersions, hasAllBlocks, placeContent, type PoolContext } from './place-content.ts'
 import { type PoolComponents, PoolMembers } from './pool-members.ts'
 import { PooledUpload } from './pooled-upload.ts'
 import { sumParts } from './shared-bytes.ts'
@@ -114,7 +114,7 @@ export class Pool implements Startable {
     { signal }: AbortOptions,
   ): Promise<Result> {
     const { cid: root, userAllocations } = request
-    const newest = await findNewestVersion(this.#context.consensus, request, { signal })
+    const [newest] = await findVersions(this.#context.consensus, request, 1, { signal })
     const wish = {
       copies: Math.max(1, this.storedPins.countCopies(request)),
       maxCopies: request.replicationFactorMax,

@@ -35,7 +35,7 @@ import { chooseUpdated } from '../versions/read-name.ts'
 import type { Plan } from './calls.ts'
 import {
   checkNamedRoom,
-  findNewestVersion,
+  findVersions,
   keepWhole,
   placeContent,
   type PoolContext,
@@ -598,6 +598,6 @@ async function findParent(
   // A peer that is behind may not know the named peers.
   const cids = pinUpdate === null ? [] : [pinUpdate]
   const [record] = (await consensus.find(cids, { consistency: 'linearizable', signal }).catch(explainNoLeader)).records
-  if (record === undefined) return await findNewestVersion(consensus, { owner, name }, { signal })
+  if (record === undefined) return (await findVersions(consensus, { owner, name }, 1, { signal }))[0]
   return { record, request: chooseUpdated(record, { owner, name }) }
 }

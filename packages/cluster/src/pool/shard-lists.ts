@@ -29,6 +29,8 @@ export interface PackedShard extends Shard {
 export interface EarlierShards extends EarlierCut {
   /** The previous version, which may be whole. */
   readonly pin: Pin | undefined
+  /** Further versions. A pin that comes back may share more with them than with the newest version. */
+  readonly older?: readonly Pin[]
   /** The shard that has each piece, in the order of `shardsOf`. */
   readonly pieces: ReadonlyMap<string, ShardList>
 }

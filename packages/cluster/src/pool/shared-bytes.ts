@@ -4,7 +4,6 @@ import {
   type AbortOptions,
   type Consensus,
   MAX_OVERLAP_ROOTS,
-  MAX_SHARDS,
   type OverlapGroup,
   type PeerId,
   type Pin,
@@ -20,6 +19,9 @@ import type { EarlierShards } from './shard-lists.ts'
 
 type Base = Omit<NonNullable<Piece['base']>, 'keepers'>
 
+/** Their shards fill at most half of a comparison. */
+export const MAX_COMPARED_VERSIONS = 8
+
 /** The members that keep this pin whole. */
 export function listKeepers(consensus: Pick<Consensus, 'peers'>, pin: Pin | undefined): readonly PeerId[] {
   return consensus.peers().membership.members.flatMap(({ peerId }) => (pin && isAllocatedTo(pin, peerId) ? peerId : []))
@@ -32,10 +34,12 @@ export async function findBases(
   earlier: EarlierShards,
   { signal }: AbortOptions,
 ): Promise<readonly Piece[]> {
-  const { pin: previous } = earlier
+  const { pin: previous, older = [] } = earlier
   if (previous === undefined || previous.mode === 'direct') return pieces
 
-  const { records } = await consensus.find(shardsOf(previous)?.slice(1) ?? [previous.cid], { signal })
+  const versions = [previous, ...older.filter(({ mode }) => mode === 'recursive')]
+  const cids = versions.flatMap((pin) => shardsOf(pin)?.slice(1) ?? pin.cid)
+  const { records } = await consensus.find(cids, { signal })
   const pins = new Map(records.flatMap((record) => (record ? [[cidKey(record.pin.cid), record.pin] as const] : [])))
 
   const bases = new Map<Piece, Base>()
@@ -58,7 +62,7 @@ export async function findBases(
   for (const [peerId, own] of Map.groupBy(fresh, ({ holders }) => holders.find((holder) => keepers.has(holder)))) {
     if (peerId === undefined) continue
 
-    for (const page of splitList(own, MAX_OVERLAP_ROOTS - MAX_SHARDS)) {
+    for (const page of splitList(own, MAX_OVERLAP_ROOTS - compared.length)) {
       const roots = [...compared, ...page].map(({ cid }) => cid)
       const overlap = await askOverlap(rpc, peerId, roots, { signal })
       for (const [piece, base] of chooseBases(overlap ?? [], compared, page)) bases.set(piece, base)
@@ -80,15 +84,16 @@ function chooseBases(
   const sums = new Map<string, number>()
   const bases = new Map<Piece, Base>()
   for (const { roots, bytes: groupBytes } of overlap) {
-    const pin = pins[roots[0] ?? -1]
-    for (const at of roots) {
-      const piece = pieces[at - pins.length]
-      if (pin === undefined || piece === undefined) continue
+    for (const pinAt of roots.slice(0, MAX_COMPARED_VERSIONS)) {
+      for (const at of roots) {
+        const [pin, piece] = [pins[pinAt], pieces[at - pins.length]]
+        if (pin === undefined || piece === undefined) continue
 
-      const pair = `${roots[0]} ${at}`
-      const bytes = (sums.get(pair) ?? 0) + groupBytes
-      sums.set(pair, bytes)
-      if (bytes > (bases.get(piece)?.bytes ?? 0)) bases.set(piece, { pin, bytes })
+        const pair = `${pinAt} ${at}`
+        const bytes = (sums.get(pair) ?? 0) + groupBytes
+        sums.set(pair, bytes)
+        if (bytes > (bases.get(piece)?.bytes ?? 0)) bases.set(piece, { pin, bytes })
+      }
     }
   }
   return bases

@@ -16,7 +16,8 @@ import type { PinPlacer, PlacedWrite, PlaceOptions } from '../privacy/visibility
 import { RemovedCids } from '../removed/removed-cids.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
-import { avoidFailures, findNewestVersion, type PoolContext, shardInPlace } from './place-content.ts'
+import { avoidFailures, findVersions, type PoolContext, shardInPlace } from './place-content.ts'
+import { MAX_COMPARED_VERSIONS } from './shared-bytes.ts'
 import { mayBeSpread, type Presence } from './survey.ts'
 
 /** A small upload up to this share of the free space skips the slow search of the removed pins. */
@@ -106,11 +107,13 @@ export class StoredPins implements PinPlacer {
   async #writeSpread<Result>(request: PinRequest, options: PlaceOptions, write: PlacedWrite<Result>): Promise<Result> {
     const { signal } = options
     const { consensus, members } = this.#context
-    const newest = await findNewestVersion(consensus, request, { signal })
+    const versions = await findVersions(consensus, request, MAX_COMPARED_VERSIONS, { signal })
+    const [previous, ...older] = versions.map(({ record }) => record.pin)
     const wish = {
       copies: this.countCopies(request),
       maxCopies: request.replicationFactorMax,
-      previous: newest?.record.pin,
+      previous,
+      older,
       mayLackBlocks: true,
       needsRoom: isUndelete(request, options),
     }
