@@ -268,10 +268,10 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
   it('return as shards if their versions fit only apart', async () => {
     await using pool = await startPool([12, 3, 3, 12], settings)
     const [peer] = pool.peers
-    const [shared, first, second] = [12, 12, 12].map((count) => Object.values(randomFiles(count, FILE_BYTES)))
+    const [shared = [], ...versions] = [12, 12, 12].map((count) => Object.values(randomFiles(count, FILE_BYTES)))
     const roots: string[] = []
-    for (const own of [first, second]) {
-      const files = Object.fromEntries([shared, own].flatMap((each = []) => each).entries())
+    for (const own of versions) {
+      const files = Object.fromEntries([...shared, ...own].entries())
       roots.push(await add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source'))
     }
     expect(bytesOnDisk(...pool.peers.slice(1, 3))).toBeLessThan(FILE_BYTES)

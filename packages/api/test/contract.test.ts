@@ -57,7 +57,7 @@ describe('every endpoint', () => {
     // The only peer of a cluster may never go.
     expect(name === 'mayGo' ? [503] : [200, 204], response.text).toContain(response.status)
     expect(response.complete).toBe(endpoint.response.kind !== 'events')
-    if (response.status === 200) expect(() => readAll(endpoint, response.text)).not.toThrow()
+    expect(() => name === 'mayGo' || readAll(endpoint, response.text)).not.toThrow()
     expect(compareWithOpenApi(name, response)).toEqual([])
 
     const asCar = await ask({ ...sample, path: `${sample.path.replace(/\?.*/u, '')}?format=car` })

@@ -20,7 +20,7 @@ const CHANGE_DISTANCE = 997
 
 /** What a refusal must say for each reason. A command prints no error code. */
 export const REASONS = {
-  'the copies may not fit': /\bfit\b|\bfull\b|room for|not enough peers|cannot (keep|hold)/u,
+  'the copies may not fit': /\bfit\b|\bfull\b|room for|not enough peers|has only \d peers|cannot (keep|hold)/u,
   'a silent member may have blocks': /does not respond|only a part/u,
   'a repair may have replaced the content': /no running peer has the whole/u,
   'the retention may remove the version': /^404/u,

@@ -244,8 +244,9 @@ export class Rebalancer {
       }))
       const asked = { cid, bytes, min: copies, max: copies, present: [], userAllocations: peerIdsOf(staying) }
       const decision = plan({ kind: 'whole', unit: asked }, candidates)
-      if (decision.kind === 'placed')
+      if (decision.kind === 'placed') {
         return disks.filter(({ candidate }) => decision.peers[0]?.includes(candidate.peerId))
+      }
     }
     return undefined
   }

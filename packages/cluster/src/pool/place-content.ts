@@ -196,9 +196,9 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
 function needsSmallerShards({ content, members }: PoolContext, { cut, plan, units }: ShardPlan): boolean {
   if (isRefused(plan)) return plan.kind === 'lacks-room'
 
-  const usable = [members.self, ...content.listReachable()].filter((peerId) => plan.writers.includes(peerId))
+  const usable = new Set([members.self, ...content.listReachable()].filter((peerId) => plan.writers.includes(peerId)))
   const left = units.flatMap(({ parts }, at) =>
-    parts.filter(({ peerId }) => usable.includes(peerId) && !plan.peers[at]?.includes(peerId)),
+    parts.filter(({ peerId }) => usable.has(peerId) && !plan.peers[at]?.includes(peerId)),
   )
   return sum(left, ({ pinnedBytes = 0 }) => pinnedBytes) > MAX_REPEATED_SHARE * sizeOf(cut)
 }

@@ -248,7 +248,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     return records.every((record) => record === undefined || record.pin.placement.kind === 'shards' || isShard(record))
   }
 
-  /** A Kubo stores each block that it reads, and gives it to everybody. So it must not read what others keep private. */
+  /** A Kubo gives each block that it reads to everybody. So it must not read what others keep private. */
   async #mayPublishByReading(root: CID, { signal }: AbortOptions): Promise<boolean> {
     const { consensus, ipfs, reports } = this.#components
     if (ipfs.policy.hidesPrivatePins) return false
