@@ -1,6 +1,6 @@
 import { writeBlockStream } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
 import { PoolContent, type PoolContentComponents } from '../src/pool/pool-content.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -12,7 +12,7 @@ const hang = (): Promise<never> => new Promise(() => {})
 const read = async (cid: CID): Promise<Uint8Array> => Buffer.from(cid.equals(FIRST) ? 'first' : 'second')
 
 /** The disk of this peer hangs on `FIRST`, and lacks `SECOND`. Two other members have both. */
-async function createContent({ hangingMembers = 0 } = {}): Promise<PoolContent> {
+async function createContent({ hangingMembers = 0, hidesPrivatePins = true } = {}): Promise<PoolContent> {
   const [consensus, rpc] = [await startConsensus(), new FakeRpc()]
   for (const member of [memberOf('b'), memberOf('c')]) {
     consensus.members.push(member)
@@ -29,7 +29,7 @@ async function createContent({ hangingMembers = 0 } = {}): Promise<PoolContent> 
   }
   const ipfs: PoolContentComponents['ipfs'] = {
     blocks: () => ({ [Symbol.asyncIterator]: () => ({ next: hang }) }),
-    policy: { hidesPrivatePins: true },
+    policy: { hidesPrivatePins },
     has: async (cids) => cids.map((cid) => cid.equals(FIRST)),
     open: async () => ({ getBlock: hang, [Symbol.dispose]() {} }),
   }
@@ -40,6 +40,18 @@ async function createContent({ hangingMembers = 0 } = {}): Promise<PoolContent> 
     watch: { error: null, writeError: undefined },
   })
 }
+
+describe('a path past a Kubo', () => {
+  it.each([true, false])('uses a gateway at a private address only if this is allowed: %s', async (allowsPrivate) => {
+    const content = await createContent({ hidesPrivatePins: false })
+    const open = vi.spyOn(content, 'open')
+    const origins = ['http://127.0.0.1:1']
+
+    await content.resolvePastNode(`/ipfs/${FIRST.toString()}`, { origins, allowsPrivate })
+
+    expect(open.mock.lastCall?.[1]?.origins).toEqual(allowsPrivate ? origins : [])
+  })
+})
 
 describe('a late read @long', { timeout: 20_000 }, () => {
   it('goes on elsewhere although the node lacks a later block', async () => {

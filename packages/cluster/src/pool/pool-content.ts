@@ -19,10 +19,12 @@ import {
   NotStoredError,
   type OpenOptions,
   type PeerId,
+  type ResolveOptions,
   type Rpc,
 } from '@pinset/interface'
 import { attempt, bothVersionsOf, isAllocatedTo, isShard, parseCid, visibilityOf } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
+import { publicOrigins } from '@pinset/sources'
 import { resolvePath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -141,7 +143,7 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   }
 
   /** Resolves a path that the node must not read. Undefined: the node can resolve it. */
-  async resolvePastNode(path: string, options: Pick<OpenOptions, 'origins' | 'signal'> = {}): Promise<CID | undefined> {
+  async resolvePastNode(path: string, options: ResolveOptions = {}): Promise<CID | undefined> {
     const [first = '', ...names] = path
       .replace(/^\/?(?:ipfs|ipld):?\/+/u, '')
       .split('/')
@@ -152,7 +154,8 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     const [isStored] = await this.has([root], { blocks: true, members: true, signal: options.signal })
     if (isStored !== true && !(await this.#isPrivate(root, options))) return undefined
 
-    using reader = await this.open(root, { origins: options.origins ?? [], signal: options.signal })
+    const { origins = [], allowsPrivate = false, signal } = options
+    using reader = await this.open(root, { origins: allowsPrivate ? origins : publicOrigins(origins), signal })
     const missing = (name: string): Error =>
       new NotFoundError(`there is nothing at this path: no file or folder is named "${name}"`)
     return await resolvePath(reader.getBlock, root, names, missing)
