@@ -201,7 +201,8 @@ describe('movePinsAway', () => {
 
     let minutes = 0
     const nowMs = performance.now.bind(performance)
-    using _ = vi.spyOn(performance, 'now').mockImplementation(() => nowMs() + minutes * 60_000)
+    using clock = vi.spyOn(performance, 'now')
+    clock.mockImplementation(() => nowMs() + minutes * 60_000)
     rpc.respond(leaving.peerId, INFO, () => {
       minutes += 2
       return toResponse({ addedPins: Number(minutes < 12), revision: consensus.position().revision })

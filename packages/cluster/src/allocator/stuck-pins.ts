@@ -137,7 +137,8 @@ export class StuckPins {
       }
 
       // Each attempt counts its bytes from 0, so only a new maximum is progress.
-      const failure = known === undefined || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
+      const failure =
+        known === undefined || known.wasUnwritable || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
       failures.set(peerId, {
         ...failure,
         seenMs: nowMs,

@@ -147,7 +147,7 @@ export class IpfsWatch implements Startable {
     if (this.error !== null) return false
 
     this.#isMeasurementDue = true
-    return await waitBriefly(this.checkAnew(), MEASURE_WAIT_MS)
+    return (await waitBriefly(this.checkAnew(), MEASURE_WAIT_MS)) && this.error === null
   }
 
   /** Checks the node within a second. Call this when its pins have changed. */

@@ -65,7 +65,7 @@ export interface Packing {
   /** False: keep the stored copies, also if further copies do not fit. */
   readonly needsRoom: boolean
   /** Cuts the stored content into smaller pieces. See `needsSmallerShards`. */
-  readonly cutAgain?: (maxPieceBytes: number) => Promise<Cut | undefined>
+  readonly cutAgain?: (rules: Pick<CutOptions, 'earlier' | 'maxPieceBytes'>) => Promise<Cut | undefined>
 }
 
 /** The shards of a cut, and the planner's decision on them. */
@@ -161,7 +161,7 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
 
   // A pin that waits for its blocks was admitted before.
   const needsRoom = record === undefined || (!isSharded && record.pin.bytes !== undefined)
-  const cutAgain = (bytes: number): Promise<Cut> => cutDag(root, { locate, getBlock, maxPieceBytes: bytes, earlier })
+  const cutAgain: Packing['cutAgain'] = (rules) => cutDag(root, { ...rules, locate, getBlock })
   const packing = { copies, maxCopies, maxPieceBytes, earlier, needsRoom, cutAgain }
   const divide = async (): Promise<StoredContent> => await keepShards(context, await cut(), packing, options)
   if (needsShards) return await divide()
@@ -196,11 +196,14 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
 function needsSmallerShards({ content, members }: PoolContext, { cut, plan, units }: ShardPlan): boolean {
   if (isRefused(plan)) return plan.kind === 'lacks-room'
 
-  const usable = new Set([members.self, ...content.listReachable()].filter((peerId) => plan.writers.includes(peerId)))
-  const left = units.flatMap(({ parts }, at) =>
-    parts.filter(({ peerId }) => usable.has(peerId) && !plan.peers[at]?.includes(peerId)),
-  )
-  return sum(left, ({ pinnedBytes = 0 }) => pinnedBytes) > MAX_REPEATED_SHARE * sizeOf(cut)
+  const usable = [members.self, ...content.listReachable()].filter((peerId) => plan.writers.includes(peerId))
+  const repeatedBytes = sum(units.entries(), ([at, { parts }]) => {
+    const chosen = plan.peers[at] ?? []
+    const pinnedOn = (peerId: PeerId): number => parts.find((each) => each.peerId === peerId)?.pinnedBytes ?? 0
+    const best = usable.toSorted((a, b) => pinnedOn(b) - pinnedOn(a)).slice(0, chosen.length)
+    return sum(best, pinnedOn) - sum(chosen, pinnedOn)
+  })
+  return repeatedBytes > MAX_REPEATED_SHARE * sizeOf(cut)
 }
 
 /** @throws {NoSpaceError} when the named peers of a new version lack room for its new blocks. */
@@ -333,8 +336,7 @@ export async function shardInPlace(
     const lacksCopies = stored.some(({ holders }) => selectWriters(holders).length < copies)
     if (!lacksCopies) return await keepShards(context, cut, { ...packing, needsRoom: false }, options)
 
-    const cutAgain: Packing['cutAgain'] = (maxPieceBytes) =>
-      cutStored(context, root, { ...packing, maxPieceBytes }, options)
+    const cutAgain: Packing['cutAgain'] = (rules) => cutStored(context, root, { ...rules, copies }, options)
     return await keepShards(context, cut, { ...packing, cutAgain }, options)
   }
 
@@ -429,8 +431,10 @@ export async function keepShards(
   if (!needsSmallerShards(context, usual)) return await holdShards(context, usual, options)
 
   const maxPieceBytes = packing.maxPieceBytes * SMALL_SHARD_SHARE
+  const unchanged = usual.below.flatMap(({ pieces }) => pieces).filter(({ base, bytes }) => base?.bytes === bytes)
+  const earlier = { top: packing.earlier.top, pieces: new Map(unchanged.map((piece) => [dagKey(piece.cid), piece])) }
   // The top of this cut may be too large.
-  const smallCut = await packing.cutAgain?.(maxPieceBytes).catch(() => undefined)
+  const smallCut = await packing.cutAgain?.({ maxPieceBytes, earlier }).catch(() => undefined)
   const isComplete = smallCut?.pieces.every(({ holders }) => holders.length > 0) === true
   const second = isComplete ? await planShards(context, smallCut, { ...packing, maxPieceBytes }, options) : usual
   return await holdShards(context, isRefused(second.plan) ? usual : second, options)
