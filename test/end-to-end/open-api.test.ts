@@ -87,7 +87,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
     ([name, { response }]) => 'format' in response && !checked.has(name),
   )
   expect(unchecked.map(([name]) => name).filter((name) => !/^(?:un)?pinIp..Path$/u.test(name))).toEqual([
-    'mayGo',
     'addPeer',
+    'mayGo',
   ])
 })
