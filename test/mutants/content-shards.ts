@@ -73,8 +73,8 @@ export const shardMutants: readonly Mutant[] = [
   {
     id: 'content-upload-ignores-named-peers',
     file: `${pool}/pooled-upload.ts`,
-    find: 'undefined && wish.userAllocations.length > 0',
-    replace: 'undefined && wish.userAllocations.length < 0',
+    find: 'return userAllocations.length > 0',
+    replace: 'return userAllocations.length < 0',
     harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
     test: { file: 'test/rules/named-peers.test.ts' },
   },
@@ -85,6 +85,22 @@ export const shardMutants: readonly Mutant[] = [
     replace: 'const needsRoom = record !== undefined &&',
     harm: 'A version that cannot fit is accepted, fills all disks, and deletes removed content.',
     test: { file: 'test/rules/planner.test.ts', name: 'deletes nothing' },
+  },
+  {
+    id: 'content-unpinned-blocks-need-no-room',
+    file: 'packages/ipfs-node/src/pins/pin-table.ts',
+    find: 'SELECT 1 FROM above CROSS JOIN pins ON block = id WHERE isRecursive LIMIT 1',
+    replace: 'SELECT 1 FROM above LIMIT 1',
+    harm: 'An upload that continues deletes removed content, and is refused afterwards.',
+    test: { file: 'test/rules/planner.test.ts', name: 'if it continues' },
+  },
+  {
+    id: 'content-named-upload-needs-no-admission',
+    file: `${pool}/pooled-upload.ts`,
+    find: 'yield { ...run, mayReclaim }',
+    replace: 'yield { ...run, mayReclaim: mayReclaim || named !== undefined }',
+    harm: 'A version that cannot fit deletes the removed content of its named peer.',
+    test: { file: 'test/rules/planner.test.ts', name: 'only if it fits' },
   },
   {
     id: 'content-repair-never-cuts',

@@ -19,9 +19,9 @@ export function startPool(megabytes: readonly number[], settings: Settings = {})
   )
 }
 
-/** The files are named `file-0`, `file-1` and so on. */
-export function randomFiles(count: number, bytes: number): Record<string, Buffer> {
-  return Object.fromEntries(Array.from({ length: count }, (_, n) => [`file-${n}`, randomBytes(bytes)]))
+/** By default, the files are named `file-0`, `file-1` and so on. */
+export function randomFiles(count: number, bytes: number, prefix = 'file'): Record<string, Buffer> {
+  return Object.fromEntries(Array.from({ length: count }, (_, n) => [`${prefix}-${n}`, randomBytes(bytes)]))
 }
 
 /** Without the top. Empty if the pin has no shards. */

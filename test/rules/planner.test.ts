@@ -98,6 +98,96 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(countCopies(pool.peers, removed)).toBeGreaterThanOrEqual(2)
   })
 
+  it('deletes nothing if it continues, and does not fit together with its stored part', async () => {
+    await using pool = await startPool([6, 6])
+    const [peer] = pool.peers
+    const [files, removed] = [randomFiles(70, FILE_BYTES), randomFiles(25, FILE_BYTES)]
+    await addAndRemove(peer, removed)
+    await peer.addCar('root', 'no-pin=true', blocksToCar([], (await folderToCar(files)).blocks.slice(0, 30)))
+
+    await expect(add(peer, await peer.writeFiles(files))).rejects.toThrow('cannot fit')
+
+    expect(countCopies(pool.peers, removed)).toBe(2)
+  })
+
+  it.each(['the command', 'HTTP'])(
+    'deletes nothing if %s brings a removed pin back with too much more',
+    async (way) => {
+      await using pool = await startPool([6, 6])
+      const [peer] = pool.peers
+      const [first, removed] = [randomFiles(15, FILE_BYTES), randomFiles(25, FILE_BYTES)]
+      await peer.untilPinned((await peer.add('root', 'name=data&replication=2', first))[''])
+      await addAndRemove(peer, removed)
+      const files = { ...removed, ...randomFiles(30, FILE_BYTES, 'new') }
+
+      const adding =
+        way === 'HTTP'
+          ? peer.add('root', 'name=data&expected-bytes=0', files)
+          : add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source')
+
+      await expect(adding).rejects.toThrow('cannot fit')
+      expect(countCopies(pool.peers, removed)).toBe(2)
+    },
+  )
+
+  it('counts the further copies of unchanged files', async () => {
+    await using pool = await startPool([12, 6])
+    const [peer] = pool.peers
+    const [files, removed] = [randomFiles(45, FILE_BYTES), randomFiles(40, FILE_BYTES)]
+    const folder = await peer.writeFiles(files)
+    await add(peer, folder, '--replication', '1')
+    await addAndRemove(peer, removed)
+    await rewrite(folder, ['one', 'two', 'three', 'four', 'five'], 10 * FILE_BYTES)
+
+    await expect(add(peer, folder)).rejects.toThrow('cannot fit')
+
+    expect(countCopies(pool.peers, removed)).toBe(2)
+  })
+
+  it.each(['the command', 'HTTP'])(
+    'from %s replaces removed content on its named peer only if it fits',
+    async (way) => {
+      await using pool = await startPool([1, 6, 20])
+      const [peer, named] = pool.peers as [TestPeer, TestPeer]
+      const query = `replication=1&user-allocations=${named.peerId}`
+      const removed = randomFiles(20, FILE_BYTES)
+      const addVersion = async (files: Record<string, Buffer>): Promise<unknown> =>
+        way === 'HTTP'
+          ? await peer.add('root', 'name=data', files)
+          : await add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source', '--replication', '1')
+      await peer.untilPinned((await peer.add('root', `name=data&${query}`, randomFiles(25, FILE_BYTES)))[''])
+      const { '': root } = await peer.add('root', query, removed)
+      await peer.untilPinned(root)
+      await peer.cluster.unpin(CID.parse(root))
+
+      await expect(addVersion(randomFiles(50, FILE_BYTES))).rejects.toThrow('named peer')
+      expect(countCopies([named], removed)).toBe(1)
+
+      const fitting = randomFiles(25, FILE_BYTES)
+      await addVersion(fitting)
+      expect(countCopies([named], fitting)).toBe(1)
+    },
+  )
+
+  it('for a named peer reserves its room before the first byte', async () => {
+    await using pool = await startPool([5, 5])
+    const [peer, named] = pool.peers as [TestPeer, TestPeer]
+    const { cid, blocks } = await folderToCar(randomFiles(35, FILE_BYTES))
+    const car = blocksToCar([cid], blocks)
+    const body = new PassThrough()
+    body.write(car.subarray(0, 3 * FILE_BYTES))
+    const headers = { authorization: `Bearer ${peer.tokens.root}`, 'content-type': 'application/vnd.ipld.car' }
+    const query = `replication=1&user-allocations=${named.peerId}`
+    const url = `${peer.urls.api}/add?${query}&expected-bytes=${car.length}`
+    const slow = fetch(url, { method: 'POST', headers, body, duplex: 'half' })
+    await until(() => bytesOnDisk(named) > 0)
+
+    const other = peer.add('root', query, randomFiles(35, FILE_BYTES))
+
+    await expect(other.finally(() => body.end(car.subarray(3 * FILE_BYTES)))).rejects.toThrow('have reserved')
+    expect(await (await slow).text()).toContain(cid)
+  })
+
   it('is refused if only the asked peer has room for the new version, also when its blocks are stored', async () => {
     await using pool = await startPool([20, 2])
     const [peer] = pool.peers

@@ -173,7 +173,10 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
   readonly noPin?: boolean
   /** A random UUID, the same for all CAR files of one upload. They then go to the same peers. */
   readonly uploadId?: string
-  /** `expectedBytes` is no estimate: the upload has no more new bytes. Then it may replace removed content at once. */
+  /**
+   * `expectedBytes` is an upper limit for all requests of the upload, including its stored blocks that have no pin. An
+   * upload with an `uploadId` and a replication factor needs this to replace removed content.
+   */
   readonly isCounted?: boolean
 }
 

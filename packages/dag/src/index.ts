@@ -40,5 +40,6 @@ export {
   storedLinks,
 } from './links.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'
+export { countUnpinnedBytes } from './unpinned-bytes.ts'
 export { type DagPart, measureOverlap } from './overlap.ts'
 export { findSharedDags, type ListLinks } from './shared-dags.ts'

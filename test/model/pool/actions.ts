@@ -1,4 +1,4 @@
-/** For each kind of step in a pool: its requests, and the reasons to refuse them. No request is sent twice. */
+/** For each kind of step in a pool: its requests, and the reasons to refuse them. */
 import assert from 'node:assert/strict'
 
 import { json, multipart, type RawResponse } from '../../peers/index.ts'
@@ -36,6 +36,8 @@ export interface Request {
   readonly mayRefuse?: Reasons
   /** Also tells the model about a success. */
   readonly send: () => Promise<Refusal>
+  /** A user may repeat it after a refusal. The first refusal still needs its reason. */
+  readonly isUpload?: true
   /** Runs after a success, when the background work has ended. */
   readonly check?: () => Promise<void> | void
 }
@@ -45,7 +47,7 @@ type Action = (pool: Pool, choices: Choices) => readonly Request[] | Promise<rea
 
 const add: Action = async (pool, choices) => {
   const version = await createVersion(pool, choices)
-  return [{ mayRefuse: lacksRoom(pool, [version]), send: () => runAdd(pool, version, choices) }]
+  return [{ isUpload: true, mayRefuse: lacksRoom(pool, [version]), send: () => runAdd(pool, version, choices) }]
 }
 
 const addTogether: Action = async (pool, choices) => {
@@ -73,7 +75,7 @@ const addByHttp: Action = async (pool, choices) => {
     const response = await pool.ask(peer, `POST /add?${query}`, body)
     return findRefusal(response) ?? pool.model.add(version, keep, pool.disks)
   }
-  return [{ mayRefuse: lacksRoom(pool, [unshared]), send }]
+  return [{ isUpload: true, mayRefuse: lacksRoom(pool, [unshared]), send }]
 }
 
 const addNamed: Action = async (pool, { peer, member, changes }) => {
@@ -87,7 +89,7 @@ const addNamed: Action = async (pool, { peer, member, changes }) => {
     const other = pool.disks.find((disk) => disk !== asked && disk !== named && hasPartOf(version, disk))
     assert(other === undefined, `an upload for a named peer has gone to another peer: ${other?.name}`)
   }
-  return [{ mayRefuse: lacksRoom(pool, [version]), send, check }]
+  return [{ isUpload: true, mayRefuse: lacksRoom(pool, [version]), send, check }]
 }
 
 const remove: Action = (pool, choices) => chooseVersion(pool, choices).map((each) => planRemoval(pool, each, choices))

@@ -34,7 +34,7 @@ async function takeStep(pool: Pool, step: Step, taken: Taken<Step>[]): Promise<v
   taken.push(entry)
 
   const safe = findSafeVersions(pool)
-  const refusals = await Promise.all(requests.map((request) => send(step.kind, request)))
+  const refusals = await Promise.all(requests.map((request) => sendAndRepeat(step.kind, request)))
   const accepted = requests.filter((_, at) => refusals[at] === undefined)
   entry.outcome = accepted.length > 0 ? 'accepted' : 'refused'
 
@@ -46,6 +46,12 @@ async function takeStep(pool: Pool, step: Step, taken: Taken<Step>[]): Promise<v
   if (accepted.length === 0 && deleted !== undefined) {
     assert.fail(`a refused request has deleted removed content: ${describe(deleted)}, after ${refusals[0] ?? ''}`)
   }
+}
+
+/** A refused upload leaves blocks behind. They must not make its repetition look smaller. */
+async function sendAndRepeat(kind: Kind, request: Request): ReturnType<Request['send']> {
+  const refusal = await send(kind, request)
+  return refusal !== undefined && request.isUpload ? await send(kind, request) : refusal
 }
 
 /** Every request ends, and is refused only for a reason. */

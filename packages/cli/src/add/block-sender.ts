@@ -26,11 +26,8 @@ export interface BlockSenderInit {
   readonly options: ClientAddOptions
   /** See `AddOptions.expectedBytes`. Called only for an upload with more than one batch. */
   readonly estimateBytes: () => number
-  /** For each CID: whether the peer has this block, without damage. */
-  readonly hasBlocks: (cids: readonly CID[], signal: AbortSignal) => Promise<readonly boolean[]>
-  readonly onMissing?: ((block: Block) => void) | undefined
-  /** Only find the missing blocks, and send nothing. */
-  readonly isDryRun?: boolean
+  /** For each block: whether to leave it out, usually because the peer has a sound copy. */
+  readonly skips: (blocks: readonly Block[], signal: AbortSignal) => Promise<readonly boolean[]>
   /** A request ends after the batch with which it reaches this size. */
   readonly partBytes: number
   readonly signal: AbortSignal
@@ -109,20 +106,16 @@ export class BlockSender {
   async #missing(blocks: readonly Block[]): Promise<readonly Uint8Array[]> {
     if (blocks.length === 0) return []
 
-    const has = await this.#init.hasBlocks(
-      blocks.map(({ cid }) => cid),
-      this.signal,
-    )
+    const skipped = await this.#init.skips(blocks, this.signal)
     for (const [at, block] of blocks.entries()) {
-      if (has[at] === true) release(block.bytes)
-      else this.#init.onMissing?.(block)
+      if (skipped[at] === true) release(block.bytes)
     }
-    return joinSmall(blocks.filter((_, at) => has[at] !== true).flatMap(carSection))
+    return joinSmall(blocks.filter((_, at) => skipped[at] !== true).flatMap(carSection))
   }
 
   async #send(blocks: readonly Block[]): Promise<void> {
     const pieces = await this.#missing(blocks)
-    if (pieces.length === 0 || this.#init.isDryRun === true) return
+    if (pieces.length === 0) return
     this.signal.throwIfAborted()
 
     const body = this.#request?.body ?? this.#begin()
@@ -173,7 +166,9 @@ export async function pinRoots(
   options: ClientAddOptions,
   sections: readonly Uint8Array[] = [],
 ): Promise<AddedRoot> {
-  const expectedBytes = sections.reduce((sum, { byteLength }) => sum + byteLength, 0)
+  const sectionBytes = sections.reduce((sum, { byteLength }) => sum + byteLength, 0)
+  // A request without blocks needs no room.
+  const expectedBytes = sectionBytes === 0 ? 0 : (options.expectedBytes ?? sectionBytes)
   const [added] = await client.addCar([carHeader(roots), ...sections], { ...options, expectedBytes })
   if (added === undefined) throw endedEarly()
 

@@ -1,23 +1,37 @@
-import { type Block, multihashKey } from '@pinset/dag'
+import { type Block, countUnpinnedBytes, multihashKey } from '@pinset/dag'
 
-/** Remember this many blocks, so that a block of a refused request does not count twice. */
+/** Remember this many blocks, so that the repeated blocks of a folder count once. */
 const RECENT_BLOCKS = 32_768
 
-/** Sums the blocks that the cluster has lacked, over all attempts. A block that comes again soon counts once. */
+type HasPinnedCopies = Parameters<typeof countUnpinnedBytes>[2]
+
+/** Sums the room that each copy of an upload needs. A block that comes again soon counts once. */
 export class NewBytes {
   bytes = 0
+  readonly #copies: number
   #recent = new Set<string>()
   #older = new Set<string>()
 
-  add({ cid, bytes }: Block): void {
+  constructor(copies: number) {
+    this.#copies = copies
+  }
+
+  async add(blocks: readonly Block[], hasPinnedCopies: HasPinnedCopies): Promise<void> {
+    const fresh = blocks.filter((block) => this.#remember(block))
+    const bytes = await countUnpinnedBytes(fresh, this.#copies, hasPinnedCopies)
+    this.bytes += bytes
+  }
+
+  /** @returns false if the block has come before. */
+  #remember({ cid }: Block): boolean {
     const key = multihashKey(cid.multihash)
-    if (this.#recent.has(key) || this.#older.has(key)) return
+    if (this.#recent.has(key) || this.#older.has(key)) return false
 
-    this.bytes += bytes.byteLength
+    if (this.#recent.size === RECENT_BLOCKS) {
+      this.#older = this.#recent
+      this.#recent = new Set()
+    }
     this.#recent.add(key)
-    if (this.#recent.size < RECENT_BLOCKS) return
-
-    this.#older = this.#recent
-    this.#recent = new Set()
+    return true
   }
 }

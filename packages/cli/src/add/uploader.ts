@@ -1,5 +1,6 @@
 /** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
 import { type AddedRoot, ApiError, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
+import type { Block } from '@pinset/dag'
 import {
   type AddedEntry,
   type HasOptions,
@@ -89,8 +90,8 @@ interface Upload {
   readonly optionsOf: (counts: Counts) => ClientAddOptions
   /** The size of the last version, whose blocks the paths may repeat. */
   readonly storedBytes: number
-  /** The pin has a replication factor, so its blocks may be on any member. */
-  readonly isPooled: boolean
+  /** The replication factor of the pin. With a factor, its blocks may be on any member. Undefined: all peers. */
+  readonly copies: number | undefined
   /** The number of files that earlier attempts have collected for printing. */
   seen: number
   /** Entries that are not printed yet. Directories come last, as in `ipfs add`. */
@@ -101,9 +102,11 @@ interface Upload {
   readonly blocks: CidList
   /** Send all blocks without asking, so that one request protects all of them from garbage collection. */
   sendsAll: boolean
-  readonly newBytes: NewBytes
   /** After a refusal for its estimated size, one attempt sends nothing, and only counts the new bytes. */
-  size: 'estimated' | 'counting' | 'counted'
+  size:
+    | { readonly kind: 'estimated' }
+    | { readonly kind: 'counting'; readonly copies: number }
+    | { readonly kind: 'counted'; readonly bytes: number }
 }
 
 export class Uploader {
@@ -143,7 +146,7 @@ export class Uploader {
   async upload(
     named: readonly Found[],
     optionsOf: Upload['optionsOf'],
-    version: Pick<Upload, 'isPooled' | 'storedBytes'>,
+    version: Pick<Upload, 'copies' | 'storedBytes'>,
   ): Promise<Uploaded> {
     const { io, progress, signal } = this.#context
     if (progress.isShown) {
@@ -171,8 +174,7 @@ export class Uploader {
       print: this.#init.print,
       blocks: new CidList(),
       sendsAll: false,
-      newBytes: new NewBytes(),
-      size: 'estimated',
+      size: { kind: 'estimated' },
     }
 
     try {
@@ -212,9 +214,9 @@ export class Uploader {
 
     for (let incomplete = 0; ;) {
       try {
+        const isCounting = upload.size.kind === 'counting'
         const sent = await this.#attempt(upload)
-        if (upload.size !== 'counting') return sent
-        upload.size = 'counted'
+        if (!isCounting) return sent
       } catch (error) {
         signal.throwIfAborted()
         if (!(error instanceof NoSpaceError)) upload.id = randomUUID()
@@ -230,8 +232,8 @@ export class Uploader {
 
           this.#note('lost the connection to the peer; trying again')
           await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
-        } else if (error instanceof NoSpaceError && upload.isPooled && upload.size === 'estimated') {
-          upload.size = 'counting'
+        } else if (error instanceof NoSpaceError && upload.copies !== undefined && upload.size.kind === 'estimated') {
+          upload.size = { kind: 'counting', copies: upload.copies }
           this.#note('the files may not fit; counting the bytes that the cluster lacks')
         } else if ((error instanceof IncompleteDagError || error instanceof NotStoredError) && !upload.sendsAll) {
           incomplete += 1
@@ -246,30 +248,39 @@ export class Uploader {
 
   async #attempt(upload: Upload): Promise<Sent> {
     const { unixfs, isWrapped } = this.#init
-    const { paths, cache, optionsOf, files, directories, print } = upload
+    const { paths, cache, optionsOf, files, directories, print, size } = upload
     const counts = { files: 0, bytes: 0, unreadable: 0, changed: 0, skipped: 0, vanished: 0 }
 
     const has = async (cids: readonly CID[], options: HasOptions): Promise<readonly boolean[]> => {
-      if (upload.sendsAll || cids.length === 0) return []
-      const result = await this.#context.client.has(cids, { ...options, members: upload.isPooled || undefined })
+      if ((upload.sendsAll && size.kind !== 'counting') || cids.length === 0) return []
+      const result = await this.#context.client.has(cids, { ...options, members: isPooled(upload) || undefined })
       this.#hasResponded = true
       return result
     }
 
+    const newBytes = size.kind === 'counting' ? new NewBytes(size.copies) : undefined
+    const skips = async (blocks: readonly Block[], signal: AbortSignal): Promise<readonly boolean[]> => {
+      const cids = blocks.map(({ cid }) => cid)
+      if (newBytes === undefined) return await has(cids, { checkedWithinMs: this.#context.elapsedMs, signal })
+
+      await newBytes.add(blocks, (asked, pinnedCopies) => has(asked, { pinnedCopies, signal }))
+      return blocks.map(() => true)
+    }
+
+    // The estimate of a first version leaves nothing out.
+    const isCounted = size.kind === 'counted' || (isPooled(upload) && upload.storedBytes === 0)
     const { id: uploadId } = upload
     let estimatedBytes: number | undefined
     const sender = new BlockSender({
       client: this.#context.client,
-      options: { ...optionsOf(counts), uploadId, ...(upload.size === 'counted' && { isCounted: true }) },
-      isDryRun: upload.size === 'counting',
-      onMissing: upload.isPooled && upload.size !== 'counted' ? (block) => upload.newBytes.add(block) : undefined,
+      options: { ...optionsOf(counts), uploadId, ...(isCounted && { isCounted }) },
       estimateBytes: () => {
-        if (upload.size === 'counted') return upload.newBytes.bytes
+        if (size.kind === 'counted') return size.bytes
 
         estimatedBytes ??= this.#estimateBytes(upload)
         return Math.max(0, estimatedBytes - upload.storedBytes)
       },
-      hasBlocks: (cids, signal) => has(cids, { checkedWithinMs: this.#context.elapsedMs, signal }),
+      skips,
       partBytes: this.#partBytes,
       signal: this.#context.signal,
     })
@@ -286,7 +297,8 @@ export class Uploader {
       upload.blocks.add(block.cid)
       return sender.put(block) ?? pause()
     })
-    const hasDags = (cids: readonly CID[]): Promise<readonly boolean[]> => has(cids, { signal })
+    const pinnedCopies = size.kind === 'counting' ? size.copies : undefined
+    const hasDags = (cids: readonly CID[]): Promise<readonly boolean[]> => has(cids, { pinnedCopies, signal })
 
     try {
       const walk = new TreeWalk({ ...events, source: this.#source, cache, builder, hasDags, pause, signal })
@@ -296,10 +308,14 @@ export class Uploader {
       if (skipped > MAX_NAMED) this.#note(`left out ${skipped - MAX_NAMED} more sockets, pipes or devices`)
       if (vanished > MAX_NAMED) this.#note(`left out ${vanished - MAX_NAMED} more files that were deleted meanwhile`)
       symlinks.leaving.warnOfMissingContent(this.#context)
-      if (upload.size === 'counting') await sender.drain()
-      if (built === undefined || upload.size === 'counting') return { ...counts, roots: [] }
+      if (newBytes !== undefined) {
+        await sender.drain()
+        upload.size = { kind: 'counted', bytes: newBytes.bytes }
+      }
+      if (built === undefined || newBytes !== undefined) return { ...counts, roots: [] }
 
-      const added = await sender.finish(built.cid, { ...optionsOf(counts), uploadId })
+      const counted = size.kind === 'counted' && { isCounted, expectedBytes: size.bytes }
+      const added = await sender.finish(built.cid, { ...optionsOf(counts), uploadId, ...counted })
       await print?.([...files.takeAll(), ...directories.values()])
 
       const only = isWrapped ? undefined : paths[0]
@@ -318,13 +334,13 @@ export class Uploader {
    * A second pass over a large folder slows the upload. So only its first entries count, unless the
    * size decides which members get it.
    */
-  #estimateBytes({ paths, isPooled }: Upload): number {
+  #estimateBytes(upload: Upload): number {
     // After the pass for the progress line, the system has all entries in its cache.
-    const maxEntries = isPooled || this.#totalBytes !== undefined ? Infinity : MAX_ESTIMATED_ENTRIES
+    const maxEntries = isPooled(upload) || this.#totalBytes !== undefined ? Infinity : MAX_ESTIMATED_ENTRIES
 
     let bytes = 0
     let entries = 0
-    for (const found of this.#source.walk(paths)) {
+    for (const found of this.#source.walk(upload.paths)) {
       if (found.stats.isFile()) bytes += estimateDataBytes(found)
       entries += 1
       if (entries === maxEntries) break
@@ -381,6 +397,10 @@ export class Uploader {
     if (!this.#notes.has(text)) this.#context.note(text)
     this.#notes.add(text)
   }
+}
+
+function isPooled({ copies }: Upload): boolean {
+  return copies !== undefined
 }
 
 /** A home directory contains these two. They change while it is added, and one has the secret of the cluster. */

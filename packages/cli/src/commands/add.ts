@@ -284,20 +284,24 @@ async function* uploads(
   for (const [at, { name, paths: group }] of planned.entries()) {
     const found = uploader.uploads[at] ?? []
     const previous = before.filter((version) => version.name === name)
-    const isPooled = flags.pin === true && (await hasReplicationFactor(context, [pinOptions, ...previous]))
-    const version = { storedBytes: sumBytes(previous), isPooled }
+    const copies = flags.pin === true ? await findReplicationFactor(context, [pinOptions, ...previous]) : undefined
+    const version = { storedBytes: sumBytes(previous), copies }
     const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts), version)
     yield { ...(await explainingConflict(names, name, flags, upload)), nameOf: () => name }
   }
 }
 
-/** @param choices - the first one with factors counts, and otherwise the default of the cluster. */
-async function hasReplicationFactor(
+/**
+ * @param choices - the first one with factors counts, and otherwise the default of the cluster.
+ * @returns undefined if all peers keep the pin.
+ */
+async function findReplicationFactor(
   { client }: Context,
   choices: readonly NonNullable<ClientAddOptions['pin']>[],
-): Promise<boolean> {
+): Promise<number | undefined> {
   const chosen = choices.map((each) => each.replicationFactorMin || each.replicationFactorMax).find(Boolean)
-  return (chosen ?? (await client.cluster()).replication.min) > 0
+  const factor = chosen ?? (await client.cluster()).replication.min
+  return factor > 0 ? factor : undefined
 }
 
 function sumBytes(versions: readonly ListedRequest[]): number {

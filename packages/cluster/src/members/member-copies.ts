@@ -81,7 +81,8 @@ export async function askStat(
   cids: readonly CID[],
   options: AskOptions & StatOptions = {},
 ): Promise<MemberResults<DagStat> & Partial<Pick<StatResponse, 'node'>>> {
-  const { needs = 'root', timeoutMs = needs === 'root' ? STAT.timeoutMs : Infinity, signal } = options
+  const { needs = 'root', signal } = options
+  const { timeoutMs = needs === 'root' || needs === 'pin' ? STAT.timeoutMs : Infinity } = options
   const method = { ...STAT, timeoutMs, isQuick: timeoutMs <= STAT.timeoutMs }
 
   let node: StatResponse['node'] | undefined

@@ -18,8 +18,10 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Plan } from './calls.ts'
+import type { PoolContext } from './context.ts'
 import { type Cut, cutDag, type Link } from './cut-dag.ts'
-import { findPieces, keepShards, type Packing, type PoolContext, readEarlierShards } from './place-content.ts'
+import { keepShards, type Packing, readEarlierShards } from './keep-shards.ts'
+import { findPieces } from './place-stored.ts'
 import { sumParts } from './shared-bytes.ts'
 
 /** The tracker reports a pin again at each retry. */

@@ -120,7 +120,8 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
 
   async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
     const { consensus, ipfs } = this.#components
-    const { members = false, peer, signal } = options
+    const { members = false, peer, pinnedCopies, signal } = options
+    if (pinnedCopies !== undefined) return await this.#hasPinnedCopies(cids, pinnedCopies, { signal })
     if (peer !== undefined && !consensus.status().members.some(({ peerId }) => peerId === peer)) {
       throw new InvalidRequestError(`${peer} is not a member; \`pinset peers ls\` lists the members`)
     }
@@ -217,6 +218,19 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
   readonly #waitsForDisk = async (cid: CID): Promise<boolean> => {
     const asking = this.#components.ipfs.has([cid], { blocks: true }).catch(() => [])
     return !(await waitBriefly(asking, LATE_MS)) || (await asking).every(Boolean)
+  }
+
+  /** A member that does not respond has no copies. */
+  async #hasPinnedCopies(cids: readonly CID[], copies: number, { signal }: AbortOptions): Promise<readonly boolean[]> {
+    const { consensus, reports, rpc } = this.#components
+    const responses = await Promise.all(
+      consensus.status().members.map(({ peerId }) => askStat(rpc, peerId, cids, { needs: 'pin', signal })),
+    )
+
+    return cids.map((_, at) => {
+      const holders = responses.filter(({ results }) => hasContent(results[at], 'direct'))
+      return holders.length >= copies || holders.some(({ peerId }) => reports.get(peerId).node?.servesEverybody)
+    })
   }
 
   /** Yields the CIDs that a member has, and then throws if it has not responded for all. */

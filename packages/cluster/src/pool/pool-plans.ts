@@ -78,12 +78,13 @@ export class PoolPlans implements Startable {
    * @throws {NoLeaderError} when no leader has responded for some seconds.
    */
   async ask(question: Question, options: AbortOptions & { readonly isAdvancing?: () => boolean }): Promise<Plan> {
-    const { uploadId } = question
+    const { uploadId, userAllocations = [] } = question
     const failed = uploadId === undefined ? [] : this.failedMembers(uploadId)
-    const avoided = [...new Set([...(question.avoided ?? []), ...failed])]
+    // A named peer keeps its place after a short failure.
+    const avoided = [...new Set([...(question.avoided ?? []), ...failed])].filter((id) => !userAllocations.includes(id))
     const maxCopies = Math.max(question.copies, question.maxCopies ?? 0)
     const plan = await this.#call(
-      { topBytes: 0, userAllocations: [], needsRoom: true, ...question, maxCopies, avoided },
+      { topBytes: 0, userAllocations, needsRoom: true, ...question, maxCopies, avoided },
       options,
     )
     if (uploadId === undefined || isRefused(plan)) return plan

@@ -4,9 +4,8 @@
  * A small upload stays on this peer. So does an upload that all peers will keep.
  * An upload with named peers goes only to one of them, or stays on this peer.
  */
-import { type Block, cidOf } from '@pinset/dag'
+import { type Block, cidOf, countUnpinnedBytes } from '@pinset/dag'
 import {
-  type AbortOptions,
   type BlockImport,
   type ImportBlocks,
   type ImportedBlocks,
@@ -15,38 +14,29 @@ import {
   messageOf,
   NoSpaceError,
   type PeerId,
-  type PinRecord,
   type StoredContent,
   RefusedError,
-  type StoredRequest,
 } from '@pinset/interface'
-import { allocationsOf, bytesText, cidKey, nameOf } from '@pinset/model'
+import { bytesText, cidKey, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
 import { SMALL_VERSION_BYTES } from '../allocator/allocate.ts'
 import type { Run } from '../allocator/plan.ts'
 import { sum } from '../allocator/sum.ts'
-import { explainNoLeader } from '../catch-up.ts'
 import { askStat } from '../members/member-copies.ts'
 import type { UploadRoute } from '../pins/import-entries.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
-import { chooseUpdated } from '../versions/read-name.ts'
 import type { Plan } from './calls.ts'
-import {
-  checkNamedRoom,
-  findVersions,
-  keepWhole,
-  placeContent,
-  type PoolContext,
-  wantsShards,
-  type Wish,
-} from './place-content.ts'
+import { type PoolContext, wantsShards, type Wish } from './context.ts'
+import { findWish } from './find-wish.ts'
+import { keepWhole } from './keep-whole.ts'
+import { placeContent, planOnNamedPeers } from './place-content.ts'
 import { isMemberFailure, type PoolMembers, type UploadOptions } from './pool-members.ts'
 import { isRefused, toRefusal } from './pool-plans.ts'
 import { SectionReader } from './section-reader.ts'
 import { listKeepers } from './shared-bytes.ts'
-import { skipStored } from './skip-stored.ts'
+import { type SkipOptions, skipStored } from './skip-stored.ts'
 
 /** An upload up to this share of the last known free space skips the checks of the space. */
 const CHECKED_SHARE = 0.001
@@ -62,13 +52,15 @@ interface Size {
 }
 
 type Leg = Pick<Run, 'maxBytes' | 'peerId'> & Partial<Run> & Pick<Size, 'mayReclaim'>
-type Legs = AsyncIterator<Leg, never> | Iterator<Leg, never>
+type Legs = AsyncIterator<Leg, never>
 
 /** The state of a stream that outlives a plan. */
 interface Stream {
   readonly reader: SectionReader
   readonly total: { blocks: number; blockBytes: number }
   readonly sentBytes: Map<PeerId, number>
+  /** The room that the blocks need which were left out, because members store them. See `countUnpinnedBytes`. */
+  skippedBytes: number
   /** The members that have run out of space. */
   readonly full: Set<PeerId>
   size: Size
@@ -160,29 +152,31 @@ export class PooledUpload implements UploadRoute {
   }
 
   async #place(root: CID, wish: Wish, options: UploadOptions): Promise<StoredContent> {
-    if (wish.userAllocations.length === 0) return await placeContent(this.#context, root, wish, options)
+    if (!isNamed(wish)) return await placeContent(this.#context, root, wish, options)
 
     const { consensus, members } = this.#context
     const [record] = (await consensus.find([root], { signal: options.signal })).records
     if (record?.pin.placement.kind === 'shards') throw shardsOnNamedPeers()
-    if (record === undefined) await checkNamedRoom(this.#context, root, wish, options)
+    const planned = record === undefined ? await planOnNamedPeers(this.#context, root, wish, options) : undefined
 
+    // The plan may add other peers. Only the leader knows whether they may get this content, so they gather nothing
+    // yet.
     const [whole] = await members.locate([root], options)
     const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
-    return await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish, 0))], options)
+    const stored = await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish, planned))], options)
+    return planned === undefined ? stored : { ...stored, holders: planned, isPlanned: true }
   }
 
   async #send(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
-    const total = { blocks: 0, blockBytes: 0 }
-    const onSkipped = ({ bytes }: Block): void => {
-      this.isSpread = true
-      total.blocks += 1
-      total.blockBytes += bytes.length
+    using reader = new SectionReader(this.#selectSections(upload, (blocks) => this.#countSkipped(stream, blocks)))
+    const stream: Stream = {
+      reader,
+      total: { blocks: 0, blockBytes: 0 },
+      size: { bytes: upload.expectedBytes ?? 0, mayReclaim: this.#options.isCounted === true },
+      skippedBytes: 0,
+      sentBytes: new Map(),
+      full: new Set(),
     }
-
-    using reader = new SectionReader(this.#selectSections(upload, onSkipped))
-    const size = { bytes: upload.expectedBytes ?? 0, mayReclaim: false }
-    const stream: Stream = { reader, total, size, sentBytes: new Map(), full: new Set() }
 
     try {
       for (let legs: Legs = this.#listLegs(stream); ;) {
@@ -195,6 +189,20 @@ export class PooledUpload implements UploadRoute {
     } finally {
       if (this.isSpread) this.#context.members.plans.sentBytes.set(this.#uploadId, this.#sumSentBytes(stream))
     }
+  }
+
+  async #countSkipped(stream: Stream, blocks: readonly Block[]): Promise<void> {
+    this.isSpread = true
+    stream.total.blocks += blocks.length
+    stream.total.blockBytes += sum(blocks, ({ bytes }) => bytes.length)
+
+    const { signal } = this.#options
+    const { copies = 1 } = (await this.#findWish()) ?? {}
+    const distinct = new Map(blocks.map((block) => [cidKey(block.cid), block]))
+    const bytes = await countUnpinnedBytes([...distinct.values()], copies, (cids, pinnedCopies) =>
+      this.#context.content.has(cids, { pinnedCopies, signal }),
+    )
+    stream.skippedBytes += bytes
   }
 
   /** With the earlier requests of this upload. */
@@ -235,9 +243,7 @@ export class PooledUpload implements UploadRoute {
     for (;;) {
       const { peerId, mayReclaim } = leg
       const startBytes = reader.bytes
-      const expectedBytes = mayReclaim
-        ? Math.floor(Math.max(0, Math.min(endBytes, upload.expectedBytes ?? 0) - startBytes))
-        : 0
+      const expectedBytes = mayReclaim ? Math.floor(Math.max(0, Math.min(endBytes, stream.size.bytes) - startBytes)) : 0
       const earlierBytes = sentBytes.get(peerId) ?? 0
       const countSent = (): void => void sentBytes.set(peerId, earlierBytes + reader.bytes - startBytes)
       stream.request = { ...leg, countSent }
@@ -249,7 +255,7 @@ export class PooledUpload implements UploadRoute {
         return leg.peerId === peerId && leg.mayReclaim === mayReclaim
       })
 
-      const here = { ...upload, sections, mayReclaim, expectedBytes: upload.expectedBytes && expectedBytes }
+      const here = { ...upload, sections, mayReclaim, ...(upload.expectedBytes !== undefined && { expectedBytes }) }
       const there = { uploadId: this.#uploadId, mayReclaim, expectedBytes, isForeign, signal }
       reader.keepsCopies = hasOthers && endBytes < Infinity
       const imported =
@@ -275,7 +281,7 @@ export class PooledUpload implements UploadRoute {
     if (request === undefined || !canResend || !(lacksSpace || isMemberFailure(err, signal))) throw err
 
     const wish = await this.#findWish()
-    if (wish === undefined || (lacksSpace && wish.userAllocations.length > 0)) throw err
+    if (wish === undefined) throw err
 
     const { peerId } = request
     reader.rewind()
@@ -286,13 +292,10 @@ export class PooledUpload implements UploadRoute {
     if (lacksSpace) full.add(peerId)
     else failed.add(peerId)
 
-    if (wish.userAllocations.length > 0) {
-      const named = await this.#chooseNamed(wish, stream.size.bytes)
-      if (failed.has(named) || !wish.userAllocations.includes(named)) throw err
-      return this.#toNamedLegs(named)
-    }
-
     const admitted = lacksSpace && !request.mayReclaim ? await this.#admitWhole(stream) : undefined
+    const hasOtherPeer = !isNamed(wish) || (!lacksSpace && this.#listWorkingNamed(wish).length > 0)
+    if (admitted === undefined && !hasOtherPeer) throw err
+
     const plan = admitted ?? (await this.#plan(wish, stream))
     if (plan.kind === 'lacks-peers') throw err
     return this.#toLegs(plan, stream)
@@ -301,14 +304,15 @@ export class PooledUpload implements UploadRoute {
   /** Returns a plan that may delete removed content. Undefined: no upper limit of the size is known to fit. */
   async #admitWhole(stream: Stream): Promise<Plan | undefined> {
     const wish = await this.#findWish()
-    if (wish === undefined) return undefined
+    // One of several requests does not tell the size of the upload, so its client has to count.
+    if (wish === undefined || this.#options.uploadId !== undefined) return undefined
 
     const { reader, full } = stream
     const exactBytes = await reader.measure(MEASURED_BYTES)
     // An estimate leaves out the size of the previous version.
     const { expectedBytes = -Infinity } = this.#options
-    const earlierBytes = sum(this.#context.members.plans.sentBytes.get(this.#uploadId)?.values() ?? [], Number)
-    const bytes = exactBytes === undefined ? expectedBytes + (wish.previous?.bytes ?? 0) : earlierBytes + exactBytes
+    const bytes =
+      exactBytes === undefined ? expectedBytes + (wish.previous?.bytes ?? 0) : exactBytes + stream.skippedBytes
     if (exactBytes === undefined && bytes < reader.bytes + MEASURED_BYTES) return undefined
 
     const size = { bytes, mayReclaim: true }
@@ -320,7 +324,7 @@ export class PooledUpload implements UploadRoute {
     return plan
   }
 
-  #selectSections(upload: BlockImport, onSkipped: (block: Block) => void): AsyncIterable<Uint8Array> {
+  #selectSections(upload: BlockImport, onSkipped: SkipOptions['onSkipped']): AsyncIterable<Uint8Array> {
     const { content, watch } = this.#context
     const { sections, expectedBytes = 0, signal } = upload
 
@@ -339,10 +343,10 @@ export class PooledUpload implements UploadRoute {
     return skipStored(sections, { fitsUnusedSpace, areStored, onSkipped })
   }
 
-  /** What any member can take without deleting removed content. Infinity if the user has chosen the holders. */
+  /** What any member can take without deleting removed content. */
   async #findUnusedBytes(): Promise<number> {
     const wish = await this.#findWish()
-    if (wish === undefined || wish.userAllocations.length > 0) return Infinity
+    if (wish === undefined) return Infinity
     // Unchanged blocks must stay with their peers, and must not count as new.
     if (wish.previous !== undefined) return 0
 
@@ -402,7 +406,7 @@ export class PooledUpload implements UploadRoute {
   }
 
   /**
-   * Yields the members for the stream, in order. `#toNamedLegs` and `#toLegs` never return, so nothing follows them.
+   * Yields the members for the stream, in order. `#toLegs` never returns, so nothing follows it.
    *
    * @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs.
    */
@@ -421,43 +425,42 @@ export class PooledUpload implements UploadRoute {
     }
 
     const wish = await this.#findWish()
-    if (wish !== undefined && wish.userAllocations.length > 0) {
-      yield* this.#toNamedLegs(await this.#chooseNamed(wish, expectedBytes))
-    }
-
     const isAlone = this.#context.consensus.peers().membership.members.length === 1
+    // An upload for named peers may be refused here, before it reserves room.
+    const fallback = wish !== undefined && isNamed(wish) ? await this.#chooseNamed(wish) : self
     if (wish !== undefined) {
-      const isWhole = this.#options.isCounted === true || wish.previous === undefined
-      stream.size = { bytes: expectedBytes, mayReclaim: isAlone || (isWhole && !beginsHere && expectedBytes > 0) }
+      const isWhole = this.#options.uploadId === undefined && wish.previous === undefined && !beginsHere
+      const mayReclaim = isAlone || stream.size.mayReclaim || (isWhole && expectedBytes > 0)
+      stream.size = { bytes: expectedBytes, mayReclaim }
+
       const plan = await this.#plan(wish, stream)
       const isSmall = !beginsHere && expectedBytes <= smallBytes
-      const staysHere = plan.kind === 'lacks-peers' || (plan.kind === 'lacks-room' && isSmall)
-      if (!staysHere) yield* this.#toLegs(plan, stream)
-      this.isSpread ||= wantsShards(wish)
+      const goesOnUnplanned = plan.kind === 'lacks-peers' || (plan.kind === 'lacks-room' && isSmall)
+      if (!goesOnUnplanned) yield* this.#toLegs(plan, stream)
+      this.isSpread ||= wantsShards(wish) || fallback !== self
     }
 
-    // Without a plan, this peer stores the blocks, and the leader judges the pin.
-    for (;;) yield { peerId: self, maxBytes: Infinity, mayReclaim: wish === undefined || isAlone }
+    // Without a plan, one peer stores the blocks, and the leader judges the pin.
+    for (;;) yield { peerId: fallback, maxBytes: Infinity, mayReclaim: wish === undefined || isAlone }
   }
 
-  *#toNamedLegs(peerId: PeerId): Generator<Leg, never> {
-    this.isSpread ||= peerId !== this.#context.members.self
-    // Not `Infinity`: the reader keeps sections for a retry only if the leg has a limit.
-    for (;;) yield { peerId, maxBytes: Number.MAX_SAFE_INTEGER, mayReclaim: true }
-  }
-
-  *#toLegs(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): Generator<Leg, never> {
+  async *#toLegs(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): AsyncGenerator<Leg, never> {
     if (isRefused(plan)) throw toRefusal(plan)
 
     this.isSpread = true
-    for (const run of plan.runs) {
+    const wish = await this.#findWish()
+    const named = wish !== undefined && isNamed(wish) ? await this.#chooseNamed(wish, plan.peers[0]) : undefined
+    for (const run of named === undefined ? plan.runs : [toNamedRun(plan, named)]) {
       if (!full.has(run.peerId)) yield { ...run, mayReclaim }
     }
+
     const advice =
       mayReclaim || full.size === 0
         ? 'Add a peer, or remove pins.'
         : 'An upload of unknown size deletes no removed content; add it as a file with `pinset add`, or see `pinset ipfs gc --help`.'
-    throw new NoSpaceError(`The upload has more than ${bytesText(reader.bytes)}, and all peers are full. ${advice}`)
+    const where = named === undefined ? 'all peers are' : `${this.#namesText([named])} is`
+    const error = new NoSpaceError(`The upload has more than ${bytesText(reader.bytes)}, and ${where} full. ${advice}`)
+    return await this.#explainNamed(error, named ?? this.#context.members.self)
   }
 
   /** A Kubo gives its blocks to everybody. So it gets no upload for other peers, unless the upload is public. */
@@ -474,29 +477,25 @@ export class PooledUpload implements UploadRoute {
    *
    * @throws {RefusedError} when the upload asks for shards, or no member may take it.
    */
-  async #chooseNamed({ copies, shardBytes, userAllocations }: Wish, bytes: number): Promise<PeerId> {
-    const { content, members, reports } = this.#context
-    if (shardBytes !== undefined) throw shardsOnNamedPeers()
+  async #chooseNamed(wish: Wish, planned: readonly PeerId[] = []): Promise<PeerId> {
+    if (wish.shardBytes !== undefined) throw shardsOnNamedPeers()
 
+    const working = this.#listWorkingNamed(wish)
+    if (working.length === 0 && (await this.#avoidsOwnNode())) {
+      throw new RefusedError(
+        `No named peer responds, and the Kubo of this peer would give the files to everybody. Start ${this.#namesText(wish.userAllocations)}, and try again.`,
+      )
+    }
+    return working.find((peerId) => planned.includes(peerId)) ?? working[0] ?? this.#context.members.self
+  }
+
+  #listWorkingNamed({ userAllocations }: Wish): readonly PeerId[] {
+    const { content, members, reports } = this.#context
     const failed = members.plans.has(this.#uploadId) ? members.plans.failedMembers(this.#uploadId) : undefined
-    const working = [members.self, ...content.listReachable()].filter(
+    return [members.self, ...content.listReachable()].filter(
       (peerId) =>
         userAllocations.includes(peerId) && failed?.has(peerId) !== true && reports.get(peerId).response?.ipfs !== null,
     )
-    if (working.length === 0 && (await this.#avoidsOwnNode())) {
-      throw new RefusedError(
-        `No named peer responds, and the Kubo of this peer would give the files to everybody. Start ${this.#namesText(userAllocations)}, and try again.`,
-      )
-    }
-
-    const [first = members.self] = working
-    if (working.length === 0 || (working.length === 1 && copies === 1)) return first
-
-    const cid = this.#standInCid
-    const units = [{ cid, bytes, present: [], related: [], parts: [] }]
-    const plan = await members.plans.ask({ kind: 'whole', units, copies, userAllocations }, this.#options)
-    if (plan.kind === 'lacks-room') throw new NoSpaceError(plan.reason.replace(cid.toString(), 'the upload'))
-    return working.find((peerId) => plan.peers[0]?.includes(peerId) === true && plan.writers.includes(peerId)) ?? first
   }
 
   /** The root is not known yet. Each request of a name must still get the same holders. */
@@ -518,11 +517,15 @@ export class PooledUpload implements UploadRoute {
     }))
     const reachable = content.listReachable()
 
-    return await members.plans.ask(
+    const cid = this.#standInCid
+    const kindWithoutNames = wantsShards(wish) ? 'divided' : 'any'
+
+    const plan = await members.plans.ask(
       {
-        kind: wantsShards(wish) ? 'divided' : 'any',
-        units: [{ cid: this.#standInCid, bytes: Math.min(size.bytes, maxNewBytes), present: [], related: [], parts }],
+        kind: isNamed(wish) ? 'whole' : kindWithoutNames,
+        units: [{ cid, bytes: Math.min(size.bytes, maxNewBytes), present: [], related: [], parts }],
         copies: wish.copies,
+        userAllocations: wish.userAllocations,
         avoided: content.listOthers().filter((peerId) => !reachable.includes(peerId)),
         uploadId: this.#uploadId,
         sender: members.self,
@@ -530,12 +533,24 @@ export class PooledUpload implements UploadRoute {
       },
       { isAdvancing: watchProgress(reader), signal },
     )
+    return { ...plan, reason: plan.reason.replace(cid.toString(), 'the upload') }
   }
 
   #findWish(): Promise<Wish | undefined> {
     this.#wish ??= findWish(this.#context, this.#options)
     return this.#wish
   }
+}
+
+function isNamed({ userAllocations }: Wish): boolean {
+  return userAllocations.length > 0
+}
+
+/** A named peer gets the whole stream. */
+function toNamedRun({ runs }: Plan, peerId: PeerId): Run {
+  const { unusedBytes = 0 } = runs.find((run) => run.peerId === peerId) ?? {}
+  // Not `Infinity`: the reader keeps sections for a retry only if the run has a limit.
+  return { peerId, maxBytes: Number.MAX_SAFE_INTEGER, unusedBytes }
 }
 
 function watchProgress(reader: SectionReader): () => boolean {
@@ -548,56 +563,4 @@ function watchProgress(reader: SectionReader): () => boolean {
 
 function shardsOnNamedPeers(): RefusedError {
   return new RefusedError('content with shards cannot be allocated to named peers; leave out the allocations')
-}
-
-/**
- * A forecast of the options that the pin will get. The pin itself does not depend on it.
- *
- * @returns undefined if this peer will keep the whole content.
- * @throws {RefusedError} when the upload names peers, but all peers would keep it.
- */
-async function findWish(
-  { consensus }: PoolContext,
-  { pin = {}, shardBytes, signal }: ImportOptions,
-): Promise<Wish | undefined> {
-  const { members, replaced } = consensus.peers().membership
-  const parent = await findParent(consensus, pin, { signal })
-  const factor =
-    pin.replicationFactorMin ||
-    pin.replicationFactorMax ||
-    parent?.request?.replicationFactorMin ||
-    consensus.defaultReplication().min
-
-  if (factor < 0 && pin.userAllocations?.length) {
-    throw new RefusedError(
-      'all peers would keep this upload, and not only the named peers; add --replication, or leave out --allocations',
-    )
-  }
-
-  // As in the allocator, a successor replaces a peer that has lost its data.
-  const named = factor > 0 ? (pin.userAllocations ?? parent?.request?.userAllocations ?? []) : []
-  const successors = new Set(replaced.flatMap(({ peerId, successor }) => (named.includes(peerId) ? successor : [])))
-  const remaining = members.map(({ peerId }) => peerId).filter((id) => named.includes(id) || successors.has(id))
-  // If all named peers were removed, the upload follows the previous version. It must not go to just any peer.
-  const userAllocations = named.length > 0 && remaining.length === 0 ? allocationsOf(parent?.record.pin) : remaining
-
-  const maxCopies =
-    pin.replicationFactorMax || parent?.request?.replicationFactorMax || consensus.defaultReplication().max
-  const wish = { copies: Math.max(1, factor), maxCopies, userAllocations, previous: parent?.record.pin, shardBytes }
-  return (factor > 0 && members.length > 1) || wantsShards(wish) ? wish : undefined
-}
-
-/** The pin that the upload updates, or else the newest version of its name. The new pin inherits from `request`. */
-async function findParent(
-  consensus: PoolContext['consensus'],
-  { owner = '', name = '', pinUpdate = null }: NonNullable<ImportOptions['pin']>,
-  { signal }: AbortOptions,
-): Promise<{ readonly record: PinRecord; readonly request: StoredRequest | undefined } | undefined> {
-  if (name === '' && pinUpdate === null) return undefined
-
-  // A peer that is behind may not know the named peers.
-  const cids = pinUpdate === null ? [] : [pinUpdate]
-  const [record] = (await consensus.find(cids, { consistency: 'linearizable', signal }).catch(explainNoLeader)).records
-  if (record === undefined) return (await findVersions(consensus, { owner, name }, 1, { signal }))[0]
-  return { record, request: chooseUpdated(record, { owner, name }) }
 }

@@ -12,7 +12,7 @@ export interface SkipOptions {
   /** Whether an upload of this size needs no space of removed content. Up to this size, all blocks pass. */
   readonly fitsUnusedSpace: (bytes: number) => Promise<boolean>
   readonly areStored: (cids: readonly CID[]) => Promise<readonly boolean[]>
-  readonly onSkipped: (block: Block) => void
+  readonly onSkipped: (blocks: readonly Block[]) => Promise<void>
 }
 
 const BATCH_BYTES = 8 << 20
@@ -28,10 +28,12 @@ export async function* skipStored(
 
   for await (const batch of readBatches(reader.run(() => true))) {
     const stored = await areStored(batch.map(({ cid }) => cid))
-    for (const [at, block] of batch.entries()) {
-      // A block with a wrong hash goes on, so that the node refuses the upload.
-      if (stored[at] === true && isBlockOf(block.cid, block.bytes)) onSkipped(block)
-      else yield Buffer.concat(carSection(block))
+    // A block with a wrong hash goes on, so that the node refuses the upload.
+    const skipped = new Set(batch.filter(({ cid, bytes }, at) => stored[at] === true && isBlockOf(cid, bytes)))
+    if (skipped.size > 0) await onSkipped([...skipped])
+
+    for (const block of batch) {
+      if (!skipped.has(block)) yield Buffer.concat(carSection(block))
     }
   }
 }

@@ -16,7 +16,9 @@ import type { PinPlacer, PlacedWrite, PlaceOptions } from '../privacy/visibility
 import { RemovedCids } from '../removed/removed-cids.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
-import { avoidFailures, findVersions, type PoolContext, shardInPlace } from './place-content.ts'
+import { findVersions, type PoolContext } from './context.ts'
+import { avoidFailures } from './keep-whole.ts'
+import { shardInPlace } from './place-stored.ts'
 import { MAX_COMPARED_VERSIONS } from './shared-bytes.ts'
 import { mayBeSpread, type Presence } from './survey.ts'
 

@@ -212,7 +212,7 @@ export const VERIFY_COPIES = declareCall('copy.verify', batch(checkRequest), cop
 
 const statRequest = z.object({
   cids: list(cid, MAX_CIDS_ASKED),
-  needs: word(['root', 'provenance', 'completeness', 'size'], 'size'),
+  needs: word(['root', 'provenance', 'completeness', 'size', 'pin'], 'size'),
 })
 const dagStat: z.ZodType<DagStat> = z.object({
   // An unknown word must prove neither a copy nor its absence.

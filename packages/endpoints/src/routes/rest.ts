@@ -1,5 +1,5 @@
 /** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
-import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED, MAX_SHARDS } from '@pinset/interface'
+import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED, MAX_SHARDS, PIN_LIMITS } from '@pinset/interface'
 import { cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
@@ -253,7 +253,10 @@ export const CONTENT = {
         'About how many new bytes the upload has; by default `Content-Length`, minus the size of the newest version. If they cannot fit, the upload is refused, and nothing is deleted for it',
         number(0, Number.MAX_SAFE_INTEGER),
       ),
-      counted: about('`expected-bytes` is an upper limit, so a new version may replace removed content at once', FLAG),
+      counted: about(
+        '`expected-bytes` is an upper limit for the whole upload, including its stored blocks without a pin. Then the upload may replace removed content at once',
+        FLAG,
+      ),
       'upload-id': about(
         'A random UUID, the same for all CAR files of one upload. They then go to the same peers',
         UUID,
@@ -277,6 +280,13 @@ export const CONTENT = {
       'checked-within': named(
         'checkedWithinMs',
         about('Like `blocks`, but read and hash each block whose last check is older than this', DURATION),
+      ),
+      'pinned-copies': named(
+        'pinnedCopies',
+        about(
+          'Count a DAG only if this many members keep it inside of a pin, or a Kubo has its first block',
+          number(1, PIN_LIMITS.maxReplicationFactor),
+        ),
       ),
       peer: about('Ask only this member', PEER_ID),
       pin: about('With `checked-within`: the pin that contains the blocks, and that a Kubo repairs', CID_TEXT),

@@ -257,7 +257,10 @@ export interface ImportOptions extends AddOptions {
   readonly uploadId?: string | undefined
   /** See `IpfsAddOptions.onPartLease`. By default, the leases on this peer end with the upload. */
   readonly onPartLease?: (lease: Lease) => void
-  /** `expectedBytes` is no estimate: the upload has no more new bytes. Then it may replace removed content at once. */
+  /**
+   * `expectedBytes` is an upper limit for all requests of the upload, including its stored blocks that have no pin. An
+   * upload with an `uploadId` and a replication factor needs this to replace removed content.
+   */
   readonly isCounted?: boolean | undefined
   /** The free quota of the owner. The upload reserves no more than this for each copy. */
   readonly maxNewBytes?: number | undefined
@@ -422,6 +425,11 @@ export interface HasOptions extends AbortOptions {
    * blocks now, and records their damage.
    */
   readonly checkedWithinMs?: number | undefined
+  /**
+   * A peer asks all members, and ignores the other options. A DAG counts only if this many of them keep it inside of a
+   * pin, or if a Kubo has its first block. A Kubo cannot tell more, and deletes nothing for an upload.
+   */
+  readonly pinnedCopies?: number | undefined
   /** A peer asks only this member, and fails if the member does not respond. */
   readonly peer?: PeerId | undefined
   /** With `checkedWithinMs`: the pin that contains the blocks. A Kubo has no index that tells which pin is damaged. */

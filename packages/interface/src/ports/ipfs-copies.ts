@@ -188,9 +188,12 @@ export interface StatOptions extends AbortOptions {
    * How much the node must find out. It tells more if that costs nothing. For `completeness` and `size`, a Kubo reads
    * all blocks. The built-in node walks its index only for `size`.
    *
+   * For `pin`, the built-in node has a DAG only if a recursive pin contains it. A Kubo has no index that could tell, so
+   * it responds as for `root`.
+   *
    * @default 'root'
    */
-  readonly needs?: 'root' | 'provenance' | 'completeness' | 'size' | undefined
+  readonly needs?: 'root' | 'provenance' | 'completeness' | 'size' | 'pin' | undefined
 }
 
 /** The health of the blocks of a node. */

@@ -131,7 +131,7 @@ export class KuboBlocks {
     const block = await this.read(cid, signal).catch(missingIfRefused)
     if (typeof block === 'string') return { has: 'nothing' }
 
-    const bytes = needs === 'root' || needs === 'provenance' ? undefined : await this.size(cid, 'recursive', signal)
+    const bytes = needs === 'completeness' || needs === 'size' ? await this.size(cid, 'recursive', signal) : undefined
     return { has: bytes === undefined ? 'root' : 'all', estimatedBytes: await readDeclaredBytes(cid, block), bytes }
   }
 

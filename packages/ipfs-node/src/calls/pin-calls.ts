@@ -152,6 +152,7 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
     ownPins: ({ owner, after }) => pins.table.page(owner, after, PAGE_PINS),
     async stat({ cids, needs }, call) {
       if (needs === 'provenance') return cids.map((cid) => statProvenance(node, cid))
+      if (needs === 'pin') return cids.map((cid) => ({ has: pins.table.contains(cid) ? 'all' : 'nothing' }))
       if (needs === 'size') call.report()
       // Members ask about the same missing blocks again and again, so these must cost little.
       const stored = cids.filter((cid) => store.size(cid) !== undefined)

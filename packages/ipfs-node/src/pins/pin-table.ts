@@ -54,6 +54,15 @@ export class PinTable {
     return row && { cid, isRecursive: row.isRecursive === 1, owner: row.owner }
   }
 
+  /** Whether a recursive pin has this CID as its root, or below its root. */
+  contains({ multihash, code }: CID): boolean {
+    const sql = `WITH RECURSIVE above (id) AS (
+        SELECT id FROM blocks WHERE multihash = ? AND codec = ?
+        UNION SELECT parent FROM above CROSS JOIN links ON child = id)
+      SELECT 1 FROM above CROSS JOIN pins ON block = id WHERE isRecursive LIMIT 1`
+    return this.#store.db.get(sql, multihash.bytes, code) !== undefined
+  }
+
   put({ cid, isRecursive, owner }: Pin): void {
     const { db, index } = this.#store
     const sql = `INSERT INTO pins (cid, block, isRecursive, owner) VALUES (?, ?, ?, ?)

@@ -1,0 +1,42 @@
+/** What the placement of content works with. */
+import type { AbortOptions, PeerId, Pin, PinRecord, PinRequest, StoredRequest } from '@pinset/interface'
+import { findRequests, take } from '@pinset/model'
+
+import type { PoolComponents, PoolMembers } from './pool-members.ts'
+import type { Survey } from './survey.ts'
+
+export interface PoolContext extends PoolComponents {
+  readonly members: PoolMembers
+  readonly survey: Survey
+}
+
+/** What decides where content goes. */
+export interface Wish {
+  readonly copies: number
+  /** Up to this many, where they fit. */
+  readonly maxCopies?: number | undefined
+  readonly userAllocations: readonly PeerId[]
+  /** The newest version of its name. */
+  readonly previous?: Pin | undefined
+  /** See `ImportOptions.shardBytes`. */
+  readonly shardBytes?: number | undefined
+}
+
+/** Whether the content gets shards, also if it fits on single machines. */
+export function wantsShards({ previous, shardBytes }: Wish): boolean {
+  return shardBytes !== undefined || previous?.placement.kind === 'shards'
+}
+
+/** The newest version comes first. An empty name has none. */
+export async function findVersions(
+  consensus: PoolContext['consensus'],
+  { owner = '', name = '' }: Partial<Pick<PinRequest, 'name' | 'owner'>>,
+  maxCount: number,
+  options: AbortOptions,
+): Promise<readonly { readonly record: PinRecord; readonly request: StoredRequest }[]> {
+  if (name === '') return []
+
+  await using view = await consensus.state(options)
+  const entries = await Array.fromAsync(take(view.requests({ by: 'name', owner, name }, options), maxCount))
+  return await findRequests(view, entries)
+}
