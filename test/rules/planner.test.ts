@@ -1,4 +1,5 @@
 /** Uploads, repairs and moves count the bytes that members lack. The packs are the oracle. */
+import { isAllocatedTo } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
@@ -188,6 +189,18 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(await (await slow).text()).toContain(cid)
   })
 
+  it('does not count the copies of a holder that is off as new', async () => {
+    await using pool = await startPool([5, 5, 5])
+    const [peer] = pool.peers
+    const folder = await peer.writeFiles(randomFiles(30, FILE_BYTES))
+    const { pin } = await peer.admin.get(await add(peer, folder))
+    const [off, running] = pool.peers.filter(({ peerId }) => isAllocatedTo(pin, peerId)) as [TestPeer, TestPeer]
+    await off.shutDown()
+
+    expect(await running.admin.has([pin.cid], { pinnedCopies: 2 })).toEqual([true])
+    expect(await running.admin.has([pin.cid], { pinnedCopies: 3 })).toEqual([false])
+  })
+
   it('is refused if only the asked peer has room for the new version, also when its blocks are stored', async () => {
     await using pool = await startPool([20, 2])
     const [peer] = pool.peers
@@ -321,6 +334,20 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
     await pool.peers[0].untilPinned((await Promise.any(uploads))[''])
     expect(bytesOnDisk(...pool.peers)).toBeLessThan(1.05 * 6.4 * MB)
+  })
+
+  it.skipIf(!hasKubo)('gets no room on a Kubo that a parallel upload needs', async () => {
+    await using first = await TestKubo.start()
+    await using second = await TestKubo.start()
+    const nodes = [{ 'ipfs.api': await first.url() }, { 'ipfs.api': await second.url() }]
+    await using pool = await startCluster(nodes, { settings: { 'ipfs.storageMax': '12MB' } })
+    const uploads = pool.peers.map((peer) => peer.add('root', 'replication=2', randomFiles(28, MB / 4)))
+
+    const results = await Promise.allSettled(uploads)
+
+    expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
+    await pool.peers[0].untilPinned((await Promise.any(uploads))[''])
+    for (const kubo of [first, second]) expect((await kubo.run('refs', 'local')).split('\n').length).toBeLessThan(40)
   })
 
   it.skipIf(!hasKubo)('continues on Kubos, which count its first half as used', async () => {

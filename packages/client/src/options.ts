@@ -174,10 +174,14 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
   /** A random UUID, the same for all CAR files of one upload. They then go to the same peers. */
   readonly uploadId?: string
   /**
-   * `expectedBytes` is an upper limit for all requests of the upload, including its stored blocks that have no pin. An
-   * upload with an `uploadId` and a replication factor needs this to replace removed content.
+   * Says whether an upload with a replication factor may replace removed content.
+   *
+   * - True: yes, if `expectedBytes` fits. This size covers all requests, and the stored blocks that have no pin.
+   * - False: no. The client has left out all stored blocks, and counts them after a `NoSpaceError`.
+   *
+   * @default yes, if the peer finds an upper limit of the size that fits
    */
-  readonly isCounted?: boolean
+  readonly isCounted?: boolean | undefined
 }
 
 /** The options for reading content. */

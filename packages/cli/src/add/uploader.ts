@@ -267,13 +267,12 @@ export class Uploader {
       return blocks.map(() => true)
     }
 
-    // The estimate of a first version leaves nothing out.
-    const isCounted = size.kind === 'counted' || (isPooled(upload) && upload.storedBytes === 0)
     const { id: uploadId } = upload
     let estimatedBytes: number | undefined
     const sender = new BlockSender({
       client: this.#context.client,
-      options: { ...optionsOf(counts), uploadId, ...(isCounted && { isCounted }) },
+      // The estimate of a first version counts all files, also the stored ones.
+      options: { ...optionsOf(counts), uploadId, isCounted: isCounted(upload, upload.storedBytes === 0) },
       estimateBytes: () => {
         if (size.kind === 'counted') return size.bytes
 
@@ -314,7 +313,11 @@ export class Uploader {
       }
       if (built === undefined || newBytes !== undefined) return { ...counts, roots: [] }
 
-      const counted = size.kind === 'counted' && { isCounted, expectedBytes: size.bytes }
+      // Without a count, the last request announces only its own blocks.
+      const counted = {
+        isCounted: isCounted(upload, false),
+        ...(size.kind === 'counted' && { expectedBytes: size.bytes }),
+      }
       const added = await sender.finish(built.cid, { ...optionsOf(counts), uploadId, ...counted })
       await print?.([...files.takeAll(), ...directories.values()])
 
@@ -401,6 +404,14 @@ export class Uploader {
 
 function isPooled({ copies }: Upload): boolean {
   return copies !== undefined
+}
+
+/** See `ClientAddOptions.isCounted`. */
+function isCounted(upload: Upload, isEstimateComplete: boolean): boolean | undefined {
+  if (!isPooled(upload)) return undefined
+  if (upload.size.kind === 'counted' || isEstimateComplete) return true
+  // A peer that gets all blocks can count them itself.
+  return upload.sendsAll ? undefined : false
 }
 
 /** A home directory contains these two. They change while it is added, and one has the secret of the cluster. */

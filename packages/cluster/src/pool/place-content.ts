@@ -5,7 +5,6 @@ import {
   IncompleteDagError,
   NoSpaceError,
   NotStoredError,
-  type PeerId,
   type Pin,
   RefusedError,
   type StoredContent,
@@ -101,22 +100,17 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
   }
 }
 
-/**
- * Chooses the peers for a new pin with named peers, and reserves their room.
- *
- * @returns undefined if the write of the pin has to choose, because peers are off.
- * @throws {NoSpaceError} when the named peers lack room for its new blocks.
- */
-export async function planOnNamedPeers(
+/** @throws {NoSpaceError} when the named peers of a new version lack room for its new blocks. */
+export async function checkNamedRoom(
   context: PoolContext,
   root: CID,
-  { copies, maxCopies, previous, userAllocations }: Wish,
+  { copies, previous, userAllocations }: Wish,
   options: UploadOptions,
-): Promise<readonly PeerId[] | undefined> {
+): Promise<void> {
   const { content, members } = context
-  // A peer that is off cannot tell which blocks of the previous version it has.
+  // A peer that is off cannot tell which blocks it has.
   const reachable = new Set([members.self, ...content.listReachable()])
-  if (previous !== undefined && !userAllocations.every((peerId) => reachable.has(peerId))) return undefined
+  if (previous === undefined || !userAllocations.every((peerId) => reachable.has(peerId))) return
 
   using reader = await content.openStored(root, options)
   const getBlock: GetBlock = (cid) => reader.getBlock(cid).catch(explainMissing)
@@ -127,11 +121,10 @@ export async function planOnNamedPeers(
   const unit = await measureWhole(context, root, { pin: undefined, earlier, cut }, options)
 
   const plan = await members.plans.ask(
-    { kind: 'whole', units: [unit], copies, maxCopies, userAllocations, uploadId: options.uploadId, root },
+    { kind: 'whole', units: [unit], copies, userAllocations, uploadId: options.uploadId },
     options,
   )
   if (plan.kind === 'lacks-room') throw toRefusal(plan)
-  return plan.peers[0]
 }
 
 /** Cuts the content only if no member can compare all of it with the previous version. */

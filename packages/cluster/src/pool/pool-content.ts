@@ -220,17 +220,20 @@ export class PoolContent implements Omit<IpfsContent, 'resolve'> {
     return !(await waitBriefly(asking, LATE_MS)) || (await asking).every(Boolean)
   }
 
-  /** A member that does not respond has no copies. */
+  /** See `HasOptions.pinnedCopies`. */
   async #hasPinnedCopies(cids: readonly CID[], copies: number, { signal }: AbortOptions): Promise<readonly boolean[]> {
     const { consensus, reports, rpc } = this.#components
     const responses = await Promise.all(
       consensus.status().members.map(({ peerId }) => askStat(rpc, peerId, cids, { needs: 'pin', signal })),
     )
 
-    return cids.map((_, at) => {
-      const holders = responses.filter(({ results }) => hasContent(results[at], 'direct'))
-      return holders.length >= copies || holders.some(({ peerId }) => reports.get(peerId).node?.servesEverybody)
-    })
+    // A Kubo deletes nothing for an upload, so a count that is too low does no harm among Kubos.
+    const hasOnlyKubos = responses.every(({ peerId }) => reports.get(peerId).node?.servesEverybody)
+    const silent = responses.filter(({ error }) => error !== undefined)
+    const minHolders = hasOnlyKubos ? 1 : Math.max(1, copies - silent.length)
+    return cids.map(
+      (_, at) => responses.filter(({ results }) => hasContent(results[at], 'direct')).length >= minHolders,
+    )
   }
 
   /** Yields the CIDs that a member has, and then throws if it has not responded for all. */

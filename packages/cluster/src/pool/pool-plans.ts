@@ -118,6 +118,11 @@ export class PoolPlans implements Startable {
     return this.ask({ kind: 'shards', units: [], copies }, options)
   }
 
+  /** Replaces the reservation of this upload with an empty one. Unlike `end`, this reaches a leader on another peer. */
+  async release({ uploadId, signal }: AbortOptions & { readonly uploadId: string }): Promise<void> {
+    await this.ask({ kind: 'shards', units: [], copies: 1, uploadId }, { signal })
+  }
+
   /** Whether this upload has asked for a plan, or a member has failed for it. */
   has(uploadId: string): boolean {
     return this.#uploads.has(uploadId)

@@ -31,7 +31,7 @@ import type { Plan } from './calls.ts'
 import { type PoolContext, wantsShards, type Wish } from './context.ts'
 import { findWish } from './find-wish.ts'
 import { keepWhole } from './keep-whole.ts'
-import { placeContent, planOnNamedPeers } from './place-content.ts'
+import { placeContent, checkNamedRoom } from './place-content.ts'
 import { isMemberFailure, type PoolMembers, type UploadOptions } from './pool-members.ts'
 import { isRefused, toRefusal } from './pool-plans.ts'
 import { SectionReader } from './section-reader.ts'
@@ -157,14 +157,15 @@ export class PooledUpload implements UploadRoute {
     const { consensus, members } = this.#context
     const [record] = (await consensus.find([root], { signal: options.signal })).records
     if (record?.pin.placement.kind === 'shards') throw shardsOnNamedPeers()
-    const planned = record === undefined ? await planOnNamedPeers(this.#context, root, wish, options) : undefined
+    if (record === undefined) await checkNamedRoom(this.#context, root, wish, options)
 
-    // The plan may add other peers. Only the leader knows whether they may get this content, so they gather nothing
-    // yet.
     const [whole] = await members.locate([root], options)
     const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
-    const stored = await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish, planned))], options)
-    return planned === undefined ? stored : { ...stored, holders: planned, isPlanned: true }
+    const stored = await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish))], options)
+
+    // Only the write of the pin knows which other peers may keep it. So this write plans and reserves again.
+    await members.plans.release(options)
+    return stored
   }
 
   async #send(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
@@ -195,6 +196,9 @@ export class PooledUpload implements UploadRoute {
     this.isSpread = true
     stream.total.blocks += blocks.length
     stream.total.blockBytes += sum(blocks, ({ bytes }) => bytes.length)
+
+    // Only `#admitWhole` needs the rest.
+    if (stream.size.mayReclaim) return
 
     const { signal } = this.#options
     const { copies = 1 } = (await this.#findWish()) ?? {}
@@ -304,15 +308,17 @@ export class PooledUpload implements UploadRoute {
   /** Returns a plan that may delete removed content. Undefined: no upper limit of the size is known to fit. */
   async #admitWhole(stream: Stream): Promise<Plan | undefined> {
     const wish = await this.#findWish()
-    // One of several requests does not tell the size of the upload, so its client has to count.
-    if (wish === undefined || this.#options.uploadId !== undefined) return undefined
+    if (wish === undefined || this.#options.isCounted === false) return undefined
 
     const { reader, full } = stream
     const exactBytes = await reader.measure(MEASURED_BYTES)
     // An estimate leaves out the size of the previous version.
     const { expectedBytes = -Infinity } = this.#options
+    const earlierBytes = sum(this.#context.members.plans.sentBytes.get(this.#uploadId)?.values() ?? [], Number)
     const bytes =
-      exactBytes === undefined ? expectedBytes + (wish.previous?.bytes ?? 0) : exactBytes + stream.skippedBytes
+      exactBytes === undefined
+        ? expectedBytes + (wish.previous?.bytes ?? 0)
+        : earlierBytes + stream.skippedBytes + exactBytes
     if (exactBytes === undefined && bytes < reader.bytes + MEASURED_BYTES) return undefined
 
     const size = { bytes, mayReclaim: true }
@@ -327,6 +333,8 @@ export class PooledUpload implements UploadRoute {
   #selectSections(upload: BlockImport, onSkipped: SkipOptions['onSkipped']): AsyncIterable<Uint8Array> {
     const { content, watch } = this.#context
     const { sections, expectedBytes = 0, signal } = upload
+    // The client has asked the members already.
+    if (this.#options.isCounted === false) return sections
 
     const tinyBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE)
     let unusedBytes: number | undefined
@@ -429,7 +437,7 @@ export class PooledUpload implements UploadRoute {
     // An upload for named peers may be refused here, before it reserves room.
     const fallback = wish !== undefined && isNamed(wish) ? await this.#chooseNamed(wish) : self
     if (wish !== undefined) {
-      const isWhole = this.#options.uploadId === undefined && wish.previous === undefined && !beginsHere
+      const isWhole = this.#options.isCounted === undefined && wish.previous === undefined && !beginsHere
       const mayReclaim = isAlone || stream.size.mayReclaim || (isWhole && expectedBytes > 0)
       stream.size = { bytes: expectedBytes, mayReclaim }
 
@@ -449,7 +457,7 @@ export class PooledUpload implements UploadRoute {
 
     this.isSpread = true
     const wish = await this.#findWish()
-    const named = wish !== undefined && isNamed(wish) ? await this.#chooseNamed(wish, plan.peers[0]) : undefined
+    const named = wish !== undefined && isNamed(wish) ? await this.#chooseNamed(wish, plan) : undefined
     for (const run of named === undefined ? plan.runs : [toNamedRun(plan, named)]) {
       if (!full.has(run.peerId)) yield { ...run, mayReclaim }
     }
@@ -477,7 +485,7 @@ export class PooledUpload implements UploadRoute {
    *
    * @throws {RefusedError} when the upload asks for shards, or no member may take it.
    */
-  async #chooseNamed(wish: Wish, planned: readonly PeerId[] = []): Promise<PeerId> {
+  async #chooseNamed(wish: Wish, plan?: Plan): Promise<PeerId> {
     if (wish.shardBytes !== undefined) throw shardsOnNamedPeers()
 
     const working = this.#listWorkingNamed(wish)
@@ -486,6 +494,8 @@ export class PooledUpload implements UploadRoute {
         `No named peer responds, and the Kubo of this peer would give the files to everybody. Start ${this.#namesText(wish.userAllocations)}, and try again.`,
       )
     }
+
+    const planned = plan?.peers[0]?.filter((peerId) => plan.writers.includes(peerId)) ?? []
     return working.find((peerId) => planned.includes(peerId)) ?? working[0] ?? this.#context.members.self
   }
 

@@ -254,7 +254,7 @@ export const CONTENT = {
         number(0, Number.MAX_SAFE_INTEGER),
       ),
       counted: about(
-        '`expected-bytes` is an upper limit for the whole upload, including its stored blocks without a pin. Then the upload may replace removed content at once',
+        '`true`: `expected-bytes` covers the whole upload, with its stored blocks that have no pin, so it may replace removed content at once. `false`: the client has left out all stored blocks, so an upload with a replication factor replaces none',
         FLAG,
       ),
       'upload-id': about(
@@ -284,7 +284,7 @@ export const CONTENT = {
       'pinned-copies': named(
         'pinnedCopies',
         about(
-          'Count a DAG only if this many members keep it inside of a pin, or a Kubo has its first block',
+          'Count a DAG only if this many members keep it inside of a pin',
           number(1, PIN_LIMITS.maxReplicationFactor),
         ),
       ),

@@ -258,8 +258,12 @@ export interface ImportOptions extends AddOptions {
   /** See `IpfsAddOptions.onPartLease`. By default, the leases on this peer end with the upload. */
   readonly onPartLease?: (lease: Lease) => void
   /**
-   * `expectedBytes` is an upper limit for all requests of the upload, including its stored blocks that have no pin. An
-   * upload with an `uploadId` and a replication factor needs this to replace removed content.
+   * Says whether an upload with a replication factor may replace removed content.
+   *
+   * - True: yes, if `expectedBytes` fits. This size covers all requests, and the stored blocks that have no pin.
+   * - False: no. The client has left out all stored blocks, and counts them after a `NoSpaceError`.
+   *
+   * @default yes, if the peer finds an upper limit of the size that fits
    */
   readonly isCounted?: boolean | undefined
   /** The free quota of the owner. The upload reserves no more than this for each copy. */
@@ -427,7 +431,7 @@ export interface HasOptions extends AbortOptions {
   readonly checkedWithinMs?: number | undefined
   /**
    * A peer asks all members, and ignores the other options. A DAG counts only if this many of them keep it inside of a
-   * pin, or if a Kubo has its first block. A Kubo cannot tell more, and deletes nothing for an upload.
+   * pin. A Kubo cannot tell, so the first block is enough there. A silent member may stand in for a further copy.
    */
   readonly pinnedCopies?: number | undefined
   /** A peer asks only this member, and fails if the member does not respond. */
