@@ -174,12 +174,14 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
   /** A random UUID, the same for all CAR files of one upload. They then go to the same peers. */
   readonly uploadId?: string
   /**
-   * Says whether an upload with a replication factor may replace removed content.
+   * Says what `expectedBytes` means for an upload with a replication factor.
    *
-   * - True: yes, if `expectedBytes` fits. This size covers all requests, and the stored blocks that have no pin.
-   * - False: no. The client has left out all stored blocks, and counts them after a `NoSpaceError`.
+   * - True: it covers all requests, and the stored blocks that have no pin. If it fits, the upload may replace removed
+   *   content at once.
+   * - False: the client has left out the stored blocks, and the rest arrives only in unused space. After a
+   *   `NoSpaceError`, the client counts its size and tries again.
    *
-   * @default yes, if the peer finds an upper limit of the size that fits
+   * @default the peer looks for an upper limit of the size when the unused space runs out
    */
   readonly isCounted?: boolean | undefined
 }

@@ -197,7 +197,7 @@ export class PooledUpload implements UploadRoute {
     stream.total.blocks += blocks.length
     stream.total.blockBytes += sum(blocks, ({ bytes }) => bytes.length)
 
-    // Only `#admitWhole` needs the rest.
+    // An admitted upload does not need `skippedBytes`.
     if (stream.size.mayReclaim) return
 
     const { signal } = this.#options

@@ -254,7 +254,7 @@ export const CONTENT = {
         number(0, Number.MAX_SAFE_INTEGER),
       ),
       counted: about(
-        '`true`: `expected-bytes` covers the whole upload, with its stored blocks that have no pin, so it may replace removed content at once. `false`: the client has left out all stored blocks, so an upload with a replication factor replaces none',
+        '`true`: `expected-bytes` covers the whole upload, with its stored blocks that have no pin, so it may replace removed content at once. `false`: the client has left out all stored blocks, and the rest arrives only in unused space',
         FLAG,
       ),
       'upload-id': about(
@@ -284,7 +284,7 @@ export const CONTENT = {
       'pinned-copies': named(
         'pinnedCopies',
         about(
-          'Count a DAG only if this many members keep it inside of a pin',
+          'Count a DAG only if this many members keep it inside of a pin. This estimates the size of an upload, and proves no copy: silent members and Kubos lower the number',
           number(1, PIN_LIMITS.maxReplicationFactor),
         ),
       ),

@@ -258,12 +258,14 @@ export interface ImportOptions extends AddOptions {
   /** See `IpfsAddOptions.onPartLease`. By default, the leases on this peer end with the upload. */
   readonly onPartLease?: (lease: Lease) => void
   /**
-   * Says whether an upload with a replication factor may replace removed content.
+   * Says what `expectedBytes` means for an upload with a replication factor.
    *
-   * - True: yes, if `expectedBytes` fits. This size covers all requests, and the stored blocks that have no pin.
-   * - False: no. The client has left out all stored blocks, and counts them after a `NoSpaceError`.
+   * - True: it covers all requests, and the stored blocks that have no pin. If it fits, the upload may replace removed
+   *   content at once.
+   * - False: the client has left out the stored blocks, and the rest arrives only in unused space. After a
+   *   `NoSpaceError`, the client counts its size and tries again.
    *
-   * @default yes, if the peer finds an upper limit of the size that fits
+   * @default the peer looks for an upper limit of the size when the unused space runs out
    */
   readonly isCounted?: boolean | undefined
   /** The free quota of the owner. The upload reserves no more than this for each copy. */
@@ -431,7 +433,8 @@ export interface HasOptions extends AbortOptions {
   readonly checkedWithinMs?: number | undefined
   /**
    * A peer asks all members, and ignores the other options. A DAG counts only if this many of them keep it inside of a
-   * pin. A Kubo cannot tell, so the first block is enough there. A silent member may stand in for a further copy.
+   * pin. Each member that does not respond lowers this number by one, but not below 1. A Kubo cannot tell, so the first
+   * block is enough there. If all members use Kubo, one holder is enough.
    */
   readonly pinnedCopies?: number | undefined
   /** A peer asks only this member, and fails if the member does not respond. */

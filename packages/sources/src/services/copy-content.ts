@@ -53,6 +53,7 @@ export interface Destination {
 interface Route {
   readonly pin: Partial<PinOptions>
   readonly expectedBytes: number
+  readonly isCounted?: boolean
 }
 
 export interface ContentSource extends Pick<Source, 'title' | 'getBlock'> {
@@ -290,8 +291,9 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   // A pin with a size has its space already, and may lack only a part.
   const copies = bytes === undefined ? Math.max(1, replicationFactorMin) : 1
   const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
-  // A named peer expects this pin already, so a size would count twice there.
-  if (placement?.kind !== 'peers' || userAllocations.length > 0) return { pin, expectedBytes: 0 }
+  // A named peer has this pin in its queue, so the blocks need no further room.
+  if (userAllocations.length > 0) return { pin, expectedBytes: 0, isCounted: true }
+  if (placement?.kind !== 'peers') return { pin, expectedBytes: 0 }
 
   const members: Pick<DagSpaceComponents, 'has' | 'read'> = {
     has: (cids) => destination.has(cids, { members: true }),
