@@ -95,10 +95,13 @@ export class OversizedPins implements Startable {
     if (fitsWhole && !this.#requested.has(cidKey(cid))) return
     if (plan.kind === 'lacks-peers') return
 
-    const previous = await this.#findPrevious(record, signal)
+    const versions = await this.#findOtherVersions(record, signal)
+    const previous = versions.find(({ placement }) => placement.kind === 'shards')
     const copies = pin.replicationFactorMin
     const grownBytes = Math.max(0, (expectedBytes ?? 0) - (previous?.bytes ?? 0))
-    if (plan.kind !== 'cut' && grownBytes > plan.maxBytes) return
+    // Members may have parts of a stored version in their other versions. Only the cut finds these parts.
+    const mayShareParts = pin.bytes !== undefined && versions.length > 0
+    if (plan.kind !== 'cut' && grownBytes > plan.maxBytes && !mayShareParts) return
 
     await delay(Math.max(0, allocationsOf(pin).indexOf(members.self)) * TURN_MS, undefined, { signal })
     const [current] = (await consensus.find([cid], { signal })).records
@@ -124,8 +127,8 @@ export class OversizedPins implements Startable {
     return this.#context.privateContent.isKeptHere && awaitsProvenance(pin)
   }
 
-  /** The sharded pin that this pin updates, or else the newest sharded version of its name. */
-  async #findPrevious({ pin, requests }: PinRecord, signal: AbortSignal): Promise<Pin | undefined> {
+  /** The pin that this pin updates, and then the newest versions of its name. */
+  async #findOtherVersions({ pin, requests }: PinRecord, signal: AbortSignal): Promise<readonly Pin[]> {
     const { owner = '', name = '' } = requests.findLast(isRecursive) ?? {}
     await using view = await this.#context.consensus.state({ signal })
 
@@ -134,7 +137,7 @@ export class OversizedPins implements Startable {
       const versions = view.requests({ by: 'name', owner, name }, { signal })
       for await (const { cid } of take(versions, SEARCHED_VERSIONS)) cids.push(cid)
     }
-    return (await view.find(cids)).find((record) => record?.pin.placement.kind === 'shards')?.pin
+    return (await view.find(cids.filter((cid) => !cid.equals(pin.cid)))).flatMap((record) => record?.pin ?? [])
   }
 
   async #plan(pin: Pin, bytes: number, signal: AbortSignal): Promise<Plan> {
