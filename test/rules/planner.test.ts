@@ -214,6 +214,17 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     ).rejects.toThrow('cannot fit')
   })
 
+  it('is refused if its blocks would fit, but not their headers in the packs', async () => {
+    const files = randomFiles(200, 30_000)
+    const { cid, blocks } = await folderToCar(files)
+    const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0)
+    await using pool = await startCluster([{}, { 'ipfs.storageMax': `${bytes + 1_000}B` }])
+    const [peer] = pool.peers
+
+    await expect(add(peer, await peer.writeFiles(files), '--wait-timeout', '15s')).rejects.toThrow('cannot fit')
+    expect((await peer.cluster.find([CID.parse(cid)])).records).toEqual([undefined])
+  })
+
   it('leaves the full peer of the pin that it updates', async () => {
     await using pool = await startPool([2, 1.8])
     const [first, second] = pool.peers as [TestPeer, TestPeer]
@@ -397,6 +408,22 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
 
     for (const root of roots) await untilShardsComplete(peer, root)
     expect(bytesOnDisk(...pool.peers.slice(1, 3)) / (36 * FILE_BYTES)).toBeCloseTo(1, 1)
+  })
+
+  it('return as shards if only a part of them fits beside a whole version', async () => {
+    await using pool = await startPool([8, 8, 3], settings)
+    const [peer, lost, small] = pool.peers as [TestPeer, TestPeer, TestPeer]
+    const files = { ...randomFiles(25, FILE_BYTES), ...randomFiles(10, FILE_BYTES, 'new') }
+    const first = Object.fromEntries(Object.entries(files).slice(0, 25))
+    await add(peer, await peer.writeFiles(first), '--name', 'data')
+    const root = await add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source')
+    await lost.shutDown()
+    await until(() => countCopies([small], first) === 1)
+
+    await using added = await startPeer({ settings: { ...settings, 'ipfs.storageMax': '1.3MB' }, joins: peer })
+
+    await untilShardsComplete(peer, root)
+    expect(countCopies([small, added], files)).toBeGreaterThanOrEqual(1)
   })
 
   it('are read once', async () => {

@@ -146,7 +146,7 @@ describe('Allocator: pins of known size', () => {
 
   it('refuses a new pin that fits on too few peers, unless they may have its blocks', async () => {
     const leader = await leaderOf({ a: { free: 900 }, b: { free: 100, used: 600 }, tiny: { free: 50 } })
-    expect(() => leader.place(600, { min: 2, max: 3 })).toThrow('b: it has room for 100 GB, and the pin has 600 GB')
+    expect(() => leader.place(600, { min: 2, max: 3 })).toThrow('b: it has room for 93.0 GB, and the pin has 600 GB')
     expect(leader.place(600, { min: 2, max: 3, related: ['b'] })).toBe('a,b')
     expect(() => leader.place(800, { min: 2, max: 2 })).toThrow('b: it can store only 700 GB, and the pin has 800 GB')
   })
@@ -154,7 +154,7 @@ describe('Allocator: pins of known size', () => {
   it('accepts other pins while a peer fetches versions that fit only because they share blocks', async () => {
     const leader = await leaderOf({ a: { free: 400, used: 600, queued: 3 * 600 } })
     expect(leader.place(1)).toBe('a')
-    expect(() => leader.place(500)).toThrow('a: it has room for 400 GB')
+    expect(() => leader.place(500)).toThrow('a: it has room for 390 GB')
   })
 
   it('needs no room on the peer that has received an upload, but does not prefer it', async () => {

@@ -63,6 +63,8 @@ export const SMALL_VERSION_BYTES = 256 << 10
 const LARGE_SHARE = 0.01
 /** A disk that is fuller by this share of its capacity has e times less chance to get a small pin. */
 const SHARE_STEP = 0.005
+/** New blocks leave this share of a disk free, because the size of content leaves out the headers of its blocks. */
+const SPARE_SHARE = 0.01
 const WOULD_PUBLISH = 'its Kubo would give this private pin to everybody; to allow this, name it in --allocations'
 
 /**
@@ -125,8 +127,15 @@ export function countReclaimableBytes({ roomBytes = 0, unusedBytes = 0 }: Candid
 }
 
 /** Whether the unit fits into the free space. True if either size is unknown. */
-function hasRoom(candidate: Candidate, unit: Unit): boolean {
-  return countLackingBytes(candidate, unit) <= (candidate.freeBytes ?? Infinity)
+export function hasRoom(candidate: Candidate, unit: Unit): boolean {
+  const bytes = countLackingBytes(candidate, unit)
+  const isStored = bytes === 0 || unit.related?.includes(candidate.peerId) === true
+  return bytes <= (candidate.freeBytes ?? Infinity) - (isStored ? 0 : countSpareBytes(candidate))
+}
+
+/** See `SPARE_SHARE`. */
+export function countSpareBytes({ capacityBytes = 0 }: Candidate): number {
+  return Math.floor(SPARE_SHARE * capacityBytes)
 }
 
 /** The candidate without its queue and its reservations. They count each version in full, and may end soon. */
@@ -159,7 +168,8 @@ function problemOf(candidate: Candidate, request: Unit): string | null {
 
   // Each version that a peer still fetches counts in full. So a load above the capacity proves no lack of room.
   const isEstimate = present.length === 0 && request.parts === undefined
-  const leftBytes = loadBytes > capacityBytes && isEstimate ? roomBytes : (freeBytes ?? 0)
+  const emptyBytes = loadBytes > capacityBytes && isEstimate ? roomBytes : (freeBytes ?? 0)
+  const leftBytes = Math.max(0, emptyBytes - countSpareBytes(candidate))
   return bytes <= leftBytes ? null : `it has room for ${bytesText(leftBytes)}, and the pin has ${bytesText(bytes)}`
 }
 

@@ -8,6 +8,8 @@ import {
   type Candidate,
   countLackingBytes,
   countReclaimableBytes,
+  countSpareBytes,
+  hasRoom,
   mayStay,
   type Unit,
 } from './allocate.ts'
@@ -79,7 +81,7 @@ function leavesFullPeer(unit: Unit, chosen: readonly PeerId[], members: readonly
 
   return members
     .filter((each) => works(each) && !chosen.includes(each.peerId) && pinnedOn(each.peerId) > minBytes)
-    .some((each) => each.isFull === true || countLackingBytes(each, unit) > (each.freeBytes ?? Infinity))
+    .some((each) => each.isFull === true || !hasRoom(each, unit))
 }
 
 function planWhole(unit: Unit, members: readonly Candidate[]): Decision {
@@ -137,9 +139,12 @@ function listDisks(unit: Unit, members: readonly Candidate[]): readonly Disk[] {
     })
 }
 
-function countUsableBytes({ problem, freeBytes }: Candidate, wantedBytes: number): number {
+function countUsableBytes(member: Candidate, wantedBytes: number): number {
+  const { problem, freeBytes } = member
   if (problem !== null || freeBytes === null) return 0
-  return wantedBytes <= freeBytes ? wantedBytes : Math.floor(freeBytes * USABLE_SHARE)
+
+  const maxBytes = Math.max(0, freeBytes - countSpareBytes(member))
+  return wantedBytes <= maxBytes ? wantedBytes : Math.min(maxBytes, Math.floor(freeBytes * USABLE_SHARE))
 }
 
 function planShards(units: readonly Unit[], members: readonly Candidate[]): Decision {
