@@ -37,8 +37,10 @@ const campaign = await runCampaign({
   shrinks: !values['no-shrink'],
   isPool: values.pools,
   keepsGoing: values['keep-going'],
-  onSeed({ seed, failure }, sum) {
-    console.log(`seed ${seed}: ${sum} steps in ${process.uptime().toFixed(0)} s${failure ? `; ${failure}` : ''}`)
+  onSeed(result, sum) {
+    console.log(`seed ${result.seed}: ${sum} steps in ${process.uptime().toFixed(0)} s`)
+    // Somebody may stop a long run before its end.
+    if (result.failure !== undefined) console.log(describeFailure(result))
   },
 })
 
@@ -46,7 +48,7 @@ if (values.pools) {
   console.log(`The wanted copies filled ${((100 * campaign.fullShares) / campaign.steps).toFixed(0)} % on average.`)
 }
 
-const problems = campaign.failures.map(describeFailure)
+const problems = campaign.failures.map(({ seed, failure }) => `Seed ${seed} fails: ${failure}`)
 if (campaign.steps >= STEPS_FOR_ALL_KINDS) {
   console.table(campaign.counts, ['accepted', 'refused'])
   problems.push(...findUntestedKinds(campaign).map((kind) => `No step of the kind ${kind} has succeeded.`))

@@ -116,7 +116,10 @@ const bringBack: Action = (pool, { peer, age }) => {
     const newest = model.versionsOf(version.name).at(-1)
     if (newest !== undefined) await pool.read(peer, `POST /requests/${pool.lineOf(newest).id}?keep=0`)
 
-    return findRefusal(await pool.ask(peer, `POST /removed/${line.id}`)) ?? model.add(version, 0, disks)
+    const refusal = findRefusal(await pool.ask(peer, `POST /removed/${line.id}`))
+    // A repair has taken some blocks during the request. The pin keeps the rest, until its owner gives it up.
+    if (refusal?.includes('the pin is back, but')) await pool.read(peer, `DELETE /requests/${pool.lineOf(version).id}`)
+    return refusal ?? model.add(version, 0, disks)
   }
   return [{ mayRefuse, send }]
 }
