@@ -8,6 +8,7 @@ import { type ExpectedSize, type IpfsStorage, MAX_CIDS_ASKED, type NoSpaceError 
 import { attempt, findSpaceRefusal, inBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import type { Block } from './car.ts'
 import { CidSet } from './cid-set.ts'
 import { dagPb } from './codecs/ipld-codecs.ts'
 import { RAW } from './hashes.ts'
@@ -95,6 +96,31 @@ export async function sumStoredBytes(node: DagReader, root: CID): Promise<Stored
 /** The size of a block and of the DAGs below it. Only dag-pb declares these, and nothing proves them. */
 export function sumDeclaredBytes(cid: CID, block: Uint8Array): number {
   return readParts(cid, block).reduce((sum, { bytes }) => sum + bytes, block.length)
+}
+
+/**
+ * The room that some blocks of an upload need for each of their copies, on average. A stored block without a pin counts
+ * in full, because its space is a part of the room. A block with one of two pinned copies counts half.
+ *
+ * @param hasPinnedCopies - for each CID: whether pins keep at least this many copies. See `HasOptions.pinnedCopies`.
+ * @returns bytes.
+ */
+export async function countUnpinnedBytes(
+  blocks: readonly Block[],
+  copies: number,
+  hasPinnedCopies: (cids: readonly CID[], copies: number) => Promise<readonly boolean[]>,
+): Promise<number> {
+  let lacking = blocks
+  let bytes = 0
+  for (let copy = copies; copy > 0 && lacking.length > 0; copy -= 1) {
+    const arePinned = await hasPinnedCopies(
+      lacking.map(({ cid }) => cid),
+      copy,
+    )
+    lacking = lacking.filter((_, at) => arePinned[at] !== true)
+    bytes += lacking.reduce((sum, block) => sum + block.bytes.byteLength, 0)
+  }
+  return Math.ceil(bytes / copies)
 }
 
 async function searchUntilItFits(node: DagReader, root: CID, storage: IpfsStorage): Promise<DagSpace> {

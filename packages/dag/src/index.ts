@@ -7,7 +7,13 @@ export { readCar, splitCar, type SplitCar } from './car-reader/car-reader.ts'
 export { type CheckedStore, DagCheck, type DagCheckInit } from './dag-check.ts'
 export { CidSet, dagKey, multihashKey } from './cid-set.ts'
 export { DagMembers } from './dag-members.ts'
-export { checkDagSpace, type DagSpaceComponents, sumDeclaredBytes, sumStoredBytes } from './dag-space.ts'
+export {
+  checkDagSpace,
+  countUnpinnedBytes,
+  type DagSpaceComponents,
+  sumDeclaredBytes,
+  sumStoredBytes,
+} from './dag-space.ts'
 export { DagLimitError, DagWalk } from './dag-walk.ts'
 export { DenyRows, listHashKinds } from './denylist/deny-rows.ts'
 export { batchDenyRules, type DenyRule, findNewDenyRules, parseDenyRule, splitDenyLine } from './denylist/rules.ts'
@@ -40,6 +46,5 @@ export {
   storedLinks,
 } from './links.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'
-export { countUnpinnedBytes } from './unpinned-bytes.ts'
 export { type DagPart, measureOverlap } from './overlap.ts'
 export { findSharedDags, type ListLinks } from './shared-dags.ts'
