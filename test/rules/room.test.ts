@@ -175,9 +175,7 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     expect(Number(/copied ([\d.]+) MB\n/u.exec(stderr)?.[1])).toBeLessThanOrEqual(2.5)
 
     await using added = await startPeer({ joins: peer })
-    await until(async () =>
-      (await peer.admin.rebalance({ dryRun: true })).changes.some(({ peerId }) => peerId === added.peerId),
-    )
+    await until(async () => (await findShards(peer, root)).some((each) => allocationsOf(each).includes(added.peerId)))
     await peer.must(['state', 'import-blocks', old.directory])
     await peer.untilPinned(root)
     expect(await findWrongFiles(added, root, files)).toEqual([])

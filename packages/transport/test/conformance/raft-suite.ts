@@ -59,7 +59,11 @@ export function raftSuite(createAdapter: () => TransportAdapter): void {
     })
 
     it('send() carries large appends whole and in order', async () => {
-      const [a, b] = await lab.pair()
+      // Only one peer dials. A change to another connection drops the messages that do not leave within a second.
+      const a = await lab.peer('a')
+      const b = await lab.peer('b')
+      a.transport.setPeers([{ peerId: b.id, addresses: b.transport.listenAddresses() }])
+
       for (let round = 0; round < 24; round++) {
         a.transport.send({
           kind: 'appendEntries',
