@@ -12,6 +12,8 @@ import { blocksToCar, folderToCar, startCluster, startPeer, type TestPeer, until
 import { PackReads } from '../peers/pack-reads.ts'
 import { bytesOnDisk, filesOnDisk, findShards, findWrongFiles, randomFiles, startPool } from '../peers/pool.ts'
 
+type Files = Record<string, Buffer>
+
 const MB = 1e6
 const FILE_BYTES = 100_000
 
@@ -24,7 +26,7 @@ async function rewrite(folder: string, paths: readonly string[], bytes: number):
   for (const path of paths) await writeFile(join(folder, path), randomBytes(bytes))
 }
 
-function countCopies(peers: readonly TestPeer[], files: Record<string, Buffer>): number {
+function countCopies(peers: readonly TestPeer[], files: Files): number {
   return peers.flatMap((peer) => filesOnDisk(peer, files)).length / Object.keys(files).length
 }
 
@@ -38,7 +40,7 @@ async function untilShardsComplete({ cluster }: TestPeer, root: string): Promise
   )
 }
 
-async function addAndRemove(peer: TestPeer, files: Record<string, Buffer>): Promise<void> {
+async function addAndRemove(peer: TestPeer, files: Files): Promise<void> {
   await peer.cluster.unpin(CID.parse(await add(peer, await peer.writeFiles(files), '--name', 'removed')))
 }
 
@@ -152,7 +154,7 @@ describe('an upload @long', { timeout: 240_000 }, () => {
       const [peer, named] = pool.peers as [TestPeer, TestPeer]
       const query = `replication=1&user-allocations=${named.peerId}`
       const removed = randomFiles(20, FILE_BYTES)
-      const addVersion = async (files: Record<string, Buffer>): Promise<unknown> =>
+      const addVersion = async (files: Files): Promise<unknown> =>
         way === 'HTTP'
           ? await peer.add('root', 'name=data', files)
           : await add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source', '--replication', '1')
@@ -376,6 +378,46 @@ describe('an upload @long', { timeout: 240_000 }, () => {
   })
 })
 
+describe('an import for a named peer @long', { timeout: 240_000 }, () => {
+  /** The first peer is too small for the content. The named peer has 50 MB, and has removed 45 MB. */
+  async function importFrom(source: TestPeer, [peer, named]: readonly [TestPeer, TestPeer], removed: Files) {
+    const { '': root } = await named.add('root', `replication=1&user-allocations=${named.peerId}`, removed)
+    await named.untilPinned(root)
+    await named.cluster.unpin(CID.parse(root))
+    await until(async () => ((await named.cluster.id()).storage?.reclaimableBytes ?? 0) > 44 * MB)
+
+    const token = join(await peer.writeFiles({ token: source.tokens.root }), 'token')
+    const flags = ['--token-file', token, '--replication', '1', '--allocations', 'p1']
+    return await peer.run(['state', 'import', source.urls.api, ...flags])
+  }
+
+  it('replaces removed content also if it is too long to be read ahead', async () => {
+    await using source = await startPeer()
+    await using pool = await startPool([1, 50])
+    const peers = pool.peers as [TestPeer, TestPeer]
+    const { '': root } = await source.add('root', 'name=data', randomFiles(42, MB))
+
+    const { code } = await importFrom(source, peers, randomFiles(45, MB))
+
+    expect(code).toBe(0)
+    await peers[0].untilPinned(root)
+    expect(peers[1].node.store.isComplete(CID.parse(root))).toBe(true)
+  })
+
+  it('deletes nothing if it does not fit', async () => {
+    await using source = await startPeer()
+    await using pool = await startPool([1, 50])
+    const peers = pool.peers as [TestPeer, TestPeer]
+    const removed = randomFiles(450, FILE_BYTES)
+    await source.add('root', 'name=data', randomFiles(55, MB))
+
+    const { stderr } = await importFrom(source, peers, removed)
+
+    expect(stderr).toContain('p1: it can store only 50.0 MB')
+    expect(countCopies(peers, removed)).toBe(1)
+  })
+})
+
 describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
   const settings = { 'cluster.repinAfter': '8s' }
 
@@ -423,7 +465,8 @@ describe('the copies of a lost peer @long', { timeout: 400_000 }, () => {
     await using added = await startPeer({ settings: { ...settings, 'ipfs.storageMax': '1.3MB' }, joins: peer })
 
     await untilShardsComplete(peer, root)
-    expect(countCopies([small, added], files)).toBeGreaterThanOrEqual(1)
+    const stored = new Set([small, added].flatMap((each) => filesOnDisk(each, files)))
+    expect(stored.size).toBe(Object.keys(files).length)
   })
 
   it('are read once', async () => {

@@ -291,8 +291,9 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   // A pin with a size has its space already, and may lack only a part.
   const copies = bytes === undefined ? Math.max(1, replicationFactorMin) : 1
   const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
-  // A named peer has this pin in its queue, so the blocks need no further room.
-  if (userAllocations.length > 0) return { pin, expectedBytes: 0, isCounted: true }
+  const isNamed = userAllocations.length > 0
+  // A named peer has the size of this pin in its queue, so the blocks need no further room.
+  if (isNamed && bytes !== undefined) return { pin, expectedBytes: 0, isCounted: true }
   if (placement?.kind !== 'peers') return { pin, expectedBytes: 0 }
 
   const members: Pick<DagSpaceComponents, 'has' | 'read'> = {
@@ -302,6 +303,8 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   const stored = await sumStoredBytes(members, root)
   // An unknown size is sent as 0. With a size that is too high, the peer would refuse each retry.
   const expectedBytes = stored.isCutOff ? 0 : Math.max(0, (bytes ?? declaredBytes) - stored.bytes)
+  if (isNamed) return { pin, expectedBytes }
+
   // The blocks of an update go to the holders of its pin, if they have room.
   return { pin: { ...pin, pinUpdate: root }, expectedBytes }
 }
