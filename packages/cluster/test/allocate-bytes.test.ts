@@ -169,7 +169,7 @@ describe('Allocator: pins of known size', () => {
     const root = { cid: cidOf('root'), bytes: 20 * GB }
     const shard = { root, needsRoom: true, min: 2, max: 2, userAllocations: [], present: [idOf('a')], bytes: 10 * GB }
     const shards = ['first', 'second'].map((text) => ({ ...shard, cid: cidOf(text) }))
-    expect(() => leader.allocator.allocateAll(shards)).toThrow('b has room for 15')
+    expect(() => leader.allocator.allocateAll(shards)).toThrow('b has room for 14.8')
     expect(await leader.freeOf('b')).toBe(15)
   })
 
@@ -229,6 +229,15 @@ describe('Allocator: pins of known size', () => {
       })
     }
     for (const [name, capacity] of sizes) expect((await leader.freeOf(name)) / capacity).toBeCloseTo(0.15, 1)
+  })
+
+  it('fills small disks with shards beside a disk that is much larger', async () => {
+    const leader = await leaderOf({ large: { free: 1600, used: 14_400 }, b: { free: 500 }, c: { free: 500 } })
+    const shard = { needsRoom: true, min: 2, max: 2, userAllocations: [], present: [], bytes: 10 * GB }
+
+    leader.allocator.allocateAll(Array.from({ length: 85 }, (_, at) => ({ ...shard, cid: cidOf(`${at}`) })))
+
+    expect(await leader.freeOf('large')).toBe(1600 - 850)
   })
 
   it('spreads a burst by size, before any peer has reported it', async () => {
@@ -325,7 +334,7 @@ describe('the trial of a removal', () => {
     expect(await leader.tryRemoval('old')).toBeUndefined()
 
     await leader.put(1, 10, 'old', { name: 'other' })
-    expect(await leader.tryRemoval('old')).toMatch(/^at least 21.* must move.*b has room for 15/u)
+    expect(await leader.tryRemoval('old')).toMatch(/^at least 21.* must move.*b has room for 13\.8/u)
   })
 
   it('counts each version that shares no blocks', async () => {
@@ -389,6 +398,12 @@ describe('Allocator: moves', () => {
     await leader.put(10, 10, 'a')
     await leader.rebalance()
     expect(await leader.placements()).toEqual({ a: 7, shared: 3 })
+  })
+
+  it('adds no copy that would leave no room for the headers of its blocks', async () => {
+    const leader = await leaderOf({ a: { free: 100, used: 100 }, b: { free: 100 } })
+    await leader.put(1, 100, 'a', { factors: { replicationFactorMin: 1, replicationFactorMax: 2 } })
+    expect(await leader.rebalance()).toMatchObject({ pins: 0 })
   })
 
   it.each(['site', 'rack'])('separates copies with the same %s, also at the cost of the balance', async (tag) => {

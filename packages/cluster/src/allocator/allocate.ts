@@ -36,6 +36,8 @@ export interface Candidate {
   readonly freeBytes: number | null
   /** The used and the free space together. Missing: not known. */
   readonly capacityBytes?: number | undefined
+  /** The space that stays free for the headers of blocks. Missing: `HEADER_SHARE` of the capacity. */
+  readonly headerBytes?: number | undefined
   /** The pinned bytes, and those that the peer still has to fetch. May exceed the capacity. Missing: not known. */
   readonly loadBytes?: number | undefined
   /** The capacity without the pinned bytes. Missing: not known. */
@@ -64,7 +66,7 @@ const LARGE_SHARE = 0.01
 /** A disk that is fuller by this share of its capacity has e times less chance to get a small pin. */
 const SHARE_STEP = 0.005
 /** New blocks leave this share of a disk free, because the size of content leaves out the headers of its blocks. */
-const SPARE_SHARE = 0.01
+export const HEADER_SHARE = 0.01
 const WOULD_PUBLISH = 'its Kubo would give this private pin to everybody; to allow this, name it in --allocations'
 
 /**
@@ -126,16 +128,25 @@ export function countReclaimableBytes({ roomBytes = 0, unusedBytes = 0 }: Candid
   return Math.max(0, roomBytes - unusedBytes)
 }
 
-/** Whether the unit fits into the free space. True if either size is unknown. */
+/** Whether the unit fits into the free space, with the headers of its new blocks. True if either size is unknown. */
 export function hasRoom(candidate: Candidate, unit: Unit): boolean {
   const bytes = countLackingBytes(candidate, unit)
   const isStored = bytes === 0 || unit.related?.includes(candidate.peerId) === true
-  return bytes <= (candidate.freeBytes ?? Infinity) - (isStored ? 0 : countSpareBytes(candidate))
+  return bytes <= (candidate.freeBytes ?? Infinity) - (isStored ? 0 : countHeaderBytes(candidate))
 }
 
-/** See `SPARE_SHARE`. */
-export function countSpareBytes({ capacityBytes = 0 }: Candidate): number {
-  return Math.floor(SPARE_SHARE * capacityBytes)
+/** See `Candidate.headerBytes`. */
+export function countHeaderBytes({ headerBytes, capacityBytes = 0 }: Candidate): number {
+  return headerBytes ?? Math.floor(HEADER_SHARE * capacityBytes)
+}
+
+/** The room of each candidate for a refusal, such as `a has room for 5 GB; b has room for 2 GB`. */
+export function roomsText(candidates: readonly Candidate[]): string {
+  const texts = candidates.map((each) => {
+    const bytes = Math.max(0, (each.roomBytes ?? 0) - countHeaderBytes(each))
+    return `${nameOf(each)} has room for ${bytesText(bytes)}`
+  })
+  return texts.sort().join('; ')
 }
 
 /** The candidate without its queue and its reservations. They count each version in full, and may end soon. */
@@ -169,7 +180,7 @@ function problemOf(candidate: Candidate, request: Unit): string | null {
   // Each version that a peer still fetches counts in full. So a load above the capacity proves no lack of room.
   const isEstimate = present.length === 0 && request.parts === undefined
   const emptyBytes = loadBytes > capacityBytes && isEstimate ? roomBytes : (freeBytes ?? 0)
-  const leftBytes = Math.max(0, emptyBytes - countSpareBytes(candidate))
+  const leftBytes = Math.max(0, emptyBytes - countHeaderBytes(candidate))
   return bytes <= leftBytes ? null : `it has room for ${bytesText(leftBytes)}, and the pin has ${bytesText(bytes)}`
 }
 
@@ -307,9 +318,8 @@ function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedEr
   const working = candidates.filter((each) => each.problem === null || isKept(each))
   const lacksRoom = working.length >= min
   if (lacksRoom && root !== undefined) {
-    const rooms = working.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
     return new RefusedError(
-      `${countText(min, 'copy', 'copies')} of ${root.cid.toString()} cannot fit: each has ${bytesText(root.bytes)} (${rooms.sort().join('; ')}). ` +
+      `${countText(min, 'copy', 'copies')} of ${root.cid.toString()} cannot fit: each has ${bytesText(root.bytes)} (${roomsText(working)}). ` +
         'Add a peer, remove pins, or allow fewer copies with --replication',
     )
   }

@@ -6,9 +6,9 @@ import {
   addLoad,
   allocate,
   type Candidate,
+  countHeaderBytes,
   countLackingBytes,
   countReclaimableBytes,
-  countSpareBytes,
   hasRoom,
   mayStay,
   type Unit,
@@ -143,7 +143,7 @@ function countUsableBytes(member: Candidate, wantedBytes: number): number {
   const { problem, freeBytes } = member
   if (problem !== null || freeBytes === null) return 0
 
-  const maxBytes = Math.max(0, freeBytes - countSpareBytes(member))
+  const maxBytes = Math.max(0, freeBytes - countHeaderBytes(member))
   return wantedBytes <= maxBytes ? wantedBytes : Math.min(maxBytes, Math.floor(freeBytes * USABLE_SHARE))
 }
 
@@ -156,7 +156,9 @@ function planShards(units: readonly Unit[], members: readonly Candidate[]): Deci
   // Equal shares can fill the small disks too early. With equal capacities, the member with the most room comes first.
   const capacityBytes = Math.max(...members.map((each) => each.capacityBytes ?? 0))
   const byRoom = members.map((each) =>
-    each.freeBytes === null ? each : { ...each, capacityBytes, loadBytes: capacityBytes - each.freeBytes },
+    each.freeBytes === null
+      ? each
+      : { ...each, capacityBytes, loadBytes: capacityBytes - each.freeBytes, headerBytes: countHeaderBytes(each) },
   )
   return placeInOrder(
     units,

@@ -8,7 +8,7 @@ import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
 import { allocationsOf, cidKey } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
-import { averageOf, type Candidate, mayStay } from './allocate.ts'
+import { averageOf, type Candidate, HEADER_SHARE, mayStay } from './allocate.ts'
 import { plan, works } from './plan.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
@@ -171,7 +171,7 @@ export class Rebalancer {
     if (userAllocations.some((peerId) => origin.pinsOn.has(peerId) && this.#unavailable.includes(peerId))) return false
 
     const allowed = this.#disks.filter(({ candidate }) => !origin.avoided.has(candidate.peerId))
-    const fitting = allowed.filter((disk) => this.#hasRoom(unit, disk, 0))
+    const fitting = allowed.filter((disk) => this.#hasRoom(unit, disk, HEADER_SHARE))
     const candidates = fitting.map(({ candidate, loadBytes }) => ({ ...candidate, problem: null, loadBytes }))
     const mostComplete = holders
       .filter((disk) => fitting.includes(disk))

@@ -5,10 +5,10 @@
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, PeerId, PinRecord } from '@pinset/interface'
-import { bytesText, nameOf } from '@pinset/model'
+import { bytesText } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
 
-import { addLoad, type Candidate, withoutQueue } from './allocate.ts'
+import { addLoad, type Candidate, roomsText, withoutQueue } from './allocate.ts'
 import { isWorthCutting, planMove, toMovingUnit } from './plan-move.ts'
 import { works } from './plan.ts'
 import { sum } from './sum.ts'
@@ -77,9 +77,8 @@ export async function findRemovalRefusal(
   // If the sizes add up to more than the peer stores, the pins share blocks, and their sizes prove nothing.
   if (unplacedBytes === 0 || leavingBytes > MAX_SIZE_FACTOR * loadBytes) return undefined
 
-  const rooms = others.map((each) => `${nameOf(each)} has room for ${bytesText(each.roomBytes ?? 0)}`)
   return (
-    `at least ${bytesText(leavingBytes)} must move, but ${bytesText(Math.min(leavingBytes, unplacedBytes))} or more cannot fit, with each copy on another peer (${rooms.sort().join('; ')}). ` +
+    `at least ${bytesText(leavingBytes)} must move, but ${bytesText(Math.min(leavingBytes, unplacedBytes))} or more cannot fit, with each copy on another peer (${roomsText(others)}). ` +
     'Add a peer, remove pins, or allow fewer copies with `pinset pin set NAME --replication N`'
   )
 }
