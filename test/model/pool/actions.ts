@@ -5,7 +5,7 @@ import { json, multipart, type RawResponse } from '../../peers/index.ts'
 import { describeResponse, isSuccess } from '../real-cluster.ts'
 import { checkUsedBytes } from './checks.ts'
 import { buildFolder, bytesOf, FILE_BYTES, pathOf } from './folders.ts'
-import { describe, hasPartOf, type Version } from './model.ts'
+import { countCopies, describe, hasPartOf, type Version } from './model.ts'
 import { type Pool, REPIN_AFTER_MS } from './pool.ts'
 import { type Choices, type Kind, MEMBERS, NAMES } from './steps.ts'
 
@@ -118,7 +118,11 @@ const bringBack: Action = (pool, { peer, age }) => {
 
     const refusal = findRefusal(await pool.ask(peer, `POST /removed/${line.id}`))
     // A repair has taken some blocks during the request. The pin keeps the rest, until its owner gives it up.
-    if (refusal?.includes('the pin is back, but')) await pool.read(peer, `DELETE /requests/${pool.lineOf(version).id}`)
+    if (refusal?.includes('the pin is back, but')) {
+      for (const disk of disks) disk.read()
+      assert.equal(countCopies(version, disks), 0, `an undelete misses blocks that are stored: ${describe(version)}`)
+      await pool.read(peer, `DELETE /requests/${pool.lineOf(version).id}`)
+    }
     return refusal ?? model.add(version, 0, disks)
   }
   return [{ mayRefuse, send }]

@@ -13,6 +13,7 @@ import {
 import { allocationsOf, attempt, awaitsProvenance, canBeSharded, cidKey, rootsOfShard, take } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { decodeNode } from '@pinset/unixfs'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -28,6 +29,8 @@ import { sumParts } from './shared-bytes.ts'
 const MAX_WAITING = 1024
 /** Each holder waits this long for the holder before it, so that usually only one cuts the pin. */
 const TURN_MS = 1_000
+/** A leader that still waits for a cut asks again within this time. */
+const REQUEST_TTL_MS = 300_000
 /** The newest versions of a name may be waiting for their shards too. */
 const SEARCHED_VERSIONS = 8
 
@@ -37,8 +40,8 @@ export class OversizedPins implements Startable {
   readonly #waiting = new Map<string, CID>()
   /** By CID: the size at which the last cut stopped. The next cut waits until room and quota allow this size. */
   readonly #exceededBytes = new Map<string, number>()
-  /** The pins that the leader has asked for. */
-  readonly #requested = new Set<string>()
+  /** The pins that the leader has asked for, with the index of the membership at that time. */
+  readonly #requested = new LRUCache<string, number>({ max: MAX_WAITING, ttl: REQUEST_TTL_MS, updateAgeOnGet: true })
 
   constructor(context: PoolContext) {
     this.#context = context
@@ -66,14 +69,19 @@ export class OversizedPins implements Startable {
     this.#worker.wake()
   }
 
-  /** Like `add`, for the leader. Returns false if its last request has ended, and the pin is still whole. */
+  /** Like `add`, for the leader. Returns false if its last request has left the pin whole, with the same members. */
   request(pin: Pin): boolean {
     const key = cidKey(pin.cid)
+    const askedIndex = this.#requested.get(key)
     if (!canBeSharded(pin) || this.#waiting.has(key)) return true
-    if (this.#requested.delete(key)) return false
 
-    if (this.#requested.size >= MAX_WAITING) this.#requested.clear()
-    this.#requested.add(key)
+    const { index } = this.#context.consensus.peers()
+    if (askedIndex === index) {
+      this.#requested.delete(key)
+      return false
+    }
+
+    this.#requested.set(key, index)
     this.add(pin)
     return true
   }
