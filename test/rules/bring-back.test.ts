@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it, vi } from 'vitest'
 
+import { PoolMembers } from '../../packages/cluster/src/pool/pool-members.ts'
 import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
 import { startPeer, type TestPeer, until } from '../peers/index.ts'
 import { filesOnDisk, findShards, randomFiles, startPool } from '../peers/pool.ts'
@@ -133,6 +134,21 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     await peer.must(['undelete', 'pin-0@1'])
 
     expect((await peer.admin.get(pins[0]?.root ?? '')).pin.placement).toEqual({ kind: 'peers', peers: [peer.peerId] })
+  })
+
+  it('come back with their rest if a member deletes blocks after the plan', async () => {
+    await using pool = await fillPool({ limits: [1.5, 1.5, 1.5], copies: 1, counts: [30] })
+    await pool.removeAll()
+    const [peer, other] = pool.peers as [TestPeer, TestPeer]
+    let collection: Promise<unknown> | undefined
+    const hold = Reflect.get(PoolMembers.prototype, 'hold')
+    using _ = vi.spyOn(PoolMembers.prototype, 'hold').mockImplementation(async function (this: PoolMembers, ...call) {
+      collection ??= other.cluster.collectGarbage({ local: true })
+      await collection
+      await hold.apply(this, call)
+    })
+
+    await expect(peer.must(['undelete', 'pin-0'])).rejects.toThrow('the pin is back, but')
   })
 
   it('lose no blocks to their own lists on a full disk', async () => {

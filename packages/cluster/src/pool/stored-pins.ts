@@ -5,7 +5,14 @@
  * Only removed CIDs and the lines of an export wait for the members. Other content may move after its pin.
  */
 import { IDENTITY } from '@pinset/dag'
-import { type AbortOptions, PeerUnreachableError, type PinRequest, RefusedError } from '@pinset/interface'
+import {
+  type AbortOptions,
+  IncompleteDagError,
+  PeerUnreachableError,
+  type PinRequest,
+  RefusedError,
+  type StoredContent,
+} from '@pinset/interface'
 import { isReservedOwner, nameOf } from '@pinset/model'
 import { randomUUID } from 'node:crypto'
 
@@ -24,6 +31,8 @@ import { mayBeSpread, type Presence } from './survey.ts'
 
 /** A small upload up to this share of the free space skips the slow search of the removed pins. */
 const TINY_SHARE = 0.001
+/** See `repeatIfIncomplete`. */
+const MAX_ATTEMPTS = 5
 
 export class StoredPins implements PinPlacer {
   readonly removals: RemovedCids
@@ -120,11 +129,13 @@ export class StoredPins implements PinPlacer {
       needsRoom: isUndelete(request, options),
     }
     const uploadId = randomUUID()
-
-    try {
-      const placement = await avoidFailures(this.#context, { uploadId }, () =>
+    const place = (): Promise<StoredContent | undefined> =>
+      avoidFailures(this.#context, { uploadId }, () =>
         shardInPlace(this.#context, request.cid, wish, { uploadId, signal }),
       )
+
+    try {
+      const placement = await repeatIfIncomplete(place)
       if (placement === undefined) return await write([request])
 
       const { bytes, holders, isPlanned, shards } = placement
@@ -182,6 +193,17 @@ export class StoredPins implements PinPlacer {
   /** The copies that this request needs. −1: all peers. */
   countCopies({ replicationFactorMin, replicationFactorMax }: PinRequest): number {
     return replicationFactorMin || replicationFactorMax || this.#context.consensus.defaultReplication().min
+  }
+}
+
+/** Nothing protects removed content until its plan is made. So a full member may delete blocks in between. */
+async function repeatIfIncomplete<Result>(place: () => Promise<Result>): Promise<Result> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await place()
+    } catch (err) {
+      if (!(err instanceof IncompleteDagError) || attempt === MAX_ATTEMPTS) throw err
+    }
   }
 }
 
