@@ -308,6 +308,23 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(countCopies(pool.peers, files)).toBe(2)
   })
 
+  it('keeps a small file that it shares with the removed content that it replaces', async () => {
+    await using pool = await startPool([4, 1])
+    const [peer] = pool.peers
+    const [kept, shared] = [randomFiles(15, FILE_BYTES), randomFiles(1, 1000, 'a')]
+    await peer.untilPinned((await peer.add('root', 'name=data&replication=1', kept))[''])
+    const query = `replication=1&user-allocations=${peer.peerId}`
+    const { '': removed } = await peer.add('root', query, { ...shared, ...randomFiles(20, FILE_BYTES) })
+    await peer.untilPinned(removed)
+    await peer.cluster.unpin(CID.parse(removed))
+    await until(async () => ((await peer.cluster.id()).storage?.reclaimableBytes ?? 0) > 20 * FILE_BYTES)
+
+    const files = { ...shared, ...kept, ...randomFiles(22, FILE_BYTES, 'new') }
+    const { '': root } = await peer.add('root', 'name=data', files)
+
+    expect(await findWrongFiles(peer, root, files)).toEqual([])
+  })
+
   it('replaces removed content also if it is too long to be read ahead', async () => {
     await using pool = await startPool([50, 1])
     const [peer] = pool.peers

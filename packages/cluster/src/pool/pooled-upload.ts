@@ -348,7 +348,9 @@ export class PooledUpload implements UploadRoute {
 
     const areStored = (cids: readonly CID[]): Promise<readonly boolean[]> =>
       content.has(cids, { members: true, checkedWithinMs: 0, signal })
-    return skipStored(sections, { fitsUnusedSpace, areStored, onSkipped })
+    const arePinned = (cids: readonly CID[]): Promise<readonly boolean[]> =>
+      content.has(cids, { pinnedCopies: 1, signal })
+    return skipStored(sections, { fitsUnusedSpace, areStored, arePinned, onSkipped })
   }
 
   /** What any member can take without deleting removed content. */

@@ -6,12 +6,14 @@ import { type Block, carHeader, carSection, isBlockOf, readCar } from '@pinset/d
 import { MAX_CIDS_ASKED } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import { sum } from '../allocator/sum.ts'
 import { SectionReader } from './section-reader.ts'
 
 export interface SkipOptions {
   /** Whether an upload of this size needs no space of removed content. Up to this size, all blocks pass. */
   readonly fitsUnusedSpace: (bytes: number) => Promise<boolean>
   readonly areStored: (cids: readonly CID[]) => Promise<readonly boolean[]>
+  readonly arePinned: (cids: readonly CID[]) => Promise<readonly boolean[]>
   readonly onSkipped: (blocks: readonly Block[]) => Promise<void>
 }
 
@@ -20,22 +22,44 @@ const BATCH_BYTES = 8 << 20
 /** Yields the CAR sections, without those of stored blocks. */
 export async function* skipStored(
   sections: AsyncIterable<Uint8Array>,
-  { fitsUnusedSpace, areStored, onSkipped }: SkipOptions,
+  options: SkipOptions,
 ): AsyncGenerator<Uint8Array> {
   using reader = new SectionReader(sections)
-  yield* reader.run(fitsUnusedSpace)
+  yield* reader.run(options.fitsUnusedSpace)
   if (reader.hasEnded) return
 
   for await (const batch of readBatches(reader.run(() => true))) {
-    const stored = await areStored(batch.map(({ cid }) => cid))
-    // A block with a wrong hash goes on, so that the node refuses the upload.
-    const skipped = new Set(batch.filter(({ cid, bytes }, at) => stored[at] === true && isBlockOf(cid, bytes)))
-    if (skipped.size > 0) await onSkipped([...skipped])
+    const skipped = new Set(await selectSkipped(batch, options))
+    if (skipped.size > 0) await options.onSkipped([...skipped])
 
     for (const block of batch) {
       if (!skipped.has(block)) yield Buffer.concat(carSection(block))
     }
   }
+}
+
+/**
+ * New blocks may take the space of skipped blocks that have no pin. So these blocks are sent too, unless they have more
+ * bytes than the new ones.
+ */
+async function selectSkipped(
+  batch: readonly Block[],
+  { areStored, arePinned }: SkipOptions,
+): Promise<readonly Block[]> {
+  const found = await areStored(batch.map(({ cid }) => cid))
+  // A block with a wrong hash goes on, so that the node refuses the upload.
+  const stored = batch.filter(({ cid, bytes }, at) => found[at] === true && isBlockOf(cid, bytes))
+  if (stored.length === 0 || stored.length === batch.length) return stored
+
+  const hasPin = await arePinned(stored.map(({ cid }) => cid))
+  const pinned = stored.filter((_, at) => hasPin[at])
+  const unpinnedBytes = countBytes(stored) - countBytes(pinned)
+  const newBytes = countBytes(batch) - countBytes(stored)
+  return unpinnedBytes > newBytes ? stored : pinned
+}
+
+function countBytes(blocks: readonly Block[]): number {
+  return sum(blocks, ({ bytes }) => bytes.length)
 }
 
 async function* readBatches(sections: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Block[]> {
