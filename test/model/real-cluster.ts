@@ -2,11 +2,11 @@
 import { shardsOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import assert from 'node:assert/strict'
-import { Agent } from 'node:http'
 
 import {
   type ApiName,
   blocksToCar,
+  createAgent,
   createKeyHeader,
   lines,
   type RawRequest,
@@ -65,7 +65,7 @@ export class RealCluster implements AsyncDisposable {
   /** Each function repeats a write that has succeeded with an `Idempotency-Key`. */
   keyedWrites: (() => Promise<RawResponse>)[] = []
   readonly #cluster: TestCluster
-  readonly #agent = new Agent({ keepAlive: true })
+  readonly #agent = createAgent()
 
   private constructor(cluster: TestCluster) {
     this.#cluster = cluster

@@ -1,6 +1,6 @@
 /** A plain HTTP client that also shows trailers. */
 import { randomUUID } from 'node:crypto'
-import { type Agent, type IncomingHttpHeaders, request as httpRequest } from 'node:http'
+import { Agent, type IncomingHttpHeaders, request as httpRequest } from 'node:http'
 
 export interface RawResponse {
   readonly status: number
@@ -17,6 +17,11 @@ export interface RawRequest {
   readonly body?: string | Uint8Array
   /** Without an agent, each request has its own connection. */
   readonly agent?: Agent
+}
+
+/** Without a timeout, an agent ignores the header `Keep-Alive`, and may use a connection that the peer is closing. */
+export function createAgent(): Agent {
+  return new Agent({ keepAlive: true, timeout: 10_000 })
 }
 
 export function send(url: string, request: RawRequest = {}): Promise<RawResponse> {

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
-import { Agent } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { lines, type RawRequest, type RawResponse, startPeer, until } from '../../peers/index.ts'
+import { createAgent, lines, type RawRequest, type RawResponse, startPeer, until } from '../../peers/index.ts'
 import { describeResponse, isSuccess, SETTINGS } from '../real-cluster.ts'
 import { clock, eventually } from '../world.ts'
 import { Disk } from './disk.ts'
@@ -50,7 +49,7 @@ export class Pool implements AsyncDisposable {
   dead: Disk | undefined
   /** How each version was last listed, by its CID. */
   readonly lines = new Map<string, Line>()
-  readonly #agent = new Agent({ keepAlive: true })
+  readonly #agent = createAgent()
   #joins = 0
 
   constructor(layout: Layout, timeoutMs: number) {
