@@ -1,4 +1,4 @@
-import { type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
+import { NoSpaceError, type OwnCollections, type Pin, silentLogger } from '@pinset/interface'
 import { toPlacement } from '@pinset/model'
 import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
@@ -79,6 +79,23 @@ describe('PinTracker', () => {
       await becomes(direct, 'pinned')
       await consensus.put(pinOf('a', { mode: 'recursive' }))
       await eventually(() => expect(ipfs.pinned.get(direct.cid.toString())?.mode).toBe('recursive'))
+    })
+
+    it('tries again while a pin should fit, because other downloads may have taken its space', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      // The node has room for 1 TB.
+      const pin = pinOf('a', { bytes: 500e9 })
+      const key = pin.cid.toString()
+      await consensus.put(pin)
+
+      for (const attempt of [1, 2, 3]) {
+        await eventually(() => expect(ipfs.calls.filter((call) => call === `pin ${key}`)).toHaveLength(attempt))
+        ipfs.immediate = attempt === 3
+        ipfs.fetching.get(key)?.fail(new NoSpaceError('the disk is full'))
+      }
+
+      await becomes(pin, 'pinned')
     })
 
     it('searches again at once when a pin gets an origin', async () => {

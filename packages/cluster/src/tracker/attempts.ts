@@ -335,8 +335,8 @@ export class Attempts {
   }
 
   /**
-   * A pin that does not fit is fetched again only when the room has grown, or when a person asks for it. Call
-   * this after a health check.
+   * A pin that does not fit is fetched again only when the room has grown or exceeds its known size, or when a person
+   * asks for it. Call this after a health check.
    *
    * @param roomBytes - the room before the attempt.
    */
@@ -350,9 +350,10 @@ export class Attempts {
     // Other pins may have taken the space. But the declared size may be false, so it counts only once.
     const tooLittle = Math.max(left, neededBytesOf(row) === 0 ? Math.min(roomBytes, declared) : roomBytes)
     const grownBytes = Math.min(Math.ceil(tooLittle * GROWTH + GROWTH_BYTES), Number.MAX_SAFE_INTEGER)
-    // Room for the known size is worth one more attempt.
+    // Room for the known size is worth another attempt. Each further failure asks for more, so the attempts end.
     const { bytes = Infinity } = pin
-    const neededBytes = neededBytesOf(row) < bytes ? Math.min(grownBytes, bytes) : grownBytes
+    const enoughBytes = neededBytesOf(row) < bytes ? bytes : Math.ceil(neededBytesOf(row) * GROWTH)
+    const neededBytes = Math.min(grownBytes, enoughBytes)
 
     const message = `${DOES_NOT_FIT} ${error.message}`
     return lacksSpace({ code: error.code, text: message }, neededBytes)
