@@ -113,8 +113,8 @@ export const shardMutants: readonly Mutant[] = [
   {
     id: 'content-upload-repeats-stored-blocks',
     file: `${pool}/skip-stored.ts`,
-    find: 'stored[at] === true',
-    replace: 'stored[at] === undefined',
+    find: 'found[at] === true',
+    replace: 'found[at] === undefined',
     harm: 'The files of a removed pin are sent again, and take the space of another removed pin.',
     test: { file: 'test/rules/bring-back.test.ts', name: 'in each way' },
   },
