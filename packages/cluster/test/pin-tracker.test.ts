@@ -4,6 +4,7 @@ import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 
 import { KUBO_POLICY } from '../../ipfs-connector/src/kubo/kubo-connector.ts'
+import type { Row } from '../src/tracker/copy-row.ts'
 import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
 import {
   responseFor,
@@ -16,6 +17,7 @@ import {
   stopTracker,
   tracker,
   useTracker,
+  watchWrites,
 } from './tracker-fixture.ts'
 
 useTracker()
@@ -96,6 +98,24 @@ describe('PinTracker', () => {
       }
 
       await becomes(pin, 'pinned')
+    })
+
+    it.each([0, 1_000])('soon waits for more room if a pin of %i bytes keeps filling the disk', async (bytes) => {
+      using writes = watchWrites()
+      ipfs.immediate = false
+      await startTracker()
+      const pin = pinOf('a', { bytes })
+      const key = pin.cid.toString()
+      await consensus.put(pin)
+
+      // The node has room for 1 TB.
+      const isWaiting = (row?: Row): boolean => row?.stage.state === 'blocked' && row.stage.neededBytes > 1e12
+      await eventually(() => {
+        ipfs.fetching.get(key)?.fail(new NoSpaceError('the disk is full'))
+        expect(writes.rows().some(isWaiting)).toBe(true)
+      })
+
+      expect(ipfs.calls.filter((call) => call === `pin ${key}`).length).toBeLessThan(10)
     })
 
     it('searches again at once when a pin gets an origin', async () => {

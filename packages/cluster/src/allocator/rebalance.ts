@@ -240,7 +240,7 @@ export class Rebalancer {
         ...candidate,
         loadBytes,
         capacityBytes,
-        freeBytes: bytes,
+        freeBytes: null,
       }))
       const asked = { cid, bytes, min: copies, max: copies, present: [], userAllocations: peerIdsOf(staying) }
       const decision = plan({ kind: 'whole', unit: asked }, candidates)

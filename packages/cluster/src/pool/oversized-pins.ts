@@ -29,7 +29,7 @@ import { sumParts } from './shared-bytes.ts'
 const MAX_WAITING = 1024
 /** Each holder waits this long for the holder before it, so that usually only one cuts the pin. */
 const TURN_MS = 1_000
-/** A leader that still waits for a cut asks again within this time. */
+/** A leader that waits for a cut usually asks again after a minute. A request after this time starts a new cut. */
 const REQUEST_TTL_MS = 300_000
 /** The newest versions of a name may be waiting for their shards too. */
 const SEARCHED_VERSIONS = 8
@@ -69,7 +69,7 @@ export class OversizedPins implements Startable {
     this.#worker.wake()
   }
 
-  /** Like `add`, for the leader. Returns false if its last request has left the pin whole, with the same members. */
+  /** Queues a cut for the leader. Returns false if the previous cut has failed, and the members are still the same. */
   request(pin: Pin): boolean {
     const key = cidKey(pin.cid)
     const askedIndex = this.#requested.get(key)

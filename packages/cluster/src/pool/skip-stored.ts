@@ -39,8 +39,8 @@ export async function* skipStored(
 }
 
 /**
- * New blocks may take the space of skipped blocks that have no pin. So these blocks are sent too, unless they have more
- * bytes than the new ones.
+ * Returns the blocks to leave out. A stored block without a pin may be deleted to make room for the new blocks. So it
+ * is sent again, unless such blocks outweigh the new blocks of this batch.
  */
 async function selectSkipped(
   batch: readonly Block[],

@@ -31,7 +31,7 @@ import { mayBeSpread, type Presence } from './survey.ts'
 
 /** A small upload up to this share of the free space skips the slow search of the removed pins. */
 const TINY_SHARE = 0.001
-/** See `repeatIfIncomplete`. */
+/** How often a returning pin is planned while members delete its blocks. */
 const MAX_ATTEMPTS = 5
 
 export class StoredPins implements PinPlacer {
@@ -196,7 +196,10 @@ export class StoredPins implements PinPlacer {
   }
 }
 
-/** Nothing protects removed content until its plan is made. So a full member may delete blocks in between. */
+/**
+ * A full member may delete removed blocks after a cut has found them, and before the holders protect them. The next
+ * attempt cuts the remaining blocks.
+ */
 async function repeatIfIncomplete<Result>(place: () => Promise<Result>): Promise<Result> {
   for (let attempt = 1; ; attempt++) {
     try {

@@ -56,6 +56,8 @@ const MANY_FAILURES = 1_000
 /** The room must grow by this factor and by these bytes, because it changes a little all the time. */
 const GROWTH = 1.1
 const GROWTH_BYTES = 1e6
+/** See `chooseRetryRoom`. */
+const MAX_SIZE_FACTOR = 1.5
 const MEASURE_MS = 2_000
 
 const GIVE_WAY = new Error('others wait for this slot')
@@ -335,8 +337,8 @@ export class Attempts {
   }
 
   /**
-   * A pin that does not fit is fetched again only when the room has grown or exceeds its known size, or when a person
-   * asks for it. Call this after a health check.
+   * After a lack of space, the next attempt waits until the room has grown, or is enough for the known size of the pin.
+   * A user can force an attempt. Call this after a health check.
    *
    * @param roomBytes - the room before the attempt.
    */
@@ -350,10 +352,7 @@ export class Attempts {
     // Other pins may have taken the space. But the declared size may be false, so it counts only once.
     const tooLittle = Math.max(left, neededBytesOf(row) === 0 ? Math.min(roomBytes, declared) : roomBytes)
     const grownBytes = Math.min(Math.ceil(tooLittle * GROWTH + GROWTH_BYTES), Number.MAX_SAFE_INTEGER)
-    // Room for the known size is worth another attempt. Each further failure asks for more, so the attempts end.
-    const { bytes = Infinity } = pin
-    const enoughBytes = neededBytesOf(row) < bytes ? bytes : Math.ceil(neededBytesOf(row) * GROWTH)
-    const neededBytes = Math.min(grownBytes, enoughBytes)
+    const neededBytes = Math.min(grownBytes, chooseRetryRoom(pin, neededBytesOf(row)))
 
     const message = `${DOES_NOT_FIT} ${error.message}`
     return lacksSpace({ code: error.code, text: message }, neededBytes)
@@ -377,6 +376,17 @@ export class Attempts {
 
 function lacksSpace(failure: Failure, neededBytes: number): CopyEvent {
   return { kind: 'failed', reason: 'space', neededBytes, failure }
+}
+
+/**
+ * The room that is worth another attempt, because other downloads may have taken the space. Each failure asks for more.
+ * After a few failures, the known size is probably wrong, and the result is Infinity.
+ *
+ * @param lastBytes - the room that the last failure has asked for.
+ */
+function chooseRetryRoom({ bytes = Infinity }: Job['pin'], lastBytes: number): number {
+  if (lastBytes < bytes) return bytes
+  return lastBytes < bytes * MAX_SIZE_FACTOR ? Math.ceil(lastBytes * GROWTH) : Infinity
 }
 
 function neededBytesOf({ stage }: Row): number {

@@ -292,7 +292,7 @@ async function chooseRoute({ source, destination }: Copy, root: CID, declaredByt
   const copies = bytes === undefined ? Math.max(1, replicationFactorMin) : 1
   const pin = { replicationFactorMin: copies, replicationFactorMax: copies, userAllocations }
   const isNamed = userAllocations.length > 0
-  // A named peer has the size of this pin in its queue, so the blocks need no further room.
+  // A known size counts in the queue of the named peer already. A reservation would count it twice.
   if (isNamed && bytes !== undefined) return { pin, expectedBytes: 0, isCounted: true }
   if (placement?.kind !== 'peers') return { pin, expectedBytes: 0 }
 
