@@ -73,10 +73,10 @@ export const shardMutants: readonly Mutant[] = [
   {
     id: 'content-upload-ignores-named-peers',
     file: `${pool}/pooled-upload.ts`,
-    find: 'return userAllocations.length > 0',
-    replace: 'return userAllocations.length < 0',
+    find: 'return named.length > 0 && !named.includes(members.self)',
+    replace: 'return named.length < 0 && !named.includes(members.self)',
     harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
-    test: { file: 'test/rules/named-peers.test.ts' },
+    test: { file: 'test/rules/named-peers.test.ts', name: 'goes past the Kubo' },
   },
   {
     id: 'content-version-needs-no-room',

@@ -82,12 +82,15 @@ describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
     const before = await kubo.run('refs', 'local')
     const files = randomFiles(3, 1000)
 
-    await asked.must(['add', ...flags, await asked.writeFiles(files)])
+    const root = await asked.must(['add', '-Q', '--no-wait', ...flags, await asked.writeFiles(files)])
+    expect(await kubo.run('refs', 'local')).toHaveLength(before.length)
+    await asked.untilPinned(root.trim())
+    expect(filesOnDisk(named, files)).toHaveLength(3)
+
     await switchOff(named, asked)
     const refused = await asked.run(['add', '--no-wait', ...flags, await asked.writeFiles(randomFiles(3, 1000))])
 
     expect(await kubo.run('refs', 'local')).toHaveLength(before.length)
-    expect(filesOnDisk(named, files)).toHaveLength(3)
     expect(refused.stderr).toContain('Start p1')
   })
 
