@@ -308,6 +308,29 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     expect(countCopies(pool.peers, files)).toBe(2)
   })
 
+  it('asks to be sent again if its new blocks take the space of blocks that it has left out', async () => {
+    await using pool = await startPool([4, 1])
+    const [peer] = pool.peers
+    const [kept, shared] = [randomFiles(15, FILE_BYTES), randomFiles(12, FILE_BYTES, 'a')]
+    await peer.untilPinned((await peer.add('root', 'name=data&replication=1', kept))[''])
+    const query = `replication=1&user-allocations=${peer.peerId}`
+    const { '': removed } = await peer.add('root', query, { ...shared, ...randomFiles(8, FILE_BYTES) })
+    await peer.untilPinned(removed)
+    await peer.cluster.unpin(CID.parse(removed))
+    await until(async () => ((await peer.cluster.id()).storage?.reclaimableBytes ?? 0) > 20 * FILE_BYTES)
+
+    const files = { ...shared, ...kept, ...randomFiles(11, FILE_BYTES, 'new') }
+    let root: string | undefined
+    for (let attempt = 1; root === undefined && attempt <= 5; attempt++) {
+      root = await peer.add('root', 'name=data', files).then(
+        (cids) => cids[''],
+        (error: unknown) => void expect(String(error)).toContain('Send the upload again'),
+      )
+    }
+
+    expect(await findWrongFiles(peer, root ?? 'no attempt has succeeded', files)).toEqual([])
+  })
+
   it('keeps a small file that it shares with the removed content that it replaces', async () => {
     await using pool = await startPool([4, 1])
     const [peer] = pool.peers

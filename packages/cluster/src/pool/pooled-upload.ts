@@ -76,6 +76,8 @@ export class PooledUpload implements UploadRoute {
   readonly #placements = new Map<string, StoredContent>()
   readonly #uploadId: string
   #wish: Promise<Wish | undefined> | undefined
+  /** Blocks were left out, because members store them. */
+  #hasSkipped = false
 
   constructor(context: PoolContext, options: ImportOptions) {
     this.#context = context
@@ -94,9 +96,20 @@ export class PooledUpload implements UploadRoute {
       const imported = await this.#send(upload, importHere)
       return await (this.isSpread ? this.#placeRoots(upload.roots(), imported) : this.#placeLocal(upload, imported))
     } catch (err) {
+      const error = this.#explainIncomplete(err, upload)
       if (this.isSpread || plans.has(this.#uploadId)) await this.end()
-      throw err
+      throw error
     }
+  }
+
+  /** A client that has sent whole files cannot add single blocks. */
+  #explainIncomplete(cause: unknown, { isComplete }: BlockImport): unknown {
+    if (!(cause instanceof IncompleteDagError) || !isComplete || !this.#hasSkipped) return cause
+
+    return new NoSpaceError(
+      'Some blocks of this upload were stored already, but a full peer has deleted them since, or their peer has stopped. Send the upload again. If this does not help, add a peer, or remove pins.',
+      { cause },
+    )
   }
 
   /** The last request of a version may be empty. So its measured size decides whether it needs a plan. */
@@ -194,6 +207,7 @@ export class PooledUpload implements UploadRoute {
 
   async #countSkipped(stream: Stream, blocks: readonly Block[]): Promise<void> {
     this.isSpread = true
+    this.#hasSkipped = true
     stream.total.blocks += blocks.length
     stream.total.blockBytes += sum(blocks, ({ bytes }) => bytes.length)
 
