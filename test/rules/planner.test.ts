@@ -322,10 +322,11 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     const files = { ...shared, ...kept, ...randomFiles(11, FILE_BYTES, 'new') }
     let root: string | undefined
     for (let attempt = 1; root === undefined && attempt <= 5; attempt++) {
-      root = await peer.add('root', 'name=data', files).then(
-        (cids) => cids[''],
-        (error: unknown) => void expect(String(error)).toContain('Send the upload again'),
-      )
+      try {
+        root = (await peer.add('root', 'name=data', files))['']
+      } catch (error) {
+        if (!String(error).includes('Send the upload again')) throw error
+      }
     }
 
     expect(await findWrongFiles(peer, root ?? 'no attempt has succeeded', files)).toEqual([])

@@ -98,7 +98,7 @@ describe('Rebalancer', () => {
 
         expect(after.map((pin) => allocationsOf(pin).length)).toEqual(given.map(([holders]) => holders.length))
         for (const [peerId, capacityBytes] of disks) {
-          const arriving = after.filter((_, at) => given[at]?.[0].includes(peerId) === false)
+          const arriving = after.filter((_, at) => !(given[at]?.[0] ?? []).includes(peerId))
           const freeBytes = Math.max(0, capacityBytes - loadOf(before, peerId))
           expect(loadOf(arriving, peerId)).toBeLessThanOrEqual(freeBytes)
         }
