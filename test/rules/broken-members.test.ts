@@ -28,6 +28,8 @@ describe('a member with a broken disk @long', { timeout: 180_000 }, () => {
     await until(() => /p1 cannot store content: the disk of .* is read-only/u.test(listProblems()))
     expect((await healthy.ask('root', 'GET /health/alerts')).text).toContain('p1 cannot store content')
     expect((await broken.admin.id()).writeError).toContain('read-only')
+    expect(await broken.cluster.metrics()).toContain('\npinset_ipfs_writable 0\n')
+    expect(await healthy.cluster.metrics()).toContain('\npinset_ipfs_writable 1\n')
 
     broken.healWrites()
     await until(() => listProblems() === '')

@@ -10,6 +10,14 @@ import { findShards, randomFiles, startPool } from '../peers/pool.ts'
 const probe = async (peer: TestPeer, path: string): Promise<number> => (await send(`${peer.urls.api}${path}`)).status
 const untilYes = (peer: TestPeer, path: string): Promise<void> => until(async () => (await probe(peer, path)) === 200)
 
+/** Asks all peers, because only the leader counts copies. */
+function untilMetric(peers: readonly TestPeer[], line: string): Promise<void> {
+  return until(async () => {
+    const texts = await Promise.all(peers.map((peer) => peer.cluster.metrics()))
+    return texts.join().includes(`\n${line}\n`)
+  })
+}
+
 describe('a departure @long', { timeout: 180_000 }, () => {
   it('is allowed in a new cluster, and under steady uploads with an absent pin', async () => {
     await using cluster = await startCluster(3)
@@ -33,6 +41,7 @@ describe('a departure @long', { timeout: 180_000 }, () => {
 
     await until(async () => (await peer.must(['cluster', 'status'])).includes('copies  2 machines may fail without'))
     expect(await peer.admin.departures()).toMatchObject({ hasUnreachablePins: false, tolerates: { votes: 1 } })
+    await untilMetric(cluster.peers, 'pinset_disk_failures_tolerated 2')
   })
 
   it('is refused for the only copy of an upload, and not for its remains after the loss', async () => {
@@ -52,10 +61,7 @@ describe('a departure @long', { timeout: 180_000 }, () => {
     await first.must(['peers', 'rm', '--force', 'p3'])
     await untilYes(first, '/may-go?any=true')
     await until(async () => (await first.must(['cluster', 'status'])).includes('some pins have no reachable copy'))
-    await until(async () => {
-      const texts = await Promise.all(cluster.peers.slice(0, 3).map((peer) => peer.cluster.metrics()))
-      return texts.join().includes('\npinset_has_unreachable_pins 1')
-    })
+    await untilMetric(cluster.peers.slice(0, 3), 'pinset_has_unreachable_pins 1')
   })
 
   it.skipIf(!hasKubo)('is refused for an unverified source, and right after the loss of the other node', async () => {
