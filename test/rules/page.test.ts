@@ -322,6 +322,7 @@ describe.skipIf(!hasBrowser)('changes on the web page @long', { timeout: 180_000
     await submit()
     await shows(`p${at} was removed`)
     expect(members()).toHaveLength(2)
+    await shows('Some pins have no reachable copy')
   })
 
   it('removes a running machine only when another one has its content', async () => {

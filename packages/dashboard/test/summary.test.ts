@@ -26,6 +26,7 @@ function said(
   machines: Readonly<Record<string, Machine>>,
   lacking: Partial<CopyCounts> = {},
   more: Partial<ClusterStatus> = {},
+  hasUnreachablePins = false,
 ): string[] {
   const entries = Object.entries(machines)
   const reachable = entries.filter(([, { off }]) => off !== true).length
@@ -84,7 +85,8 @@ function said(
     ...lacking,
   }
   const tolerates = { votes: status.quorum.tolerates, copies: entries.length - 1 }
-  const { tone, title, detail } = summaryOf({ status, peers: new Map(peers), copies, tolerates })
+  const departures = { tolerates, hasUnreachablePins }
+  const { tone, title, detail } = summaryOf({ status, peers: new Map(peers), copies, departures })
   return [tone, title, detail]
 }
 
@@ -273,9 +275,18 @@ describe('the sentence at the top', () => {
     expect(said({ nas: { freeBytes: 4e9 }, attic: {}, office: {} })).toEqual([
       'warning',
       'nas is almost full',
-      'Remove what you no longer need, and then see `pinset ipfs gc --help`. Or use a larger disk.',
+      'Remove what you no longer need, and then see `pinset ipfs gc --help`. Or use a larger disk. If another machine has room, `pinset rebalance` moves the files that are not on all machines.',
     ])
-    expect(said({ nas: { freeBytes: 4e9, limit: 'the limit' } })[2]).toMatch(/Or raise the limit\.$/u)
+    expect(said({ nas: { freeBytes: 4e9, limit: 'the limit' } })[2]).toContain('Or raise the limit.')
+    expect(said({ nas: { freeBytes: 4e9 }, attic: { freeBytes: 4e9 } })[2]).toContain('Or give them more space.')
+  })
+
+  it('reports lost content before a full disk, although the machines still search for it', () => {
+    const machines = { nas: { freeBytes: 4e9, pins: { pinned: 11, pinning: 1 } }, office: {} }
+
+    const [tone, title] = said(machines, { incomplete: 1, unfinished: 1, withoutCopy: 1 }, {}, true)
+
+    expect([tone, title]).toEqual(['problem', 'Some pins have no reachable copy'])
   })
 
   it('warns while the copies of a removed machine are missing', () => {

@@ -16,7 +16,8 @@ export class ClusterView {
   readonly peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
   /** Undefined: not known yet. */
   readonly copies = signal<CopyCounts>()
-  readonly tolerates = signal<Departures['tolerates']>()
+  /** Undefined while copies are on their way, or machines are off. The page then says that instead. */
+  readonly departures = signal<Departures>()
   /** `lost`: the peer behind this page does not respond. */
   readonly contact = signal<'connecting' | 'live' | 'lost'>('connecting')
   readonly members = computed(() => this.status.value?.members ?? [])
@@ -48,7 +49,7 @@ export class ClusterView {
     this.status.value = undefined
     this.peers.value = new Map()
     this.copies.value = undefined
-    this.tolerates.value = undefined
+    this.departures.value = undefined
   }
 
   async readStatus(signal: AbortSignal): Promise<void> {
@@ -60,9 +61,9 @@ export class ClusterView {
 
     const readCopies = async (): Promise<void> => {
       const copies = await client.copies({ signal })
-      // While copies are missing, the page says that instead.
       const isSettled = copies.total > 0 && copies.incomplete === 0
-      this.tolerates.value = isSettled ? (await client.departures({ signal })).tolerates : undefined
+      const mayHaveLoss = copies.withoutCopy > 0 && copies.isExact && copies.silentPeers.length === 0
+      this.departures.value = isSettled || mayHaveLoss ? await client.departures({ signal }) : undefined
       this.copies.value = copies
     }
     await Promise.all([readCopies(), this.#readInfos(signal)])

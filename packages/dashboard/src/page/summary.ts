@@ -50,11 +50,11 @@ export interface Known {
   readonly peers: ReadonlyMap<PeerId, PeerInfo>
   /** Undefined: not known yet. */
   readonly copies: CopyCounts | undefined
-  readonly tolerates: Departures['tolerates'] | undefined
+  readonly departures: Pick<Departures, 'tolerates' | 'hasUnreachablePins'> | undefined
 }
 
 /** Describes only the most urgent state. Each `describe…` function returns undefined if its state does not apply. */
-export function summaryOf({ status: { members, ...rest }, peers, copies, tolerates }: Known): Summary {
+export function summaryOf({ status: { members, ...rest }, peers, copies, departures }: Known): Summary {
   const status = { ...rest, members: byName(members.filter((member) => member.reachable || !isSpare(member))) }
   const off = status.members.filter(({ reachable }) => !reachable)
   const reported = countHeldPins(status, peers)
@@ -71,13 +71,14 @@ export function summaryOf({ status: { members, ...rest }, peers, copies, tolerat
     describeWriteError(status, peers) ??
     describeDisconnection(status) ??
     describeDamage(status, peers) ??
+    (departures?.hasUnreachablePins === true ? LOST_CONTENT : undefined) ??
     (copies?.hasRemovedHolder === true ? REMOVED_HOLDER : undefined) ??
     describeFullDisks(status, peers) ??
     (copies === undefined ? CONNECTING : describeIncompletePins(members, held, copies)) ??
     (findHold(status) === undefined ? undefined : ON_HOLD) ??
     describeSharedNode(held) ??
     describeOnlyMachine(members, held, copies) ??
-    describeCompletePins(status, held, tolerates)
+    describeCompletePins(status, held, departures?.tolerates)
   )
 }
 
@@ -91,6 +92,13 @@ const ELECTION: Summary = {
   tone: 'busy',
   title: 'The machines are choosing a leader',
   detail: 'This takes a few seconds. Until then, nothing can be added or removed.',
+}
+
+const LOST_CONTENT: Summary = {
+  tone: 'problem',
+  title: 'Some pins have no reachable copy',
+  detail: 'No machine has all of their content any more. Add the same files again, or remove these pins.',
+  isAboutPins: true,
 }
 
 const REMOVED_HOLDER: Summary = {
@@ -234,11 +242,12 @@ function describeFullDisks({ members }: ClusterStatus, peers: Known['peers']): S
   if (full.length === 0) return undefined
 
   const names = machinesText(full.map(nameOf).sort())
-  const remedies = new Set(full.map(({ peerId }) => moreRoomText(peers.get(peerId)?.storage)))
+  const [first] = full
+  const moreRoom = full.length === 1 && first ? moreRoomText(peers.get(first.peerId)?.storage) : 'give them more space'
   return {
     tone: 'warning',
     title: `${names} ${full.length === 1 ? 'is' : 'are'} almost full`,
-    detail: `Remove what you no longer need, and then see \`pinset ipfs gc --help\`. Or ${allOf([...remedies].slice(0, 3))}.`,
+    detail: `Remove what you no longer need, and then see \`pinset ipfs gc --help\`. Or ${moreRoom}. If another machine has room, \`pinset rebalance\` moves the files that are not on all machines.`,
   }
 }
 
@@ -418,7 +427,7 @@ const INVITE = 'To survive a broken disk, add two more machines: `pinset invite`
 function describeCompletePins(
   status: ClusterStatus,
   { count, isSpread }: HeldPins,
-  tolerates: Known['tolerates'],
+  tolerates: Departures['tolerates'] | undefined,
 ): Summary {
   const { members } = status
   const relayed = relayWarning(status)

@@ -149,7 +149,7 @@ function summarize(): Summary {
     status,
     peers: cluster.peers.value,
     copies: cluster.copies.value,
-    tolerates: cluster.tolerates.value,
+    departures: cluster.departures.value,
   })
 }
 
