@@ -103,7 +103,7 @@ describe('allocate()', () => {
     ]
     const request = requestOf('x', { min: 2, max: 3 })
     const refusal = new RefusedError(
-      `not enough peers to allocate ${request.cid.toString()}: it needs 2, but 1 of 3 can hold pins now (alice: no answer for 3 min; bob: its disk is full). Add a peer, or allow fewer copies with --replication`,
+      `not enough peers to allocate ${request.cid.toString()}: it needs 2, but 1 of 3 can hold pins now (alice: no answer for 3 min; bob: its disk is full). Start or repair the missing peers, add a peer, or allow fewer copies with --replication`,
     )
     expect(() => allocate(request, candidates)).toThrow(refusal)
     expect(() => allocate(request, candidates.toReversed())).toThrow(refusal)

@@ -125,10 +125,12 @@ async function readCopyTexts(context: Context, { relation }: ClusterStatus): Pro
 
   try {
     const { tolerates, hasUnreachablePins = false, members } = await context.client.departures()
+    // A list that names only some of the machines that must stay would suggest that the others may go.
+    const isOnlyAboutVotes = members.every(({ verdict }) => verdict === 'votes' || verdict === 'may-go')
     return [
       ...(hasUnreachablePins ? ['some pins have no reachable copy; `pinset status` shows them'] : []),
       ...(tolerates.copies === undefined ? [] : [copyToleranceText(tolerates.copies)]),
-      ...mustStayTexts(members.filter(({ verdict }) => verdict !== 'votes')),
+      ...(isOnlyAboutVotes ? [] : mustStayTexts(members)),
     ]
   } catch (error) {
     context.signal.throwIfAborted()

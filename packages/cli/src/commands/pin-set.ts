@@ -154,6 +154,6 @@ function copiesText({
   if (isSharded === true) return `asks for ${wanted} for each of its shards`
 
   const copies = allocations.length || -1
-  if (max === -1 || (copies !== -1 && copies <= max)) return `is kept on ${wanted}`
+  if (max === -1 || (copies !== -1 && copies <= max)) return `will be kept on ${wanted}`
   return `asks for ${wanted}, but another pin keeps the content on ${replicationText({ min: copies, max: copies })}`
 }

@@ -317,7 +317,7 @@ function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedEr
   const isKept = (each: Candidate): boolean => present.includes(each.peerId) && mayStay(each)
   const working = candidates.filter((each) => each.problem === null || isKept(each))
   const lacksRoom = working.length >= min
-  if (lacksRoom && root !== undefined) {
+  if (lacksRoom && root?.bytes !== undefined) {
     return new RefusedError(
       `${countText(min, 'copy', 'copies')} of ${root.cid.toString()} cannot fit: each has ${bytesText(root.bytes)} (${roomsText(working)}). ` +
         'Add a peer, remove pins, or allow fewer copies with --replication',
@@ -330,8 +330,9 @@ function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedEr
   })
   const fitCount = candidates.length - problems.length
   const reasons = problems.length === 0 ? '' : ` (${problems.sort().join('; ')})`
+  const remedy = lacksRoom || candidates.length < min ? 'Add a peer' : 'Start or repair the missing peers, add a peer'
   return new RefusedError(
     `not enough peers to allocate ${(root?.cid ?? cid).toString()}: it needs ${min}, but ${fitCount} of ${candidates.length} can hold ${lacksRoom ? 'all of it' : 'pins now'}${reasons}. ` +
-      'Add a peer, or allow fewer copies with --replication',
+      `${remedy}, or allow fewer copies with --replication`,
   )
 }

@@ -22,7 +22,7 @@ import {
   RefusedError,
   type Rpc,
 } from '@pinset/interface'
-import { allocationsOf, cidKey, countText, isShard, nameOf } from '@pinset/model'
+import { allocationsOf, cidKey, countText, isShard, nameOf, rootsOfShard } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
@@ -500,10 +500,11 @@ export class Allocator {
     const { consensus, clock } = this.#components
     const { pin, modifiedIndex } = record
     const cutter = this.#findCutter(record, move)
+    const [root] = rootsOfShard(record)
 
     for (;;) {
       try {
-        let chosen = this.#placer.choose(pin, { ...move, mayCut: cutter !== undefined })
+        let chosen = this.#placer.choose(pin, { ...move, root, mayCut: cutter !== undefined })
         // Without room, only the holder can tell whether the pin shares enough with the shards of other versions.
         const needsCut =
           chosen.kind === 'cut' || (chosen.kind === 'short' && chosen.lacks === 'room' && chosen.reserved.size === 0)

@@ -157,7 +157,7 @@ export async function* movePinsAway(
 
 function cannotMove(name: string, reason: string): RefusedError {
   return new RefusedError(
-    `${name} was not removed, because other peers cannot hold all of its pins: ${reason.replace(/\.$/u, '')}. To remove it anyway, use \`--force\` (HTTP: \`?force=true\`)`,
+    `${name} was not removed, because other peers cannot hold all of its pins: ${reason.replace(/\.$/u, '')}. \`--force\` (HTTP: \`?force=true\`) removes it anyway, but may lose content`,
   )
 }
 

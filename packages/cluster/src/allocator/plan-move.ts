@@ -1,6 +1,7 @@
 /** The order in which a move asks the planner. It is pure, so the trial of a removal gets the same results. */
 import type { PeerId, Pin, PinRecord } from '@pinset/interface'
 import { allocationsOf, canBeSharded, rootsOfShard } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import { type Candidate, mayStay, type Unit, withoutQueue } from './allocate.ts'
 import { type Decision, MIN_SHARD_BYTES, plan, type Shares } from './plan.ts'
@@ -14,6 +15,8 @@ export interface MoveRules {
   readonly mayCut?: boolean
   /** Otherwise, a peer without room is the last resort, because other pins may have the blocks. */
   readonly needsRoom?: boolean
+  /** For a shard: one of the pins that have it. */
+  readonly root?: CID | undefined
 }
 
 export type MovePlan = { readonly peers: readonly PeerId[]; readonly reserved: Shares } &
@@ -81,7 +84,7 @@ export function isWorthCutting(record: PinRecord): boolean {
 }
 
 /** A peer with other versions of the group lacks at most the rest of the group. */
-export function toMovingUnit(pin: Pin, { group, holders = [] }: MoveRules): Unit {
+export function toMovingUnit(pin: Pin, { group, holders = [], root }: MoveRules): Unit {
   const { cid, bytes, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
   const lacking = [...holders.map((peerId) => [peerId, 0] as const), ...(group?.lacking ?? [])]
   const parts = lacking.map(([peerId, rest]) => ({
@@ -89,5 +92,7 @@ export function toMovingUnit(pin: Pin, { group, holders = [] }: MoveRules): Unit
     hasPrevious: true,
     pinnedBytes: Math.max(0, (bytes ?? 0) - rest),
   }))
-  return { cid, bytes, min, max, userAllocations, privacy: pin, present: allocationsOf(pin), parts, needsRoom: true }
+
+  const unit = { cid, bytes, min, max, userAllocations, privacy: pin, present: allocationsOf(pin), parts }
+  return { ...unit, needsRoom: true, root: root && { cid: root } }
 }

@@ -113,7 +113,7 @@ function planCut(unit: Unit, members: readonly Candidate[]): Decision {
 
   const usableBytes = sum(disks, ({ ownBytes, maxBytes }) => ownBytes + maxBytes)
   if (usableBytes < bytes * copies) {
-    const reason = `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: that is ${bytesText(copies * bytes)} in all, and the peers can take ${bytesText(usableBytes)}. Add a peer, remove pins, or choose fewer copies with --replication.`
+    const reason = `${countText(copies, 'copy', 'copies')} of ${bytesText(bytes)} cannot fit: that is ${bytesText(copies * bytes)} in all, and the peers can take ${bytesText(usableBytes)}, because each keeps a reserve. Add a peer, remove pins, or choose fewer copies with --replication.`
     return { kind: 'refused', reason, lacks: 'room' }
   }
 

@@ -5,7 +5,7 @@
  */
 import { pinsetPages } from '@pinset/consensus/internal'
 import type { Consensus, PeerId, PinRecord } from '@pinset/interface'
-import { bytesText } from '@pinset/model'
+import { bytesText, rootsOfShard } from '@pinset/model'
 import { type Clock, delay } from '@pinset/replica/internal'
 
 import { addLoad, type Candidate, roomsText, withoutQueue } from './allocate.ts'
@@ -57,7 +57,7 @@ export async function findRemovalRefusal(
     if (group !== undefined && decided.has(group)) continue
 
     const { bytes = 0 } = record.pin
-    const unit = { ...toMovingUnit(record.pin, { group }), related: roomy }
+    const unit = { ...toMovingUnit(record.pin, { group, root: rootsOfShard(record)[0] }), related: roomy }
     const { reserved, ...decision } = planMove(unit, { group, mayCut: isWorthCutting(record) }, loaded)
     if (decision.kind === 'short') return decision.reason
 

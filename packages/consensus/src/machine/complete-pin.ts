@@ -39,8 +39,8 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly needsRoom?: boolean | undefined
   /** Refuse a new pin if other peers would have to replace the members in `userAllocations`. */
   readonly needsNamedPeers?: boolean | undefined
-  /** The pin that has this shard. */
-  readonly root?: { readonly cid: CID; readonly bytes: number } | undefined
+  /** The pin that has this shard. A refusal names it, because users do not know the shard. */
+  readonly root?: { readonly cid: CID; readonly bytes?: number } | undefined
 }
 
 /**

@@ -7,7 +7,7 @@ import { nameOf } from '../members.ts'
 const REASONS: Readonly<Record<Exclude<DepartureVerdict, 'may-go'>, string>> = {
   votes: 'the other voters would be too few to write; add a peer, or start any that are off',
   'last-copy':
-    'some pins may have no other copy; `pinset status` shows what they lack. For a pin with one copy by choice, run `pinset pin set NAME --replication 2`',
+    'some pins may have no other copy; start any peers that are off, and see `pinset status`. For a pin with one copy by choice, run `pinset pin set NAME --replication 2`',
   'few-copies': 'some pins lack copies already; wait for them, or start the missing peers',
   unknown: 'the copies cannot be counted while many of them move, or without a leader; try again',
 }
