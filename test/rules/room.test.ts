@@ -90,6 +90,16 @@ describe('disks that are almost full @long', { timeout: 120_000 }, () => {
     await expectEven(root, 18 / 61)
   })
 
+  it('are not called balanced while a holder is off', async () => {
+    await using pool = await startPool([4, 4, 4])
+    const [peer, , off] = pool.peers as [TestPeer, TestPeer, TestPeer]
+    await peer.untilPinned((await peer.add('root', 'replication=3', { a: 'a' }))[''])
+
+    await off.shutDown()
+
+    expect(await peer.must(['rebalance'])).toContain('the copies of 1 peer are out of reach')
+  })
+
   it('are named by a removal that waits for them, and by a rebalance', async () => {
     await using pool = await startPool([10, 2])
     const [large, small] = pool.peers as [TestPeer, TestPeer]

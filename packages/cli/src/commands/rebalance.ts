@@ -25,9 +25,14 @@ async function rebalance(context: Context, { dryRun = false }): Promise<void> {
 }
 
 async function explainEmptyPlan({ client }: Context): Promise<string> {
-  const { failed } = await client.copies()
-  if (failed === 0) return 'Every pin is where it should be.'
-  return `Nothing can move, but copies of ${countText(failed, 'pin')} have failed; see \`pinset status --filter error\`.`
+  const { failed, silentPeers } = await client.copies()
+  if (failed > 0) {
+    return `Nothing can move, but copies of ${countText(failed, 'pin')} have failed; see \`pinset status --filter error\`.`
+  }
+  if (silentPeers.length > 0) {
+    return `Nothing can move, but the copies of ${countText(silentPeers.length, 'peer')} are out of reach; see \`pinset cluster status\`.`
+  }
+  return 'Every pin is where it should be.'
 }
 
 function planText(plan: RebalancePlan, names: ReadonlyMap<PeerId, string>, dryRun: boolean): string {
