@@ -37,7 +37,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
 
   const otherReports = (): typeof reports.current => reports.current.filter(({ peerId }) => peerId !== init.peerId)
   const findProblems = (): readonly Problem[] => {
-    const own = { ...init, ipfsError: watch.error ?? '', writeError: watch.writeError, pins: tracker.damage }
+    const errors = { ipfsError: watch.error ?? '', writeError: watch.writeError, trackerError: tracker.error }
+    const own = { ...init, ...errors, pins: tracker.damage }
     const states = [own, ...otherReports()]
     return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))
   }

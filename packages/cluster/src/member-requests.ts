@@ -151,6 +151,7 @@ export async function describePeer(
     ipfsError,
     ...(watch.writeError !== undefined && { writeError: watch.writeError }),
     ...(watch.routingError !== undefined && { routingError: watch.routingError }),
+    ...(tracker.error !== undefined && { trackerError: tracker.error }),
     ...(!tracker.mayHaveCopies && { hasNeverHadNode: true }),
     ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId)),
     storage: watch.storage,

@@ -108,6 +108,7 @@ describe('Candidates', () => {
 
   it.each([
     ['its IPFS node does not answer', { ipfs: null }],
+    ['its pin tracker has stopped', { trackerError: 'the disk is full' }],
     ['its disk is full', { storage: { usedBytes: 0, freeBytes: 31_999_999 } }],
     ['its disk is full', { storage: { usedBytes: 99_100_000_000, freeBytes: 900_000_000 } }],
     [null, { storage: { usedBytes: 98_900_000_000, freeBytes: 1_100_000_000 } }],
@@ -143,10 +144,13 @@ describe('Candidates', () => {
     expect([problemOfB(), goneB()]).toEqual([null, 0])
   })
 
-  it('goneMs() counts the time without a working IPFS node', async () => {
+  it.each([
+    ['IPFS node', { ipfs: null }],
+    ['pin tracker', { trackerError: 'the disk is full' }],
+  ])('goneMs() counts the time without a working %s', async (_, changes) => {
     lead()
     await pass(5)
-    responseB(toResponse({ ipfs: null }))
+    responseB(toResponse(changes))
     await pass(55)
     expect(goneB()).toBe(60_000)
   })

@@ -179,10 +179,13 @@ describe('movePinsAway', () => {
     })
   })
 
-  it('says why it waits for a peer that cannot list its copies', async () => {
-    const responses = [toResponse({ revision: 0, ipfs: null, ipfsError: 'off' })]
+  it.each([
+    [{ ipfs: null, ipfsError: 'off' }, /IPFS node.*--force/u],
+    [{ trackerError: 'free some disk space' }, /free some disk space.*--force/u],
+  ])('says why it waits for a peer that cannot list its copies, and reports %j', async (changes, expected) => {
+    const responses = [toResponse({ revision: 0, ...changes })]
     rpc.respond(leaving.peerId, INFO, () => responses.shift() ?? toResponse())
-    expect((await move())[0]?.problem).toMatch(/IPFS node.*--force/)
+    expect((await move())[0]?.problem).toMatch(expected)
   })
 
   it.each([

@@ -5,6 +5,7 @@ import type { Clock } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
+import { canKeepCopies } from '../rpc/methods.ts'
 import type { Candidate } from './allocate.ts'
 
 /** The pause before a member is asked again that has not answered. */
@@ -176,14 +177,16 @@ export class Candidates {
   }
 
   /**
-   * How long the content of this peer has been out of reach, because the peer or its IPFS node does not answer. 0: it
-   * is within reach. A peer that has not answered this leader yet counts from the beginning of the leadership.
+   * How long the content of this peer has been out of reach, because the peer, its IPFS node or its pin tracker does
+   * not work. 0: it is within reach. A peer that has not answered this leader yet counts from the beginning of the
+   * leadership.
    */
   goneMs(peerId: PeerId, nowMs: number): number {
     const report = this.#report(peerId)
     if (report === undefined) return 0
 
-    const isGone = this.#isSilent(report, nowMs) || report.response?.ipfs === null
+    const { response } = report
+    const isGone = this.#isSilent(report, nowMs) || (response !== null && !canKeepCopies(response))
     return isGone ? nowMs - report.workingMs : 0
   }
 
@@ -218,6 +221,7 @@ export class Candidates {
     const { response, respondedMs } = report
     if (this.#isSilent(report, nowMs)) return `no answer for ${ageText(nowMs - respondedMs)}`
     if (response?.writeError !== undefined) return 'its IPFS node cannot write'
+    if (response?.trackerError !== undefined) return 'its pin tracker has stopped'
     return response?.ipfs === null ? 'its IPFS node does not answer' : null
   }
 

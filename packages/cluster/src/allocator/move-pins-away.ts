@@ -27,7 +27,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { CheckProgress } from '../release/check-progress.ts'
 import { RemovalCheck } from '../release/removal-check.ts'
-import { LEAVE, MAX_CIDS_PER_REQUEST, type PeerResponse } from '../rpc/methods.ts'
+import { canKeepCopies, LEAVE, MAX_CIDS_PER_REQUEST, type PeerResponse } from '../rpc/methods.ts'
 import { runConfirmedSurvey } from '../status/confirmed-survey.ts'
 import { type CopyGroup, type CopySurvey, lacksCopy } from '../status/copy-survey.ts'
 import type { DepartureCheck } from '../status/departure-check.ts'
@@ -116,8 +116,8 @@ export async function* movePinsAway(
 
     const needsNode = response.revision === 0 || copies > 0 || objection !== undefined
     const nodeProblem =
-      response.ipfs === null && needsNode
-        ? `${name} cannot list its copies; start its IPFS node, or remove it with \`--force\`, which may lose content`
+      needsNode && !canKeepCopies(response)
+        ? `${name} cannot list its copies; ${response.trackerError ?? 'start its IPFS node'}, or remove it with \`--force\`, which may lose content`
         : undefined
     if (copies > 0 && performance.now() >= nextSearchMs) {
       failed = await findFailedCopy(components, peerId, failed)

@@ -8,7 +8,7 @@ import type { AbortOptions, Consensus, IpfsIdentity, Member, PeerId, Rpc } from 
 import type { Clock } from '@pinset/replica/internal'
 
 import { askMember, type MemberResponse } from '../rpc/ask-members.ts'
-import { INFO, type InfoRequest, type PeerResponse } from '../rpc/methods.ts'
+import { canKeepCopies, INFO, type InfoRequest, type PeerResponse } from '../rpc/methods.ts'
 
 export interface MemberReportsComponents {
   readonly consensus: Pick<Consensus, 'peers'>
@@ -25,7 +25,7 @@ export interface Report {
   /** When this peer asked for `response`, and when it came. */
   readonly askedMs: number
   readonly respondedMs: number
-  /** The last response with a working IPFS node. */
+  /** The last response with a working IPFS node and pin tracker. */
   readonly workingMs: number
   /** The number of failed refreshes since the last response, and the time of the last one. */
   readonly failures: number
@@ -99,8 +99,9 @@ export class MemberReports {
     // Responses can overtake each other.
     if (response !== null && askedMs >= this.get(member.peerId).askedMs) {
       const respondedMs = clock.nowMs()
-      const working = response.ipfs && { node: response.ipfs, workingMs: respondedMs }
-      this.#update(member.peerId, { response, askedMs, respondedMs, failures: 0, ...working })
+      const node = response.ipfs && { node: response.ipfs }
+      const working = canKeepCopies(response) && { workingMs: respondedMs }
+      this.#update(member.peerId, { response, askedMs, respondedMs, failures: 0, ...node, ...working })
     }
     return result
   }

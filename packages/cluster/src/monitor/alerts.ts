@@ -12,6 +12,7 @@ interface NodeState {
   readonly ipfsPeerId: string | undefined
   readonly ipfsError: string
   readonly writeError?: string | undefined
+  readonly trackerError?: string | undefined
   readonly pins: Pick<PinCounts, 'damaged' | 'missing'>
 }
 
@@ -62,7 +63,8 @@ export class Alerts {
 export function findIpfsProblems(states: readonly NodeState[]): readonly Problem[] {
   const problems: Problem[] = []
   for (const state of states) {
-    const { peerId, ipfsError, writeError } = state
+    const { peerId, ipfsError } = state
+    const writeError = state.writeError ?? state.trackerError
     const name = nameOf(state)
     if (ipfsError !== '') {
       problems.push({ peerId, kind: 'ipfs', message: `the IPFS node of ${name} does not work: ${ipfsError}` })

@@ -105,6 +105,8 @@ const peerResponse = z.object({
   /** See `IpfsState.writeError`. */
   writeError: optional(note),
   routingError: optional(note),
+  /** See `PinTracker.error`. */
+  trackerError: optional(note),
   /** The IPFS node has never responded, so this peer has no copies. */
   hasNeverHadNode: optional(z.literal(true)),
   /** `storage` was measured for this response. */
@@ -151,6 +153,11 @@ const peerResponse = z.object({
   lackingPins: cids,
 })
 export type PeerResponse = ValueOf<typeof peerResponse>
+
+/** Whether this member can follow its pins. Otherwise, its copies do not count, and others replace them after a while. */
+export function canKeepCopies({ ipfs, trackerError }: PeerResponse): boolean {
+  return ipfs !== null && trackerError === undefined
+}
 
 /** The report of a member. Only `MemberReports` calls this. */
 export const INFO = declareCall('peer.info', infoRequest, peerResponse)

@@ -503,6 +503,13 @@ export class PinTracker implements Startable {
     return { records, rows: await cursor.findCopies(cids, records) }
   }
 
+  /** Why the tracker has stopped, and what to do. Undefined while its table works. */
+  get error(): string | undefined {
+    const { failure } = this.#parts.store
+    if (failure === null) return undefined
+    return `the list of what has to be pinned cannot be read or written: ${failure.message}; ${this.#advice}`
+  }
+
   get #advice(): string {
     if (isErrno(this.#parts.store.failure, 'ENOSPC')) return 'free some disk space'
     return this.hasFailedWrite ? 'check the disk' : 'restart this peer'
@@ -510,7 +517,7 @@ export class PinTracker implements Startable {
 
   /** The statuses as the tracker has recorded them. Unlike `statuses`, this does not ask the IPFS node. */
   async recorded(subjects: readonly Subject[]): Promise<readonly CopyStatus[]> {
-    const { watch, ipfsConnections, attempts, cursor, jobs, store } = this.#parts
+    const { watch, ipfsConnections, attempts, cursor, jobs } = this.#parts
     if (subjects.length === 0) return []
 
     const areNew = subjects.map(({ record }) => record !== undefined && cursor.isNew(record))
@@ -519,11 +526,8 @@ export class PinTracker implements Startable {
       subjects.map(({ record }) => record),
     )
 
-    const failure =
-      store.failure &&
-      `the list of what has to be pinned cannot be read or written: ${store.failure.message}; ${this.#advice}`
     const context = {
-      problem: failure ?? watch.error,
+      problem: this.error ?? watch.error,
       silentMs: this.#parts.settings.silentMs,
       disconnection: ipfsConnections?.own[0]?.message,
     }
