@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
+import { PinTracker } from '../../packages/cluster/src/tracker/pin-tracker.ts'
 import { startCluster, type TestCluster, type TestPeer, until } from '../peers/index.ts'
 import { randomFiles } from '../peers/pool.ts'
 
@@ -34,6 +35,14 @@ describe('a member with a broken disk @long', { timeout: 180_000 }, () => {
     broken.healWrites()
     await until(() => listProblems() === '')
     await healthy.untilPinned(root)
+  })
+
+  it('is named if only the table of its pin tracker has failed', async () => {
+    using error = vi.spyOn(PinTracker.prototype, 'error', 'get').mockReturnValue('its table has failed')
+    await until(() => listProblems().includes('p1 cannot store content: its table has failed'))
+
+    error.mockReturnValue(undefined)
+    await until(() => listProblems() === '')
   })
 
   it('serves the pins of others before anybody has noticed that its writes fail', async () => {
