@@ -40,6 +40,7 @@ describe('a member with a broken disk @long', { timeout: 180_000 }, () => {
   it('is named if only the table of its pin tracker has failed', async () => {
     using error = vi.spyOn(PinTracker.prototype, 'error', 'get').mockReturnValue('its table has failed')
     await until(() => listProblems().includes('p1 cannot store content: its table has failed'))
+    expect((await healthy.ask('root', 'GET /health/alerts')).text).toContain('its table has failed')
 
     error.mockReturnValue(undefined)
     await until(() => listProblems() === '')

@@ -154,7 +154,7 @@ const peerResponse = z.object({
 })
 export type PeerResponse = ValueOf<typeof peerResponse>
 
-/** Whether this member can follow its pins. Otherwise, its copies do not count, and others replace them after a while. */
+/** Whether this member can follow its pins. Otherwise, other members replace its copies after a while. */
 export function canKeepCopies({ ipfs, trackerError }: PeerResponse): boolean {
   return ipfs !== null && trackerError === undefined
 }
