@@ -1,7 +1,7 @@
 /**
  * Some failures have a remedy that depends on the program: a method, a command or a setting. The library then states
- * only the fact, and asks the program for the advice. It does so where the message is made, so the advice is in every
- * error, log line and status that repeats the message.
+ * only the fact, and asks the program for the advice. The advice is added when the message is created, so the advice is
+ * in every error, log line and status that repeats the message.
  */
 
 /** The code of each diagnosis, with the names of its facts. Codes never change. `@pinset/replica` explains them. */
@@ -58,7 +58,7 @@ export type Diagnosis<Codes extends DiagnosisCode = DiagnosisCode> = {
 }[Codes]
 
 /**
- * Tells the users of a program what to do. Advice that begins with a small letter follows a semicolon; other advice
+ * Tells the users of a program what to do. Advice that begins with a lowercase letter follows a semicolon; other advice
  * is a new sentence. Undefined: the message gets the code in brackets instead.
  */
 export type Advise = (diagnosis: Diagnosis) => string | undefined

@@ -1,4 +1,4 @@
-/** Finds the errors for the codes that come over the network. */
+/** Converts the error codes that come over the network back to errors. */
 import * as errors from './errors.ts'
 
 const CLASSES = new Map(Object.values(errors).flatMap((each) => ('code' in each ? [[each.code, each]] : [])))

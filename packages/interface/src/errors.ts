@@ -10,10 +10,10 @@ export interface PinsetErrorOptions extends ErrorOptions {
   readonly diagnosis?: Diagnosis | undefined
 }
 
-/** An error whose message says everything. Its stack trace would only help to find bugs. */
+/** The base class of expected errors. Show the message to people; the stack trace is useful only for finding bugs. */
 export abstract class PinsetError extends Error {
   abstract readonly code: `ERR_${string}`
-  /** Only for failures whose remedy depends on the program. */
+  /** The exact cause, for programs that add their own advice. Missing if the remedy does not depend on the program. */
   declare readonly diagnosis?: Diagnosis
 
   constructor(message: string, options?: PinsetErrorOptions) {
@@ -40,13 +40,13 @@ export function errorClass<Name extends string, Code extends PinsetError['code']
   }
 }
 
-/** The request is wrong. Nothing was proposed. */
+/** The request is malformed, or has an invalid argument. Nothing was proposed. */
 export class InvalidRequestError extends errorClass('InvalidRequestError', 'ERR_INVALID_REQUEST') {}
 
 /** The request has no token, or one that is not valid. */
 export class UnauthorizedError extends errorClass('UnauthorizedError', 'ERR_UNAUTHORIZED') {}
 
-/** The pin or peer does not exist. */
+/** The requested pin, peer, user or other object does not exist. */
 export class NotFoundError extends errorClass('NotFoundError', 'ERR_NOT_FOUND') {}
 
 /** A deny rule blocks the content. */
@@ -79,7 +79,7 @@ export class QuotaExceededError extends errorClass('QuotaExceededError', 'ERR_QU
  */
 export class CommitOutcomeUnknownError extends errorClass('CommitOutcomeUnknownError', 'ERR_COMMIT_OUTCOME_UNKNOWN') {}
 
-/** This peer could not read a state that is new enough in time. */
+/** A read has timed out, because this peer did not reach the required revision. */
 export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ERR_REVISION_TIMEOUT') {}
 
 /**
@@ -88,7 +88,7 @@ export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ER
  */
 export class RevisionGoneError extends errorClass('RevisionGoneError', 'ERR_REVISION_GONE') {}
 
-/** The state of this peer differs from that of other voters, so it gives no linearizable read. Ask another peer. */
+/** The state of this peer differs from that of other voters, so it refuses linearizable reads. Ask another peer. */
 export class DivergedError extends errorClass('DivergedError', 'ERR_DIVERGED') {}
 
 /** This peer has stopped, or does not take part any more. */
@@ -112,7 +112,7 @@ export class CorruptError extends errorClass('CorruptError', 'ERR_CORRUPT') {}
  */
 export class DataLossError extends errorClass('DataLossError', 'ERR_DATA_LOSS') {}
 
-/** Only the state is damaged. The log is sound, so the peer keeps its database, and replaces the state. */
+/** The state on disk is damaged, but the log is intact. So the peer keeps its database, and replaces only the state. */
 export class DamagedStateError extends errorClass('DamagedStateError', 'ERR_DAMAGED_STATE') {}
 
 /** The data directory is in use by another process. */
@@ -121,7 +121,9 @@ export class LockedError extends errorClass('LockedError', 'ERR_LOCKED') {}
 /** The disk of this peer is full. The data was not stored. */
 export class NoSpaceError extends errorClass('NoSpaceError', 'ERR_NO_SPACE') {}
 
-/** No block of a pin has come for a long time. The message says what was tried, but gives no advice. */
+/**
+ * A fetch has timed out, because no block of the pin has arrived. The message says what was tried, but gives no advice.
+ */
 export class NotArrivedError extends errorClass('NotArrivedError', 'ERR_NOT_ARRIVED') {}
 
 /**
@@ -159,7 +161,7 @@ export function isErrno(thrown: unknown, ...codes: readonly string[]): boolean {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' && codes.includes(error.code)
 }
 
-/** Any thrown value as an error. */
+/** Returns an `Error` unchanged, and wraps any other thrown value in a new `Error`. */
 export function toError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown))
 }

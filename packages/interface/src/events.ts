@@ -11,7 +11,9 @@ import type { PinProgress, PinStatus } from './status.ts'
 export type PinsetChange = {
   /** The log index of the change, so it is the same on all peers. */
   readonly revision: number
-  /** The next event has the same revision. So do not continue from this revision yet. */
+  /**
+   * True if the next event has the same revision. Do not resume from this revision yet, or you would miss that event.
+   */
   readonly more?: boolean
   /** The name of the user who asked for the change. Missing: not known, or a peer has made the change by itself. */
   readonly actor?: string
@@ -53,11 +55,11 @@ export type ClusterEvent =
   | { readonly kind: 'begin'; readonly revision: number }
   | PinsetChange
   /**
-   * Content arrives on a peer, has arrived, was removed, or this failed. While content arrives, the event comes about
-   * twice a second.
+   * The status of a pin has changed on a peer: the content is arriving, is complete or was removed, or the work has
+   * failed. While content arrives, the event comes about twice a second.
    */
   | (StatusChange & { readonly kind: 'status' })
-  /** The same for one shard. `cid`, `name` and `requests` are those of the sharded pin. */
+  /** Like `status`, for one shard. `cid`, `name` and `requests` are those of the sharded pin. */
   | (StatusChange & { readonly kind: 'shard' })
   /**
    * The status of pins on this peer may have changed without `status` events: the stream has just begun, the peer was

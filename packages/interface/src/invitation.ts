@@ -3,7 +3,10 @@ import type { AbortOptions, Written } from './options.ts'
 
 /** The permission for a new peer to join the cluster. All times are Unix milliseconds. */
 export interface Invitation {
-  /** Who was invited. The invitation works once. Empty: it works for everybody who has it, until it ends. */
+  /**
+   * The name of the invited peer or person. An invitation with a name works once. Empty: any number of peers can use it
+   * until it expires.
+   */
   readonly name: string
   readonly createdMs: number
   /** The invitation does not work from this time on, by the clocks of a majority. */
@@ -17,14 +20,15 @@ export interface StoredInvitation extends Invitation {
   /** SHA-256 of the ticket, which is the secret part of an invitation. */
   readonly ticketHash: Uint8Array
   /**
-   * The peer that has used this invitation. It stays in the list until it ends, to tell others. Null: it still works.
+   * Which peer has used this invitation, and when. A used invitation stays in the list, so that a second peer learns
+   * why it is refused. Null: it still works.
    */
   readonly used: { readonly by: string; readonly atMs: number } | null
 }
 
 /** An invitation that still works. */
 export interface OpenInvitation extends Invitation {
-  /** See `invitationId`. */
+  /** The first 8 hexadecimal digits of the hash of the ticket. It is not secret. */
   readonly id: string
 }
 
@@ -50,7 +54,7 @@ export interface Invitations {
    */
   create(invitation: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation>
   /**
-   * Takes back an invitation with this id, or all with this name.
+   * Revokes the invitation with this id, or all invitations with this name.
    *
    * @throws {NotFoundError} when there is no such invitation.
    */
@@ -60,7 +64,9 @@ export interface Invitations {
 /** The length of a ticket, which is the random secret part of an invitation. */
 export const TICKET_BYTES = 16
 
-/** The state is written with all invitations in each batch, about 80 bytes for each one. */
+/**
+ * Limits for invitations. They are low because each write of the state includes all invitations, about 80 bytes each.
+ */
 export const INVITATION_LIMITS = Object.freeze({ maxInvitations: 64, maxNameBytes: 64 })
 
 /**

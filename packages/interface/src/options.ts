@@ -3,12 +3,12 @@ import type { VoteSetting } from './suffrage.ts'
 
 /** The options of every call that waits. */
 export interface AbortOptions {
-  /** Ends the waiting. If something was already proposed, it may still be committed. */
+  /** Aborts the wait. A change that was already proposed may still be committed. */
   readonly signal?: AbortSignal | undefined
 }
 
 /**
- * How new the result of a read must be. By default, a follower may lag behind the leader.
+ * The consistency of a read: how up to date its result must be. By default, a follower may lag behind the leader.
  *
  * @example
  *   const { revision } = await client.pin(cid)
@@ -71,9 +71,9 @@ export interface RemoveOptions extends AbortOptions {
   readonly force?: boolean
 }
 
-/** `start` may be called once, `stop` any number of times. */
+/** A component with a lifecycle. Call `start` at most once, and `stop` any number of times. */
 export interface Startable {
-  /** Begins the work. Call `stop` afterwards, even if this fails. */
+  /** Starts the component. Call `stop` afterwards, even if this call fails. */
   start(options?: AbortOptions): Promise<void>
   /** Resolves when the work has ended and its resources are closed. */
   stop(): Promise<void>

@@ -16,7 +16,7 @@ export interface Member extends MemberSettings {
   readonly peerId: PeerId
   /**
    * A random id of the peer's database. A peer with a new database has a new id, and must be added again before it
-   * counts.
+   * takes part in Raft.
    */
   readonly storageId: string
   /** A name for people. Several peers may have the same name. */
@@ -60,9 +60,9 @@ export const NO_MEMBERS: Membership = Object.freeze({
 export type SettingsChange =
   | { readonly kind: 'new-secret'; readonly secret: Uint8Array }
   | { readonly kind: 'add-invitation'; readonly invitation: StoredInvitation }
-  /** `invited`: the name or the id of an invitation. Takes back all invitations with this name. */
+  /** `invited`: the name or the id of an invitation. Revokes all invitations with this name. */
   | { readonly kind: 'rm-invitation'; readonly invited: string }
-  /** The leader asks for this when all members have the new secret. */
+  /** Removes the old secret. The leader proposes this when all members have the new secret. */
   | { readonly kind: 'rm-old-secret' }
 
 /** A membership with the log index of its entry. Index 0: no entry is known yet. */
@@ -76,7 +76,9 @@ export interface ReplicaMemberStatus extends MemberSettings, Progress {
   readonly peerId: PeerId
   readonly name: string
   readonly suffrage: Suffrage
-  /** Differs from `suffrage` while a learner only has to catch up to become a voter. */
+  /**
+   * The suffrage that the member should have. It is `voter` for a learner that only has to catch up to get its vote.
+   */
   readonly wanted: Suffrage
   /** The tag `site` of the peer, or empty. */
   readonly site: string
@@ -89,7 +91,7 @@ export interface MemberStatus extends ReplicaMemberStatus {
   readonly allocatedPins: number
 }
 
-/** How far a member is, and why it does not advance. */
+/** The replication progress of a member, and what blocks it. */
 export interface Progress {
   /**
    * Another member is reachable if a Raft message from it came within the last election timeout. This peer is reachable
@@ -103,22 +105,25 @@ export interface Progress {
    * other peers.
    */
   readonly matchIndex: number | null
-  /** How long this member has been reachable and lacked entries since its last advance. Only the leader knows this. */
+  /**
+   * How long this member has been reachable without accepting any of the entries that it lacks. Only the leader knows
+   * this, so it is missing on other peers.
+   */
   readonly waitedMs?: number | undefined
   /**
-   * How far this member had applied the log when it last said so. Members ask each other every 10 election timeouts.
-   * Null: not known yet. For this peer, it is the present index.
+   * The applied index that this member last reported. Members ask each other every 10 election timeouts. Null: not
+   * known yet. For this peer, it is the current index.
    */
   readonly appliedIndex: number | null
   /**
-   * When this member last said so, in Unix milliseconds. Null: not since this peer has started. Also null for this
-   * peer.
+   * When this member last reported `appliedIndex`, in Unix milliseconds. Null: not since this peer has started. Always
+   * null for this peer.
    */
   readonly respondedAtMs: number | null
 }
 
 /**
- * The member itself reports:
+ * The reasons why a reachable member cannot confirm writes. The member itself reports:
  *
  * - `disk`: a write or a read takes far too long.
  * - `unreadable`: it cannot decode the next log entry.
@@ -129,7 +134,7 @@ export interface Progress {
  * The leader reports:
  *
  * - `behind`: the member is catching up.
- * - `stalled`: the member responds, but has taken no entry for ten election timeouts.
+ * - `stalled`: the member responds, but has accepted no entry for ten election timeouts.
  * - `cut-off`: the member is connected, but does not respond to heartbeats.
  */
 export const OBSTACLE_KINDS = [

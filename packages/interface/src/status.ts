@@ -32,11 +32,11 @@ export const PIN_STATUSES = [
  */
 export type PinStatus = (typeof PIN_STATUSES)[number]
 
-/** All blocks of a pin on one peer. */
+/** The size of a complete copy on one peer, and the time of its last check. */
 export interface CompleteCopy {
   /** The size of the blocks. A block counts once for each block that links to it. */
   readonly bytes: number
-  /** Every block matched its hash at this time or later, in Unix milliseconds. */
+  /** The time of the oldest check of a block, in Unix milliseconds. Every block matched its hash then or later. */
   readonly checkedMs: number
 }
 
@@ -84,9 +84,9 @@ export interface PinCounts {
 export interface CopyCounts {
   /** All pins. */
   readonly total: number
-  /** Pins that lack at least one copy: the unfinished pins, and the pins that one of `silentPeers` has to hold. */
+  /** Pins that lack at least one copy: the unfinished pins, and the pins that one of `silentPeers` has to keep. */
   readonly incomplete: number
-  /** Members that have to hold pins, but do not respond, or whose IPFS nodes do not respond. */
+  /** Members that have to keep pins, but do not respond, or whose IPFS nodes do not respond. */
   readonly silentPeers: readonly PeerId[]
   /** Pins that at least one member that responds still has to fetch. */
   readonly unfinished: number
@@ -116,9 +116,10 @@ export interface CopyCounts {
 }
 
 /**
- * Whether a machine may go with its disk, or why it must stay.
+ * Whether a machine can be taken away safely, together with its disk.
  *
- * - `votes`: the others could not write. A last copy is reported first.
+ * - `may-go`: the cluster needs neither its vote nor its copies.
+ * - `votes`: the other voters would have no quorum. `last-copy` takes precedence over this verdict.
  * - `last-copy`: it may have the only copy of a pin.
  * - `few-copies`: a pin that should have three or more copies would keep only one.
  * - `unknown`: the copies could not be counted.
@@ -127,11 +128,11 @@ export const DEPARTURE_VERDICTS = ['may-go', 'votes', 'last-copy', 'few-copies',
 /** One of `DEPARTURE_VERDICTS`. */
 export type DepartureVerdict = (typeof DEPARTURE_VERDICTS)[number]
 
-/** What the loss of machines would cost now. */
+/** The current fault tolerance of the cluster, and which machines can be taken away safely. */
 export interface Departures {
   /**
-   * How many machines may fail, whichever they are: before writes stop, and before content is lost. `copies` is missing
-   * if there is no content, or if the copies could not be counted.
+   * How many machines may fail in the worst case. `votes`: without stopping writes. `copies`: without losing content.
+   * `copies` is missing if there is no content, or if the copies could not be counted.
    */
   readonly tolerates: { readonly votes: number; readonly copies?: number | undefined }
   /** The cluster has had the content of some pins, and no member that responds has it now. Missing: not known. */
@@ -155,7 +156,7 @@ export const PIN_ERROR_CODES = [
  *
  * - `ERR_NOT_ARRIVED`: no node has sent the content.
  * - `ERR_NO_SPACE`: the pin does not fit on the peer.
- * - `ERR_QUOTA_EXCEEDED`: no owner of the pin has room for it.
+ * - `ERR_QUOTA_EXCEEDED`: the pin fits into the quota of none of its owners.
  * - `ERR_INCOMPLETE_DAG`: the peer keeps an incomplete copy until other peers have verified theirs.
  * - `ERR_PEER_REMOVED`: the peer is no member any more, and no other peer has taken over its copy.
  * - `ERR_IPFS`: any other failure of the IPFS node.
@@ -176,6 +177,7 @@ export interface PinInfo {
   /** Missing if the error has no code. A newer peer may have further codes. */
   readonly errorCode?: PinErrorCode | (string & {})
   readonly attemptCount: number
+  /** Always false. The field exists because IPFS Cluster has it. */
   readonly priorityPin: boolean
   /** Only while the content is being fetched. */
   readonly progress?: PinProgress
@@ -183,33 +185,39 @@ export interface PinInfo {
   readonly copy?: Copy
 }
 
-/** A member that has to hold a pin, may be away, and does not respond now. */
+/** A member that has to keep a pin, may be away, and does not respond now. */
 export interface AwayPeer extends Pick<PinInfo, 'peerId' | 'peerName' | 'ipfsPeerId'> {
   /** When it last reported a complete copy of the pin, in Unix milliseconds. Missing: it is not known to have one. */
   readonly seenWithCopyMs?: number | undefined
 }
 
 /**
- * The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. So has a removed
- * peer, until another peer replaces it in the allocations.
+ * The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. A removed peer has
+ * this status too, until another peer replaces it in the allocations.
  */
 export interface GlobalPinInfo {
   readonly cid: CID
   readonly name: string
   readonly allocations: readonly PeerId[]
   readonly origins: readonly MultiaddrText[]
-  /** As in the pin. */
+  /** See `PinOptions.visibility`. */
   readonly visibility?: Visibility | undefined
   /** See `Pin.isForeign`. */
   readonly isForeign?: boolean | undefined
-  /** As in the pin. Missing: not known yet. */
+  /** See `Pin.bytes`. Missing: not known yet. */
   readonly bytes?: number | undefined
   readonly createdMs: number
   readonly metadata: Readonly<Record<string, string>>
   readonly peers: readonly PinInfo[]
-  /** Missing if there are none. They are in `peers` only if `allocations` names them. */
+  /**
+   * The members that may be away and do not respond. They are also in `peers` only if `allocations` names them. Missing
+   * if there are none.
+   */
   readonly away?: readonly AwayPeer[] | undefined
-  /** Only for a sharded pin. Then `allocations`, `peers` and `away` are those of its weakest shard. */
+  /**
+   * Only for a sharded pin. Then `allocations`, `peers` and `away` describe the shard with the worst copies: an
+   * unfinished or unreachable shard, or else the shard with the fewest complete copies.
+   */
   readonly shards?: ShardCounts | undefined
   /** No member is known to have the content, the pin has no origins, and the responding peer has routing off. */
   readonly needsRouting?: boolean | undefined

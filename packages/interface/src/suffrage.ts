@@ -1,7 +1,7 @@
 /** A voter counts for a quorum. A learner receives the log but does not count. Both store content. */
 export type Suffrage = 'voter' | 'learner'
 
-/** The cluster keeps this many voters by itself, if it has enough members. */
+/** The number of voters that the cluster maintains automatically, if it has enough members. */
 export const MAX_VOTERS = 5
 
 /** `auto`: the cluster decides whether a member votes. `on` and `off`: an operator has decided. */
@@ -12,8 +12,8 @@ export type VoteSetting = (typeof VOTE_SETTINGS)[number]
 export interface MemberSettings {
   readonly vote: VoteSetting
   /**
-   * The member may be off for weeks, as a laptop. It gets only pins for all peers and pins that name it, and votes only
-   * if `vote` is `on`.
+   * The member may be off for weeks, like a laptop. It keeps only the pins for all peers and the pins that name it. It
+   * votes only if `vote` is `on`.
    */
   readonly mayBeAway: boolean
 }

@@ -24,12 +24,12 @@ export const SCOPES: readonly Scope[] = Object.freeze(['read', 'add', 'pin', 'ad
 export type Permission = Scope | 'list'
 
 /**
- * The name of everybody who can read the data directory of a peer. They do not have to log in, so changes do not name
- * them.
+ * The user name for anybody who can read the data directory of a peer. This user needs no login, so its changes have no
+ * `actor`.
  */
 export const LOCAL_USER = 'local'
 
-/** The beginning of a page token: a token of `LOCAL_USER` for the web page, which ends when its peer stops. */
+/** The prefix of a page token: a token of `LOCAL_USER` for the web page, which is valid until its peer stops. */
 export const PAGE_TOKEN_PREFIX = 'pinset_page_'
 
 /** The web page signs in with a page token that follows this text in its address. */
@@ -44,7 +44,7 @@ export interface User {
   readonly createdMs: number
   /** The token is refused from this time on, by the clock of the peer that gets it. Null: never. */
   readonly expireAtMs: number | null
-  /** For the uploads of this user, instead of the default of the cluster. */
+  /** The default visibility for the uploads of this user. Missing: the default of the cluster. */
   readonly visibility?: Visibility | undefined
 }
 
@@ -84,17 +84,17 @@ export interface StoredUser extends User {
   readonly passwordSalt: Uint8Array | null
 }
 
-/** The first bytes of the hash of a token identify the token. They are not secret. */
+/** The length of the id of a token. The id is the beginning of the hash of the token, and is not secret. */
 export const TOKEN_ID_BYTES = 9
 
 /** A URL that works without a token. It is signed with the token of a user. */
 export interface SignedUrl {
-  /** The signed URL ends when this pin request is removed. */
+  /** The signed URL stops working when this pin request is removed. */
   readonly requestId: string
   /** The signed URL opens only this file or folder in the pin, such as `album/one.jpg`. Empty: the whole pin. */
   readonly path: string
   readonly expireAtMs: number
-  /** The API serves the signed URL also during the hold of this epoch. The web page sets it for its own URLs. */
+  /** If this is the current epoch, the signed URL also works during the hold. The web page sets it for its own URLs. */
   readonly epoch?: number
 }
 
@@ -111,9 +111,12 @@ export interface AddedUser extends Written {
  */
 export interface Users {
   readonly count: number
-  /** This peer is out of its cluster, so its users may be old. Only the token of `LOCAL_USER` may be accepted then. */
+  /**
+   * True if this peer no longer belongs to its cluster, so its list of users may be stale. Accept only the token of
+   * `LOCAL_USER` then.
+   */
   readonly isLocalOnly: boolean
-  /** Sorted by name. Reads only memory, as `authenticate`. */
+  /** All users, sorted by name. Reads only memory. */
   list(): readonly User[]
   /** The user with this name, also after the token has expired. Undefined: there is no such user. */
   find(name: string): User | undefined
@@ -141,7 +144,8 @@ export interface Users {
    * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless the
    * password was right before.
    *
-   * @param address - of the client. Each address gets only its share of the queue.
+   * @param address - the network address of the client. The checks wait in a fair queue, so one address cannot block
+   *   others.
    * @throws {OverloadedError} when too many passwords wait for their check.
    */
   tokenOfPassword(name: string, password: string, address?: string): Promise<string | null>
@@ -152,7 +156,8 @@ export interface Users {
    */
   authenticate(token: string): User | null
   /**
-   * Returns what a signature allows, and who has made it. Checks neither `expireAtMs` nor the pin.
+   * Verifies the signature of a signed URL, and returns what it allows and who has signed it. Checks neither
+   * `expireAtMs` nor the pin.
    *
    * @returns null if the signature is wrong, or the token of the user is not valid any more.
    * @throws {NoLeaderError} when unapplied log entries may remove or deny the pin.
@@ -160,13 +165,16 @@ export interface Users {
    */
   openSignedUrl(signature: Uint8Array, name: string): (SignedUrl & { readonly signer: User }) | null
   /**
-   * The key for the signed URLs of `LOCAL_USER`, whose token only one peer knows. The first call in a cluster is a
-   * write.
+   * Returns the key that signs the URLs of `LOCAL_USER`. The token of this user cannot sign them, because only one peer
+   * knows it. The first call in a cluster writes the key to the log.
    */
   localSigningKey(options?: AbortOptions): Promise<Uint8Array>
 }
 
-/** Each peer keeps all users in memory. `maxExpiredPerChange`: a new user removes at most so many expired users. */
+/**
+ * Limits for users. Each peer keeps all users in memory. Adding a user also deletes up to `maxExpiredPerChange` expired
+ * users.
+ */
 export const USER_LIMITS = Object.freeze({
   maxUsers: 100_000,
   maxNameBytes: 64,

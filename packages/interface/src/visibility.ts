@@ -5,7 +5,7 @@ import type { ReadOptions } from './options.ts'
 /** `private`: only members get the content and learn its CIDs. `public`: every IPFS node may. */
 export type Visibility = 'private' | 'public'
 
-/** Who gets the content of a pin. A private pin does not hide content that another pin publishes. */
+/** Whether outsiders can get some content. Content with a private pin is still public if another pin publishes it. */
 export interface ContentVisibility {
   readonly visibility: Visibility
   /** Why it is public. `pin`: a request for this CID is public. `parent`: a public pin contains the CID. */
@@ -19,10 +19,11 @@ export interface ContentVisibility {
   readonly uncheckedPeers?: readonly string[]
 }
 
-/** The privacy of content. */
+/** The part of `Cluster` that tells whether content is public. */
 export interface ClusterVisibility {
   /**
-   * Asks all members that can be reached whether a public pin contains this CID. With a Kubo, they may miss such a pin.
+   * Returns whether this CID is public, by its own pin or inside another public pin. Asks all reachable members. A
+   * member with a Kubo may miss a public pin that contains the CID.
    */
   visibility(cid: CID, options?: ReadOptions): Promise<ContentVisibility>
 }

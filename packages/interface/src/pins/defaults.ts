@@ -1,12 +1,12 @@
 import type { Visibility } from '../visibility.ts'
 
-/** How many peers hold a pin: at least `min` and at most `max`. −1: all peers. */
+/** How many peers keep a copy of a pin: at least `min` and at most `max`. −1: all peers. */
 export interface ReplicationFactors {
   readonly min: number
   readonly max: number
 }
 
-/** All peers hold a pin. */
+/** The replication factors of a pin that every peer keeps. */
 export const EVERYWHERE: ReplicationFactors = Object.freeze({ min: -1, max: -1 })
 
 /** The options that the cluster gives to pins without their own. */

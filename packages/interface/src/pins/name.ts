@@ -1,15 +1,18 @@
-/** Names, and the settings that they own. */
+/** The names of pins, and the settings that apply to each new version of a name. */
 import type { CID } from 'multiformats/cid'
 
 import type { Visibility } from '../visibility.ts'
 
-/** The versions of one owner with one name. */
+/** Identifies a name. Two owners can use the same name, and each has separate versions. */
 export interface OwnedName {
   readonly owner: string
   readonly name: string
 }
 
-/** What the owner has chosen for the later versions of a name. The settings end with the last version. */
+/**
+ * What the owner has chosen for the later versions of a name. The settings are deleted when the last version is
+ * removed.
+ */
 export interface NameSettings {
   /** Missing: not chosen. */
   readonly visibility?: Visibility | undefined
@@ -17,10 +20,10 @@ export interface NameSettings {
   readonly keep: number
   /** The folder that was added, as `host:/absolute/path`. Empty: not known. */
   readonly source: string
-  /** −1: all peers. 0: not chosen. */
+  /** The replication factors for new versions. −1: all peers. 0: not chosen. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
-  /** An unfinished rename has brought the versions from this other name. */
+  /** The old name, while a rename to this name is unfinished. Otherwise missing. */
   readonly renamedFrom?: string | undefined
 }
 
@@ -32,7 +35,7 @@ export const NO_SETTINGS: NameSettings = Object.freeze({
   replicationFactorMax: 0,
 })
 
-/** A name that a writer has read. */
+/** A name that the caller has read before its write, with the settings that the write gives to it. */
 export interface DecidedName extends OwnedName {
   /** The settings after the write. Missing: none. */
   readonly settings?: NameSettings | undefined
@@ -40,19 +43,26 @@ export interface DecidedName extends OwnedName {
   readonly versions: number
 }
 
-/** Says what a writer knows of the names that it writes. */
+/** Optimistic concurrency control for names: the caller reads a name, decides, and writes with these conditions. */
 export interface NameConditions {
   /**
-   * Write only if the name has not changed after this revision. For a name without settings, lists do not count. Names
-   * share 65,536 counters, so a conflict may have another cause: read the name again, and decide again.
+   * Write only if the name has not changed after this revision. For a name that has no settings and gets none, changes
+   * by a list of pins do not count.
+   *
+   * Changes are tracked by a 16-bit hash of the name, so another name can cause a false conflict. After a conflict,
+   * read the name again and retry.
    */
   readonly ifNameUnchangedSince?: number | undefined
   /** The names that were read at `ifNameUnchangedSince`. A write into any other name with settings is a conflict. */
   readonly names?: readonly DecidedName[] | undefined
   /**
-   * With either value, the state machine numbers a new version, unless its number is 0. True: newer versions with other
-   * content are no conflict, if they have changed neither the settings, nor the options that a version inherits, nor
-   * the size in whole megabytes.
+   * Relaxes `ifNameUnchangedSince`, so that several callers can add versions to one name at the same time.
+   *
+   * - True: versions that were added meanwhile cause no conflict. They must have other content, the same size in whole
+   *   megabytes, and leave the settings and the inherited options as they were.
+   * - False: every change of the name causes a conflict.
+   *
+   * With true or false, the state machine assigns the number of a new version, unless the request has the number 0.
    */
   readonly allowsNewerVersions?: boolean | undefined
 }
@@ -60,11 +70,11 @@ export interface NameConditions {
 /** The reason with which `logPins` refuses a request that `NameConditions` does not allow. */
 export const NAME_CONFLICT = 'the name has settings, or has changed meanwhile'
 
-/** Gives some versions another name. */
+/** One atomic step of a rename: moves some versions from `name` to the name `to`. */
 export interface RenameStep extends OwnedName {
   readonly to: string
   /** All versions with these CIDs move. */
   readonly cids: readonly CID[]
-  /** The rows of extensions that refer to the name move too. */
+  /** This step completes the rename. It also moves the rows of extensions that refer to the old name. */
   readonly isLast: boolean
 }

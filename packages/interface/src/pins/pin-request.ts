@@ -27,25 +27,25 @@ export interface PinRequest extends PinOptions {
   readonly createdMs?: number | undefined
   /** The number of this version. Missing or 0: it follows the previous version. */
   readonly version?: number | undefined
-  /** Some files could not be read when the content was added. */
+  /** The version lacks some files, because they could not be read when the content was added. */
   readonly isPartial?: boolean | undefined
   /** The id of another request. The cluster removes this request when the content of the successor is verified. */
   readonly successor?: PinRequestId | undefined
   /**
-   * The `keep` of the name when its retention set `successor`. The request stays if the name keeps more by now.
-   * Missing: the removal does not depend on the name.
+   * The value of `NameSettings.keep` at the time when retention set `successor`. If `keep` was raised since then, the
+   * request is not removed. Missing: the removal does not depend on the retention.
    */
   readonly causedByKeep?: number | undefined
-  /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
+  /** The size of the content, which becomes `Pin.bytes`. Quotas rely on it, so it must not come from a user. */
   readonly bytes?: number | undefined
   /**
-   * Peers whose IPFS nodes have the content. They get the allocations of a new pin. For an upload with `bytes`, they
-   * may have another version instead, and the allocator only prefers them. Unlike `userAllocations`, it is not stored.
+   * Peers whose IPFS nodes have the content. A new pin is allocated to them. For an upload with `bytes`, they are only
+   * a preference, because they may have only another version. Unlike `userAllocations`, this list is not stored.
    */
   readonly holders?: readonly PeerId[] | undefined
   /**
-   * The visibility of the name, for a request without `visibility`. It can publish an upload, but no other private
-   * content. It is not stored.
+   * The visibility that a request without `visibility` inherits from its name. An inherited `public` can publish an
+   * upload, but no other private content. This field is not stored.
    */
   readonly inheritedVisibility?: Visibility | undefined
 }
@@ -58,8 +58,9 @@ export interface StoredRequest extends PinRequest {
   /** Empty: the administrators. */
   readonly owner: string
   /**
-   * Unix milliseconds. Never changes. The cluster gives each
-   * request of an owner a later millisecond than the one before. Equal times come from imported dates, from one list of
+   * When the request was created, in Unix milliseconds. It never changes.
+   *
+   * The requests of one owner normally have different times. Equal times come from imported dates, from one list of
    * pins, or from more than 1,000 requests per second for a long time.
    */
   readonly createdMs: number
@@ -94,17 +95,20 @@ export interface PinRecord {
 /** The options for recording one pin request. */
 export interface PinWriteOptions extends WriteOptions, NameConditions {
   /**
-   * Add a request, even if the owner has one with this name and CID. `createdMs` is then the earliest time that it may
-   * get.
+   * Add a new request, even if the owner already has one with this name and CID. `createdMs` is then a lower limit for
+   * the time of the new request.
    */
   readonly isNew?: boolean | undefined
-  /** The caller decides again after a conflict. So `idempotencyKey` does not store a conflict as its result. */
+  /** The caller retries after a conflict. So a conflict is not stored as the result for `idempotencyKey`. */
   readonly isAttempt?: boolean | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
-  /** The member that has the whole upload, so the others need not ask. Only the log keeps it. */
+  /**
+   * The member that stores the whole upload. Other peers fetch from it without asking who has the content. The value is
+   * in the log entry, but not in the pinset.
+   */
   readonly holder?: PeerId | undefined
-  /** The planner has chosen `holders`, and has reserved their room. The leader replaces only those that are lost. */
+  /** `holders` are the peers on which space was reserved for this content. The leader replaces only lost peers. */
   readonly isPlanned?: boolean | undefined
   /**
    * Sets the shards of the pin, unless the pin has some. They must cover the DAG, so they must not come from a user.
@@ -112,7 +116,7 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   readonly shards?: readonly Shard[] | undefined
   /** For an upload: the known paths of its root, for the check for files such as `.env`. They are not stored. */
   readonly paths?: readonly string[] | undefined
-  /** A feature of the cluster writes for itself, so it may add requests of a reserved owner. No API passes this on. */
+  /** The caller is a feature of the cluster, so it may add requests of a reserved owner. Clients cannot set this. */
   readonly isFeature?: boolean | undefined
   /**
    * The caller has the scope `add`. The write must not change the retention or the visibility of what exists. It makes
@@ -122,8 +126,8 @@ export interface PinWriteOptions extends WriteOptions, NameConditions {
   /** See `User.visibility`. It never publishes a private pin of the owner. */
   readonly defaultVisibility?: Visibility | undefined
   /**
-   * The request before it was completed from the pinset. `idempotencyKey` belongs to this request, because a repetition
-   * may be completed differently.
+   * The request as the client sent it, before missing options were filled in from the pinset. A retry with the same
+   * `idempotencyKey` is compared with this request, because the pinset may give other options by then.
    */
   readonly original?: (PinRequest & Pick<WriteOptions, 'ifModifiedIndex'>) | undefined
 }
@@ -135,8 +139,8 @@ export interface UnpinWriteOptions extends WriteOptions {
   /** Only this request. */
   readonly requestId?: PinRequestId | undefined
   /**
-   * Remove nothing, with the outcome `conflict`, unless this other request exists and is not removed too. Such a
-   * replacement also respects `PinRequest.causedByKeep`.
+   * Remove only if this other request exists and stays. Otherwise the outcome is `conflict`. With this option, the
+   * removal also checks `PinRequest.causedByKeep`.
    */
   readonly ifRequestExists?: PinRequestId | undefined
 }
@@ -152,13 +156,14 @@ export interface UnpinOptions extends UnpinWriteOptions {
 }
 
 /**
- * What an index knows of a request. These fields identify it. `successor` is only there in a selection by successor.
+ * The fields of a request that an index stores. They identify the request. Only a selection by successor returns
+ * `successor`.
  */
 export type IndexedRequest = Pick<StoredRequest, 'cid' | 'owner' | 'name' | 'createdMs' | 'successor'>
 
 /** Selects requests through an index. */
 export type RequestSelection =
-  /** The newest first. Both limits are exclusive. */
+  /** The requests of one owner, the newest first. `beforeMs` and `afterMs` are exclusive limits for `createdMs`. */
   | {
       readonly by: 'owner'
       readonly owner: string
@@ -181,16 +186,16 @@ export type RequestSelection =
   /** Requests that wait for this successor, or for any. Sorted by successor. */
   | { readonly by: 'successor'; readonly successor?: PinRequestId | undefined }
 
-/** What the requests of one owner use, and may use. */
+/** The usage and the quota of one owner. */
 export interface OwnerUsage extends SizeSum {
   readonly owner: string
   /** The part of `bytes` that is large metadata of the requests, and not content. Missing: none. */
   readonly metadataBytes?: number
-  /** What `bytes` leaves out because the pins share blocks. Missing: nothing, or nobody has measured it. */
+  /** The bytes that are not counted in `bytes`, because the pins share blocks. Missing: none, or not measured. */
   readonly sharedBytes?: number
   /** The number of requests. */
   readonly pins: number
-  /** Null: no limit. */
+  /** The quota: the limits for `pins` and for `bytes`. Null: no limit. */
   readonly maxPins: number | null
   readonly maxBytes: number | null
 }
@@ -209,11 +214,11 @@ export const QUOTA_REFUSALS = Object.freeze({
   bytes: 'the pin does not fit into the quota of its owner; remove pins, or ask an administrator for a higher quota',
 })
 
-/** All requests for one CID share a row of the state. */
+/** Size limits for pin requests. All requests for one CID are stored in one row of the state, so they share a limit. */
 export const REQUEST_LIMITS = Object.freeze({
   maxSourceBytes: 1024,
   /** About 2,500 requests without metadata. */
   maxBytesPerCid: 184 * 1024,
-  /** So one user cannot fill the row. The administrators have no such limit. */
+  /** The limit for one owner, so that one user cannot fill the row. It does not apply to the administrators. */
   maxBytesPerCidAndOwner: 32 * 1024,
 })

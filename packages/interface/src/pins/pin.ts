@@ -9,7 +9,7 @@ export type PinMode = 'recursive' | 'direct'
 
 /** The options that a user can choose. */
 export interface PinOptions {
-  /** The number of peers that must have the content. −1: all peers. 0: the default of the cluster. */
+  /** The least and the greatest number of peers that keep a copy. −1: all peers. 0: the default of the cluster. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
   /** At most 1,024 bytes of UTF-8. Empty: no name. */
@@ -21,8 +21,8 @@ export interface PinOptions {
   readonly expireAtMs: number | null
   readonly metadata: Readonly<Record<string, string>>
   /**
-   * An older version that the owner pins, or null. The new pin gets its allocated peers. `addVersion` also copies its
-   * options.
+   * The CID of an older version that the owner pins, or null. The new pin is allocated to the peers of that version.
+   * `addVersion` also copies the options of that version.
    */
   readonly pinUpdate: CID | null
   /**
@@ -45,7 +45,9 @@ export type Placement =
   | { readonly kind: 'everywhere' }
   /** At least one peer. */
   | { readonly kind: 'peers'; readonly peers: readonly PeerId[] }
-  /** Other pins keep the content; the first one is the top. No peer keeps this pin itself. */
+  /**
+   * The content is split into shards, which are other pins. The first shard is the top. No peer keeps this pin itself.
+   */
   | { readonly kind: 'shards'; readonly shards: readonly CID[] }
 
 /**
@@ -63,23 +65,23 @@ export interface Pin extends PinOptions {
   readonly isForeign?: boolean | undefined
 }
 
-/** What the cluster itself changes in a pin. */
+/** A change that the cluster makes to a pin by itself: its size, its allocations or its provenance. */
 export interface PinUpdate {
   readonly cid: CID
-  /** A new size causes no event, and `modifiedIndex` stays. */
+  /** The measured size of the pin. A new size causes no event, and does not change `modifiedIndex`. */
   readonly bytes?: number | undefined
   /** Missing or empty: the allocations stay. */
   readonly allocations?: readonly PeerId[] | undefined
   /**
-   * Where the content came from. The requests without a visibility get `isForeign`, or become private. `modifiedIndex`
-   * stays, and only `foreign` causes an event.
+   * Where the content came from. It affects only requests without a visibility: `foreign` sets their `isForeign`, and
+   * `uploaded` makes them private. `modifiedIndex` does not change, and only `foreign` causes an event.
    */
   readonly provenance?: 'foreign' | 'uploaded' | undefined
   /** The update is refused if the pin has another mode by now. A size or a provenance is true only for one mode. */
   readonly ifMode?: PinMode | undefined
 }
 
-/** The options of a pin if the user chooses nothing. The cluster then decides how many peers hold the pin. */
+/** The options of a pin if the user chooses nothing. The cluster then decides how many peers keep the pin. */
 export const DEFAULT_PIN_OPTIONS: PinOptions = Object.freeze({
   replicationFactorMin: 0,
   replicationFactorMax: 0,
@@ -104,7 +106,7 @@ export const PIN_LIMITS = Object.freeze({
   maxReplicationFactor: 64,
   /** The hash of a CID, or the data of an identity CID, as in Kubo. */
   maxDigestBytes: 128,
-  /** With the longest prefix: version, codec, hash function and length. */
+  /** A whole CID: `maxDigestBytes` plus the longest prefix (version, codec, hash function and length). */
   maxCidBytes: 149,
 })
 
@@ -114,6 +116,6 @@ export const PIN_LIMITS = Object.freeze({
  */
 export const PIN_MANY_LIMITS = Object.freeze({
   maxPins: 500,
-  /** CIDs, names and options together. Neighbours with the same options need them only once. */
+  /** The size of all CIDs, names and options. Consecutive pins with equal options store these options only once. */
   maxBytes: 20 * 1024,
 })

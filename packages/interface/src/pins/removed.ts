@@ -6,7 +6,7 @@ import type { Visibility } from '../visibility.ts'
 
 /** One removal of a request. Its content may be deleted already. */
 export interface RemovedRequest {
-  /** Names this removal among those of its owner. */
+  /** Identifies this removal among the removals of its owner. Pass it to `undelete`. */
   readonly id: string
   readonly owner: string
   readonly name: string
@@ -33,7 +33,7 @@ export interface RemovedFilter extends ReadOptions {
   readonly cid?: CID | undefined
 }
 
-/** How a removed request comes back. */
+/** The options for restoring a removed request. */
 export interface UndeleteOptions {
   /** @default its old name */
   readonly name?: string | undefined

@@ -6,18 +6,18 @@ import type { PeerId } from '../peer.ts'
 /** The owner of the requests for shards. The name of each request is the CID of its root. */
 export const SHARD_OWNER = 'pinset:shard'
 
-/** The limit for the shards of one pin, with its top. */
+/** The greatest number of shards of one pin, including its top. */
 export const MAX_SHARDS = 256
 
 /** A shard that is about to be pinned. */
 export interface Shard {
   readonly cid: CID
   readonly bytes: number
-  /** Its planned peers. The leader adds peers if these are too few. */
+  /** The peers that are planned to keep the shard. The leader adds peers if these are too few. */
   readonly holders: readonly PeerId[]
 }
 
-/** Where the members have some content that is about to be pinned. */
+/** The size and the location of content that members have stored, but not pinned yet. Pass it to the pin request. */
 export interface StoredContent {
   /** For `PinRequest.bytes`. */
   readonly bytes: number
@@ -35,7 +35,7 @@ export interface ShardHolder {
   /** The number of its shards, and their size. */
   readonly total: number
   readonly bytes: number
-  /** How much of them it has. 0 if it has not responded. */
+  /** The number of these shards that it has completely, and the bytes that have arrived. 0 if it has not responded. */
   readonly complete: number
   readonly arrivedBytes: number
 }

@@ -1,7 +1,7 @@
 /** Sums of the sizes of pins. */
 import type { PeerId } from '../peer.ts'
 
-/** The size of some pins together. */
+/** The total size of a set of pins. */
 export interface SizeSum {
   /**
    * The size of one copy of each CID. Blocks that several CIDs share count for each of them, so the disks may need
@@ -14,7 +14,7 @@ export interface SizeSum {
 
 /** The groups by which sizes are summed. */
 export const USAGE_GROUPS = ['name', 'owner', 'peer'] as const
-/** A group by which sizes are summed. */
+/** One of `USAGE_GROUPS`. */
 export type UsageGroup = (typeof USAGE_GROUPS)[number]
 
 /** The size of the pins of one name, owner or peer. */
@@ -34,8 +34,8 @@ export interface Usage extends SizeSum {
    * one owner.
    */
   readonly diskBytes?: number
-  /** By peer: the part of `diskBytes` that no pin needs. Missing as `diskBytes`, and for a Kubo. */
+  /** By peer: the part of `diskBytes` that no pin needs. Missing if `diskBytes` is, and for a Kubo. */
   readonly reclaimableBytes?: number
-  /** By peer: what its IPFS node can still store. Missing as `diskBytes`. */
+  /** By peer: what its IPFS node can still store. Missing if `diskBytes` is. */
   readonly freeBytes?: number
 }

@@ -10,7 +10,7 @@ export interface StreamIdentity {
   readonly storageId: string
 }
 
-/** The transport asks these questions for every stream. */
+/** Admission control: decides which peers may open streams to this peer. The transport asks it for every stream. */
 export interface Admission {
   /** The current identity of this peer. */
   identity(): StreamIdentity
@@ -23,7 +23,9 @@ export interface Admission {
    * should ask `by` who the members are.
    */
   contacted(by: PeerId): void
-  /** Called when `by` refuses this process for good, because another one has taken part with the same database. */
+  /**
+   * Called when `by` refuses this process permanently, because another process has taken part with the same database.
+   */
   duplicated(by: PeerId): void
 }
 
@@ -50,19 +52,22 @@ export interface PeerAddresses {
 /** The members to which one peer has no direct connection. `relay` is null if there is no connection at all. */
 export type ConnectionReport = readonly { readonly peerId: PeerId; readonly relay: PeerId | null }[]
 
-/** Keeps connections to peers. Never stops dialling, with growing pauses. */
+/** Keeps connections to peers. Redials with backoff, and never gives up. */
 export interface Dialer {
   /**
    * Sets the peers to stay connected to, without this peer. Replaces the earlier list.
    *
-   * @param recorded - the addresses of this peer in the membership. Another member may have them by now.
+   * @param recorded - the addresses of this peer in the membership. If this peer now has the address of another member,
+   *   the two may have swapped addresses, so the dialer tries these too.
    */
   setPeers(peers: readonly PeerAddresses[], recorded?: readonly MultiaddrText[]): void
   /** Sets the secrets with which peers can connect. Connections of peers that are not members end. */
   setSecrets(secrets: readonly Uint8Array[]): void
   /**
-   * Milliseconds since the last Raft message of this peer. Null: not connected. Other calls do not count, because a
-   * halted peer still serves them. A peer without messages sends keep-alives; the pause between them does not count.
+   * Milliseconds since the last Raft message from `peer`. Null: not connected.
+   *
+   * RPC calls do not count, because a halted peer still serves them. An idle peer sends keep-alives, and the normal
+   * pause between them does not count.
    */
   sinceHeardMs(peer: PeerId): number | null
   /** By peer, the newest reports of this peer and of the connected members. Missing in a network without relays. */

@@ -6,7 +6,9 @@ import type { RpcMethod } from './rpc.ts'
 /** A stream of bytes. The sender may reuse a chunk when the next one is asked for. The receiver owns its chunks. */
 type Chunks = AsyncIterable<Uint8Array>
 
-/** The signal is aborted when the caller leaves, or the connection ends. */
+/**
+ * What a handler knows about its caller. The signal is aborted when the caller stops waiting, or the connection ends.
+ */
 interface BulkCall {
   readonly from: PeerId
   readonly signal: AbortSignal
@@ -14,7 +16,8 @@ interface BulkCall {
 
 /**
  * Like `Rpc`, but with a stream of any length, and with backpressure. The bytes are encrypted and pass a tunnel, so
- * Raft never waits behind them. A stream that breaks off throws; it never looks complete. A peer cannot call itself.
+ * they cause no head-of-line blocking for Raft. A stream that is cut off throws; it never looks complete. A peer cannot
+ * call itself.
  *
  * `method.timeoutMs` limits the wait for each chunk of a download, and for the response after the end of an upload.
  */

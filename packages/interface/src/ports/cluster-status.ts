@@ -10,17 +10,19 @@ import type { ReplicaStatus } from './replication.ts'
 export interface ClusterStatus extends ReplicaStatus, PinDefaults {
   readonly members: readonly MemberStatus[]
   /**
-   * One for each pair of members, unless this peer hears neither of the two. Missing if this peer is alone, or not a
-   * member.
+   * The connection of each pair of members, unless this peer can reach neither of the two. Missing if this peer is
+   * alone, or not a member.
    */
   readonly connections?: readonly MemberConnection[]
   /** Missing if this peer writes no backups. */
   readonly backup?: BackupStatus
-  /** Missing if there are none, or if the caller sees only the pins of one owner. */
+  /** The problems that features report. Missing if there are none, or if the caller sees only the pins of one owner. */
   readonly problems?: readonly FeatureProblem[]
-  /** Missing if there are none. */
+  /** The pairs of members whose IPFS nodes cannot connect. Missing if there are none. */
   readonly ipfsDisconnections?: readonly IpfsDisconnection[]
-  /** Missing if there are none. Those of other members may be ten seconds old. */
+  /**
+   * The problems of the members' IPFS nodes. Those of other members may be ten seconds old. Missing if there are none.
+   */
   readonly ipfsProblems?: readonly IpfsProblem[]
 }
 
@@ -53,21 +55,21 @@ export interface IpfsDisconnection {
 export interface BackupStatus {
   /** When the newest backup was written, in Unix milliseconds. Null: there is none. */
   readonly lastMs: number | null
-  /** Why the last attempt has failed. Null: it has not. */
+  /** Why the last attempt has failed. Null: it has not failed. */
   readonly failure: string | null
 }
 
-/** Something that a feature above the core cannot do now. Status, alerts and metrics show it. */
+/** A current failure of a feature, such as a follow that cannot read its source. Status, alerts and metrics show it. */
 export interface FeatureProblem {
-  /** One word in small letters. */
+  /** The name of the feature: one word in lowercase. */
   readonly feature: string
-  /** What has the problem, such as the key of a row. Each subject causes one alert, however its texts change. */
+  /** Identifies what fails, such as the key of a row. Each subject causes only one alert, even if its texts change. */
   readonly subject: string
   /** A heading for people, which names the subject. */
   readonly title: string
   /** When it has last worked, in Unix milliseconds. Null: not known. */
   readonly lastSuccessMs: number | null
-  /** The cause, without times, because it becomes the label of a metric. */
+  /** The cause. It must contain no times, because it becomes the label of a metric. */
   readonly reason: string
   /** A whole sentence for people, with the subject and the reason. */
   readonly message: string

@@ -53,15 +53,15 @@ export interface PeerInfo {
   /** Null if the peer did not respond. */
   readonly pins: PinCounts | null
   /**
-   * The peer can list its unfinished pins up to this revision. Missing if it still searches for missed changes or lost
-   * copies, if it did not respond, and in the HTTP API.
+   * The revision up to which the peer knows which of its pins are unfinished. Missing while it still reconciles missed
+   * changes or lost copies, if it did not respond, and in the HTTP API.
    */
   readonly revision?: number
   /** Why this peer did not respond. Empty if it did. */
   readonly error: string
 }
 
-/** The peer at an address. */
+/** The identity of the peer that responds at an address. See `ClusterPeers.identify`. */
 export interface PeerIdentity {
   readonly peerId: PeerId
   readonly name: string
@@ -75,17 +75,17 @@ export interface PeerConnections {
   readonly name: string
   /** The id of its IPFS node. Empty: not known. */
   readonly ipfsId: string
-  /** Members that it hears. */
+  /** The members to which it is connected. */
   readonly members: readonly PeerId[]
   /** Ids of IPFS nodes to which its IPFS node is connected. */
   readonly ipfsNodes: readonly string[]
 }
 
-/** A member has stopped responding to this peer, or cannot exchange content with another member. */
+/** A problem that this peer has noticed. Without `message`, the member has stopped responding to this peer. */
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
-  /** Only for an `IpfsDisconnection`, and with `kind` or `feature`. */
+  /** Describes the problem for people. Set for an `IpfsDisconnection`, and together with `kind` or `feature`. */
   readonly message?: string
   /**
    * `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it
@@ -124,7 +124,7 @@ export interface RebalancePlan {
   readonly changes: readonly { readonly peerId: PeerId; readonly pins: number }[]
 }
 
-/** The garbage collection of one peer. */
+/** The result of the garbage collection on one peer. */
 export interface PeerGarbage extends IpfsGarbage {
   readonly peerId: PeerId
   readonly peerName: string
@@ -132,7 +132,7 @@ export interface PeerGarbage extends IpfsGarbage {
   readonly error: string
 }
 
-/** The check of the content on one peer. */
+/** The result of checking the stored content on one peer. */
 export interface PeerVerification extends IpfsVerification {
   /** Pins that the IPFS node has lost. The peer fetches them again. */
   readonly missing: number
@@ -158,11 +158,17 @@ export interface PinsetAgreement {
   }[]
 }
 
-/** A pin in a list. */
+/** One pin request in the list that `pinMany` records. */
 export interface ListedPin extends PinRequest {
-  /** Change nothing if the owner keeps this content for ever already. */
+  /**
+   * Change nothing if the owner already has a recursive request for this CID, without an expiry and without a
+   * successor.
+   */
   readonly onlyIfAbsent?: boolean
-  /** Only the line says `public`, not the caller. An old list must not publish content that is private now. */
+  /**
+   * The visibility `public` comes from the list, and not from the caller. Such a request never publishes content that
+   * is private now, because the list may be old.
+   */
   readonly staysPrivate?: boolean
   /** This is the present content of its name. It becomes the newest version, also if an older version has its CID. */
   readonly isNewest?: boolean | undefined
@@ -193,7 +199,7 @@ export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'isFeatu
    * Then the cluster removes them like its own. All members and their nodes must respond.
    */
   readonly adopt?: boolean | undefined
-  /** Report the accepted pins. */
+  /** Report the CIDs of the accepted pins in `PinManyProgress.pins`. */
   readonly cids?: boolean | undefined
   /** `replace` removes only the requests of this owner. The list must have no others. */
   readonly onlyOwner?: string | undefined
@@ -203,7 +209,10 @@ export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'isFeatu
 export interface AdoptionReport {
   /** Unnamed pins on the Kubos that belong to the cluster now. */
   readonly adopted: number
-  /** Those of them that are removed when the allocated peers have verified their copies. */
+  /**
+   * The adopted pins on peers outside of the allocations. They are removed when the allocated peers have verified their
+   * copies.
+   */
   readonly surplus: number
   /** CIDs that no member has pinned. */
   readonly absent: number
@@ -226,7 +235,7 @@ export interface ListedChange {
 
 /** The progress of recording a list of pins. */
 export interface PinManyProgress<Request extends ListedPin = ListedPin> {
-  /** Number of all pins recorded and unpinned so far. */
+  /** The number of pins that were recorded or unpinned so far. */
   readonly recorded: number
   /** How many of them the list has changed. The others were already as in the list. */
   readonly changed: number
@@ -263,7 +272,7 @@ export interface PinListProgress extends Pick<
 export interface PinStatusOptions extends ReadOptions {
   /** Ask only this peer. */
   readonly local?: boolean
-  /** A slower member gets the status `cluster_error`. Can only shorten the usual limit of some seconds. */
+  /** A slower member gets the status `cluster_error`. This can only shorten the default timeout of some seconds. */
   readonly peerTimeoutMs?: number | undefined
   /** Only for `status`: find `ShardCounts.missingPaths`. This may take some seconds. */
   readonly missingPaths?: boolean | undefined
@@ -282,12 +291,13 @@ export interface StatusFilter extends PinStatusOptions {
 }
 
 /**
- * What a peer has received and sent over one protocol since its start. It does not contain what encryption and TCP add.
+ * The bytes that a peer has received and sent over one protocol since its start, without the overhead of encryption and
+ * TCP.
  */
 export interface Traffic {
   readonly receivedBytes: number
   readonly sentBytes: number
-  /** In the last 10 seconds or so. */
+  /** The average rates over about the last 10 seconds. */
   readonly receivedBytesPerSecond: number
   readonly sentBytesPerSecond: number
 }
@@ -296,9 +306,12 @@ export interface Traffic {
 export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
   /** Describes this peer and its IPFS node. If the node is down, `ipfs` is null. */
   id(options?: AbortOptions): Promise<PeerInfo>
-  /** Asks all members in parallel. A member that does not respond is in the list, with its error. */
+  /**
+   * Yields a description of each member, and asks them in parallel. A member that does not respond is in the list, with
+   * its error.
+   */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
-  /** Asks all members in parallel, also without a quorum. Leaves out those that do not respond. */
+  /** Returns the Raft role and the log position of each member that responds. Needs no quorum. */
   memberLogs(options?: AbortOptions): Promise<readonly MemberLog[]>
   /** The connections of all members. */
   connections(options?: AbortOptions): Promise<readonly PeerConnections[]>
@@ -315,21 +328,22 @@ export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
    */
   addPeer(address: MultiaddrText, options?: AbortOptions): Promise<PeerInfo>
   /**
-   * Removes a peer, after other peers have got its pins and their content. With `force`, it does not wait for that.
-   * Ends when the peer is removed.
+   * Drains a peer and then removes it: other peers first get its pins and their content. Yields the progress, and ends
+   * when the peer is removed. With `force`, it does not wait for the drain.
    *
-   * @throws {RefusedError} when too few of the other voters would be left to write, or too few peers to hold some pins.
+   * @throws {RefusedError} when the other voters would have no quorum, or too few peers would be left to keep some
+   *   pins.
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
   /**
-   * Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new
-   * allocations are committed.
+   * Moves pins between peers so that their disks are equally full, and returns the plan. Resolves when the new
+   * allocations are committed; the peers fetch the content afterwards. With `dryRun`, nothing changes.
    */
   rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
   /**
-   * Lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if this peer knows
-   * it.
+   * Transfers the leadership to the voter `to`. If `to` is null, the voter with the newest log gets it.
    *
+   * @returns the new leader, or null if this peer does not know it yet.
    * @throws {RefusedError} when that peer cannot lead now.
    */
   transferLeadership(to: PeerId | null, options?: AbortOptions): Promise<PeerId | null>
@@ -338,7 +352,8 @@ export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
 /** The pins of a cluster, and their content. */
 export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   /**
-   * Changes the replication factors of pins that have none of their own. Existing pins do not change.
+   * Sets the default replication factors, which new pins get if they have none of their own. Existing pins do not
+   * change.
    *
    * @throws {RefusedError} when the cluster has fewer peers than `min`.
    */
@@ -346,7 +361,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
   /**
-   * Throws the errors that `pin` would throw for these options, to find them before an upload.
+   * Validates the options as `pin` would, and changes nothing. Call this before an upload, to fail early.
    *
    * @throws {InvalidRequestError} when an option is not valid.
    * @throws {RefusedError} when the cluster has too few peers for the replication factor.
@@ -372,10 +387,12 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
     options?: PinWriteOptions & VersionWriteOptions,
   ): Promise<Committed<PinOutcome>>
   /**
-   * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin
-   * cannot be recorded, it is refused and the others are recorded. Each request changes the one with its CID, owner,
-   * name and date, or is added. Without a date, it changes the newest one. Dates
-   * before 1970 become the oldest date. Nothing is written for a request that is already as listed.
+   * Pins many CIDs, with much less work than single calls. Consecutive requests with equal options are batched into one
+   * operation. If a pin cannot be recorded, it is refused and the others are recorded.
+   *
+   * Each request updates the stored request with the same CID, owner, name and date, or else is added. A request
+   * without a date updates the newest match. Dates before 1970 become the oldest date. Nothing is written for a request
+   * that is already as listed.
    *
    * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the
    * number of recorded pins, and then the error is thrown. It is safe to repeat the whole list.
@@ -400,11 +417,14 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   status(cid: CID, options?: PinStatusOptions): Promise<GlobalPinInfo>
   /** Like `status`, for all pins that match the filter. */
   statusAll(filter?: StatusFilter): AsyncIterable<GlobalPinInfo>
-  /** Lets the members retry a failed pin now, and verify a complete copy. Waits up to two seconds for the result. */
+  /**
+   * Makes the members retry a failed pin now, without backoff, or verify and repair a complete copy. Waits up to two
+   * seconds for the result, and returns the status. With `local`, only this peer does so.
+   */
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
   /**
    * Lets the members look for the missing content of these pins now, for example after an upload of their blocks. With
-   * `dryRun`, it only asks.
+   * `dryRun`, the call only returns the result, and starts no search.
    *
    * @param options.shards - in the result, each sharded pin is followed by its shards without a copy.
    * @returns the CIDs of which no responding member has a verified copy yet.
@@ -436,7 +456,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * hours.
    */
   verifyContent(cids: readonly CID[], options?: AbortOptions): Promise<readonly PeerVerification[]>
-  /** Asks all members whether they have the same pinset. */
+  /** Compares the pinsets of all members at one revision, and returns which members agree. */
   verify(options?: AbortOptions): Promise<PinsetAgreement>
   /** Counts the pins that lack copies. Asks all members that are reachable. */
   copies(options?: AbortOptions): Promise<CopyCounts>
@@ -452,13 +472,13 @@ export interface Cluster
   readonly users: Users
   /** The version of Pinset, such as `0.1.0`. */
   version(): string
-  /** The latest alerts since this peer was started, the oldest first. */
+  /** The latest alerts since this peer was started, the oldest first. At most 1,000 are kept. */
   alerts(): readonly Alert[]
   /** What this peer has exchanged with the others, by the names of the libp2p protocols. */
   traffic(): Readonly<Record<string, Traffic>>
   /**
-   * Gives the cluster a new secret, for example because a machine was stolen. Old invitations do not work any more as
-   * soon as all members have it.
+   * Rotates the secret of the cluster, for example because a machine was stolen. Old invitations stop working as soon
+   * as all members have the new secret.
    *
    * @throws {RefusedError} when the last change is not complete, because a member is away.
    */
@@ -467,7 +487,10 @@ export interface Cluster
   repair(options?: AbortOptions): Promise<boolean>
   /** See `Consensus.isOnHold`. */
   isOnHold(): boolean
-  /** A backup file with all agreed state that this peer knows, at one revision. It contains keys. Needs no quorum. */
+  /**
+   * Streams a backup file with the replicated state of this peer at one revision. It contains keys, so keep it secret.
+   * Needs no quorum.
+   */
   backup(options?: AbortOptions): AsyncIterable<Uint8Array>
   /** The leader, the members and the quorum, as this peer sees them. Reads only memory. */
   clusterStatus(): ClusterStatus
@@ -493,8 +516,8 @@ export interface Cluster
    */
   changes(after: number, until: number): readonly PinsetChange[] | undefined
   /**
-   * Asks all members which machines may go now. The verdicts cover every write that was acknowledged before the call.
-   * They reserve nothing, so take one machine at a time.
+   * Asks all members, and returns which machines can be taken away safely now. The verdicts cover every write that was
+   * acknowledged before the call. They are no lock, so take away only one machine at a time.
    */
   departures(options?: DepartureOptions): Promise<Departures>
   /** Whether the IPFS node of this peer has passed its last check. */
@@ -502,16 +525,18 @@ export interface Cluster
   /** Resolves when the peer has a leader and has applied all committed entries. */
   ready(options?: AbortOptions): Promise<void>
   /**
-   * Afterwards, reads see every acknowledged write. Gives up after two seconds, and at once without a quorum. Never
-   * rejects.
+   * A best-effort read barrier: after it returns true, local reads see every write that was acknowledged before the
+   * call. It gives up after two seconds, or at once without a quorum. Never rejects.
    *
-   * @returns false if it has given up. Then a missing pin may exist.
+   * @returns false if it has given up. Local reads may then be stale, and may miss a pin that exists.
    */
   catchUp(options?: AbortOptions): Promise<boolean>
 }
 
 /** The options of `Cluster.departures`. */
 export interface DepartureOptions extends AbortOptions {
-  /** If copies keep one of these members, waits up to three seconds for them. */
+  /**
+   * If one of these members must stay only because other copies are missing, wait up to three seconds for those copies.
+   */
   readonly waitsFor?: readonly PeerId[]
 }

@@ -87,20 +87,20 @@ export interface FoundPins {
 
 /** A point in the history of a pinset. Store both fields, because a recovery or a restore uses revisions again. */
 export interface PinsetPosition {
-  /** Names the cluster, its epoch, and the state database of this peer. So a position counts only on this peer. */
+  /**
+   * Identifies the cluster, its epoch, and the state database of this peer. So a position is valid only on this peer.
+   */
   readonly history: string
   readonly revision: number
 }
 
 /** Narrows a list of pins. */
 export type PinSelection =
-  /**
-   * Pins that this peer has to hold, without the pins that all peers hold. Reads the whole pinset: 5 µs for each pin.
-   */
+  /** Pins that are allocated to `peerId`, without the pins for all peers. Reads the whole pinset: 5 µs for each pin. */
   | { readonly by: 'allocation'; readonly peerId: PeerId }
   /**
-   * Pins that may contain this ASCII text, in small or capital letters. Leaves out most others, and reads the whole
-   * pinset.
+   * Pins that contain this ASCII text, ignoring case. The result may have false positives, so check each pin. Reads the
+   * whole pinset.
    */
   | { readonly by: 'text'; readonly text: string }
   /** Pins whose CID begins with this text. Reads only a range of the pinset. */
@@ -133,7 +133,10 @@ export interface PinsetView extends AsyncDisposable {
   readonly shardCount: number
   /** All peers that are in the allocations of a pin. Some may have left the cluster. */
   readonly allocatedPeers: readonly PeerId[]
-  /** How many pins this peer has to hold: pins that are allocated to it, and pins that all peers hold. */
+  /**
+   * Counts the pins that a peer has to keep. `allocated` and `allocatedBytes` cover the pins that are allocated to it.
+   * `everywhere` counts the pins for all peers. `bytes` and `unknownSizes` cover both kinds.
+   */
   held(
     peerId: PeerId,
   ): { readonly allocated: number; readonly allocatedBytes: number; readonly everywhere: number } & SizeSum
@@ -147,7 +150,10 @@ export interface PinsetView extends AsyncDisposable {
   requests(select: RequestSelection, options?: AbortOptions): AsyncIterable<IndexedRequest>
   /** The settings of these names, in order. Undefined: the name has none. */
   settings(names: readonly OwnedName[]): Promise<readonly (NameSettings | undefined)[]>
-  /** Whether this newest version of a name certainly stores its true number. If not, count the older versions. */
+  /**
+   * Whether the stored `version` of the newest request of a name is known to be right. It may be wrong after an import,
+   * for example. If the result is false, count the older versions to get the number.
+   */
   isNumbered(newest: IndexedRequest): Promise<boolean>
   /** The usage and the quota of an owner. An unknown owner uses nothing and has no quota. */
   usage(owner: string): Promise<OwnerUsage>
@@ -175,7 +181,9 @@ export interface PinChange {
   readonly holder?: PeerId | undefined
   /** The content was just uploaded to a peer. */
   readonly isUpload?: boolean | undefined
-  /** A holder has reported its copy. Only the size has changed, or waiting requests have become `private`. */
+  /**
+   * A holder has reported its copy. Only the size has changed, or requests without a visibility have become `private`.
+   */
   readonly isReport?: boolean | undefined
 }
 
@@ -183,11 +191,14 @@ export interface PinChange {
 export interface ConsensusEvents extends ReplicaEvents {
   'status:change': ClusterStatus
   /**
-   * Every change of one batch of log entries, in order. Listeners may miss events, so they also have to compare with
-   * the pinset.
+   * The changes of one batch of applied log entries, in order. A listener may miss events, so it also has to reconcile
+   * with the pinset.
    */
   'pin:apply': { readonly revision: number; readonly changes: readonly PinsetChange[] }
-  /** For the change feed: comes after each batch of log entries, also if no record has changed. */
+  /**
+   * The changed records of one batch of applied log entries, for the change feed. Comes after each batch, even if no
+   * record has changed.
+   */
   'record:apply': { readonly revision: number; readonly changes: readonly PinChange[] }
 }
 
@@ -199,9 +210,13 @@ export interface Consensus extends Replication {
   status(): ClusterStatus
   /** Whether any pin has shards. Reads only memory. */
   hasShards(): boolean
-  /** As in `status`, but cheap enough for each pin. */
+  /** The default replication factors. Unlike `status`, this is cheap enough to call for each pin. */
   defaultReplication(): ClusterStatus['replication']
-  /** Changes these defaults for new pins. Existing pins do not change. Throws the same errors as `logPin`. */
+  /**
+   * Changes these defaults for new pins. Existing pins do not change.
+   *
+   * @throws the same errors as `logPin`.
+   */
   logDefaults(defaults: Partial<PinDefaults>, options?: AbortOptions): Promise<Written>
   /**
    * The visibility for added content. Undefined: nobody has chosen one, so it is private. This peer may be behind, so
@@ -217,9 +232,9 @@ export interface Consensus extends Replication {
   /**
    * Records a pin request. Resolves when it is applied on this peer.
    *
-   * With `createdMs`, it replaces exactly that request. Without, it changes the options of the owner's newest request
-   * with this name and CID, and cancels its successor. If there is no such request, it adds one. A quota gives the
-   * outcome `refused`.
+   * With `createdMs`, it replaces exactly that request. Without `createdMs`, it changes the options of the owner's
+   * newest request with this name and CID, and cancels its successor. If there is no such request, it adds one. A
+   * request that exceeds a quota gets the outcome `refused`.
    *
    * @param request - already validated. The leader adds allocations and time.
    * @param options.signal - ends the waiting, not the operation, which may still be committed.
@@ -233,45 +248,59 @@ export interface Consensus extends Replication {
   logPin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
   /**
    * Records many requests for different CIDs as one operation, with much less work than single calls. If a request is
-   * invalid, throws the same errors as `logPin`, and records none. Requests that the state refuses, for example for a
-   * quota, are listed in `refused`; the others are recorded.
+   * invalid, none is recorded. Requests that the state refuses, for example for a quota, are listed in `refused`; the
+   * others are recorded.
    *
    * @param pins - within `PIN_MANY_LIMITS`.
    * @param options.shards - only for a list of one pin.
+   * @throws the same errors as `logPin`.
    */
   logPins(
     pins: readonly PinRequest[],
     options?: PinManyOptions & NameConditions & Pick<PinWriteOptions, 'shards'>,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
-  /** Removes requests for a CID. The pin ends with its last request. Throws the same errors as `logPin`. */
+  /**
+   * Removes requests for a CID. The pin is removed together with its last request.
+   *
+   * @throws the same errors as `logPin`.
+   */
   logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>
   /**
-   * Removes single requests, or all requests for a CID, as one operation. Ignores what does not exist. A CID may come
-   * only once, and 100 ids fit. Has the same limits as `logPins`, and throws the same errors.
+   * Removes single requests, or all requests for a CID, as one operation. Ignores what does not exist.
+   *
+   * @param removed - within `PIN_MANY_LIMITS`, which is enough for 100 request ids. Each CID may appear only once.
+   * @throws the same errors as `logPin`.
    */
   logUnpins(
     removed: readonly (CID | PinRequestId)[],
     options?: PinManyOptions & Pick<UnpinWriteOptions, 'owner'>,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /**
-   * Records sizes and new allocations. Ignores CIDs that are not pinned. Has the same limits as `logPins`, and throws
-   * the same errors.
+   * Records sizes and new allocations. Ignores CIDs that are not pinned.
+   *
+   * @param updates - within `PIN_MANY_LIMITS`.
+   * @throws the same errors as `logPin`.
    */
   logUpdates(
     updates: readonly PinUpdate[],
     options?: PinManyOptions,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /**
-   * Moves versions to another name, all or none. Throws the same errors as `logPin`.
+   * Moves versions to another name, atomically.
    *
-   * @param options - must have both names, from a linearizable read.
+   * @param options - `names` must have the old and the new name, from a linearizable read.
    * @throws {RefusedError} when a row of an extension refers to the new name.
+   * @throws the same errors as `logPin`.
    */
   logRename(
     step: RenameStep,
     options: NameConditions & Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<Committed<ChangeOutcome | ConflictOutcome>>
-  /** Changes the quota of an owner. A quota below the usage removes nothing. Throws the same errors as `logPin`. */
+  /**
+   * Changes the quota of an owner. A quota below the usage removes nothing.
+   *
+   * @throws the same errors as `logPin`.
+   */
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
   /**
    * True after a restore or a recovery, until somebody resumes the cluster. Its state may lack changes, so it must sign
@@ -279,8 +308,8 @@ export interface Consensus extends Replication {
    */
   isOnHold(): boolean
   /**
-   * The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the
-   * log.
+   * The entries that were in the log at the start, but not in the state. A crash may have lost them from the state.
+   * Needs no quorum. Only the first call reads the log.
    */
   unapplied(): Promise<UnappliedEntries>
   /** The position of the applied state. Reads only memory. */
@@ -288,7 +317,8 @@ export interface Consensus extends Replication {
   /**
    * The CIDs that may have changed after a position, up to the present one. Reads only the log after that position.
    *
-   * @returns each CID once. Null: the log cannot tell them, or there are more than 100,000. Then read the whole pinset.
+   * @returns each CID once. Null: the log does not have all these changes, or there are more than 100,000. Then read
+   *   the whole pinset.
    */
   changedPins(after: PinsetPosition, options?: AbortOptions): Promise<readonly CID[] | null>
   /**

@@ -6,26 +6,29 @@ import type { Pin, PinMode } from '../pins/pin.ts'
 import type { PinsetPosition } from './consensus.ts'
 
 /**
- * What the pinset says about a CID.
+ * The visibility of one CID, as the peer sends it to its IPFS node. `state` is one of:
  *
- * - `foreign`: a public pin whose blocks all came from outside. The node remembers that beyond its removal.
- * - `unpinned`: a private pin was removed. The node remembers that.
- * - `not-public`: anything else. The node forgets only its public pin.
+ * - `public`, `private`: the pin has this visibility.
+ * - `foreign`: the pin is public, because all its blocks came from outsiders. The node remembers this provenance after
+ *   the pin is removed.
+ * - `unpinned`: a private pin was removed. The node remembers that the CID was private.
+ * - `not-public`: any other case. The node stops serving the pin as public, and keeps its other facts about the CID.
  */
 export interface IpfsRoot {
   readonly cid: CID
   readonly state: 'public' | 'private' | 'unpinned' | 'foreign' | 'not-public'
   readonly mode: PinMode
-  /** For a public pin with shards: its first shard, which has the blocks above the pieces. */
+  /** For a public pin with shards: its first shard, which has the blocks above the other shards. */
   readonly top?: CID | undefined
   /** The pin is public only as a shard of other pins. */
   readonly isShard?: boolean | undefined
 }
 
 /**
- * The place of a list of roots in the messages to a node.
+ * The position of a batch of roots in the synchronization of a node with the pinset.
  *
- * - `first`: the node forgets all public pins, its position and the deny rules. Then it serves the pins that it gets.
+ * - `first`: the node forgets all public pins, its position and the deny rules. Then it serves the public pins of this
+ *   batch and of later batches.
  * - `next`: a page of the pinset, or of the changes that the node has missed.
  * - `last`: the node has all missed changes and the deny rules, so it serves its stored public pins again. A node ignores
  *   this if it has restarted or failed since `beginRoots`.
@@ -33,34 +36,49 @@ export interface IpfsRoot {
  */
 export type RootsPart = 'first' | 'next' | 'last' | 'changes'
 
-/** The node stores all these roots, or none. After a failure, nothing is public until the caller begins again. */
+/**
+ * A batch of changes of visibility, which the node applies atomically. After a failure, nothing is public until the
+ * caller starts again with `beginRoots`.
+ */
 export interface AccessChanges {
   readonly roots: readonly IpfsRoot[]
   readonly part: RootsPart
-  /** Only with `first` and `last`: the node fetches public pins, but neither serves nor announces them. */
+  /**
+   * The cluster is on hold: the node fetches public pins, but neither serves nor announces them. Only the parts `first`
+   * and `last` have this field.
+   */
   readonly isOnHold?: boolean
-  /** With these roots, the node has all changes up to this position. It stores both in one transaction. */
+  /**
+   * A checkpoint: after this batch, the node has all changes up to this position. The node stores the batch and the
+   * checkpoint in one transaction.
+   */
   readonly position?: PinsetPosition | undefined
 }
 
 /**
- * What a node knows about the source of one block. The first value that is true counts.
+ * Where a block came from, as far as one node knows. If several values apply, the first one in this list counts.
  *
  * - `foreign`: an outsider has sent its bytes, or it is in a foreign pin.
  * - `public`: it is in a public pin.
  * - `uploaded`: somebody has uploaded it to this node.
  * - `exposed`: outsiders know its CID, because a foreign block links to it, or because the node may search for it.
- * - `untraced`: the node has or had the block, or a link to it, and does not know its source. This counts as private.
+ * - `untraced`: the node has or had the block, or a link to it, but does not know where it came from. This counts as
+ *   private.
+ * - `unknown`: the node knows nothing about the block.
  */
 export type Provenance = (typeof PROVENANCES)[number]
 
 /** All values of `Provenance`, the strongest first. */
 export const PROVENANCES = ['foreign', 'public', 'uploaded', 'exposed', 'untraced', 'unknown'] as const
 
-/** Only the built-in node has this port. After its start, nothing is public until the part `first` or `last`. */
+/**
+ * Controls which content the IPFS node gives to outsiders, and which CIDs it may ask them for. Only the built-in node
+ * has this port. After the node starts, nothing is public until it gets the part `first` or `last`.
+ */
 export interface IpfsAccess {
   /**
-   * The node forgets the deny rules, and nothing is public until the part `first` or `last`.
+   * Starts a synchronization with the pinset. The node forgets the deny rules, and nothing is public until it gets the
+   * part `first` or `last`.
    *
    * @returns the stored position. Undefined: the node needs the whole pinset.
    */
@@ -72,18 +90,28 @@ export interface IpfsAccess {
   /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. */
   publicPins(cid: CID, options?: AbortOptions): Promise<readonly CID[]>
   /**
-   * The CIDs for which the node wants to ask outsiders, and has no permit. Waits up to ten seconds for one. The CIDs of
-   * the last call count as refused from now on, unless they have got a permit.
+   * A long poll for the CIDs that the node wants to search outside of the cluster, and that have no permit yet. Waits
+   * up to ten seconds for the first one.
+   *
+   * Each call also ends the decision about the CIDs of the previous call: those that `permitSearch` has not allowed are
+   * refused.
    */
   takeSearchRequests(options?: AbortOptions): Promise<readonly CID[]>
-  /** Lets the node send these CIDs to outsiders, until they get private pins. A permit publishes no byte. */
+  /**
+   * Allows the node to ask outsiders for these CIDs, until they get private pins. Outsiders learn the CIDs, but get no
+   * content.
+   */
   permitSearch(cids: readonly CID[], options?: AbortOptions): Promise<void>
-  /** For each pin: some of its blocks that are not foreign. Empty: the copy is complete, and all its blocks are. */
+  /**
+   * Returns, for each pin, some of its _unproven_ blocks: blocks that are not known to be foreign. An empty list means
+   * that the copy is complete, and that all its blocks are foreign.
+   */
   findUnproven(pins: readonly Pick<Pin, 'cid' | 'mode'>[], options?: AbortOptions): Promise<readonly (readonly CID[])[]>
   /** Records that another member knows these blocks as foreign. */
   markForeign(cids: readonly CID[], options?: AbortOptions): Promise<void>
   /**
-   * Gets the unproven blocks of a complete copy from outsiders again, along the links of foreign blocks.
+   * Fetches the unproven blocks of a complete copy again from outsiders, to prove that they are foreign. It follows
+   * only the links of foreign blocks.
    *
    * @throws {IpfsError} when no outsider has sent a block for a while.
    */

@@ -13,11 +13,13 @@ export interface IpfsIdentity {
   /** Addresses where other IPFS nodes reach this node, each with a `/p2p/` part. */
   readonly addresses: readonly MultiaddrText[]
   /**
-   * Other nodes also dial these addresses, because a tunnel may be unable to reach this node. Missing: tunnels always
-   * reach it.
+   * Addresses that siblings dial in addition to the tunnel, because a tunnel may be unable to reach this node. Missing:
+   * tunnels always reach it.
    */
   readonly directAddresses?: readonly MultiaddrText[]
-  /** The node keeps nothing private, as a Kubo does. People need to know this. */
+  /**
+   * True if the node serves all its blocks to outsiders, as a Kubo does. Tell users, because nothing on it is private.
+   */
   readonly servesEverybody?: true
 }
 
@@ -25,17 +27,17 @@ export interface IpfsIdentity {
 export interface IpfsState {
   readonly identity: IpfsIdentity
   readonly store: IpfsStoreHealth
-  /** Undefined if the node has not told it in time. */
+  /** The disk usage. Undefined if the node has not reported it in time. */
   readonly storage: IpfsStorage | undefined
   /** Why the node cannot store blocks although it is below its limit, and what to do. Its copies still count. */
   readonly writeError?: string | undefined
   /** Set while a read of a stored block has hung for over a minute. The node then counts as not working. */
   readonly readError?: string | undefined
-  /** The reasons, if all routing servers and the DHT have failed lately. A Kubo does not tell. */
+  /** Why routing fails, if all routing servers and the DHT have failed recently. Always missing for a Kubo. */
   readonly routingError?: string | undefined
-  /** The node has neither a routing server nor the DHT. A Kubo does not tell. */
+  /** The node has neither a routing server nor the DHT. Always missing for a Kubo. */
   readonly isRoutingOff?: boolean | undefined
-  /** The node has no routing, and is connected only to members. A Kubo does not tell. */
+  /** The node has no routing, and is connected only to members. Always missing for a Kubo. */
   readonly isAlone?: boolean | undefined
 }
 
@@ -78,7 +80,7 @@ export interface ImportStats {
   readonly blockBytes: number
 }
 
-/** Stored only with the options `preserveMtime` and `preserveMode`. */
+/** The date and the permissions of a file. They are stored only with the options `preserveMtime` and `preserveMode`. */
 export interface FileAttributes {
   /** When the file was changed. Stored in whole seconds. */
   readonly mtimeMs: number
@@ -217,20 +219,24 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
    */
   readonly emptyDirectories?: boolean | undefined
   /**
-   * About how many new bytes the upload has. If they exceed the whole store, the upload is refused at once. Otherwise
-   * the node may have some of them, so it refuses only when it would have to delete something in vain.
+   * An estimate of the new bytes in the upload. If it exceeds the capacity of the whole store, the upload is refused at
+   * once. A smaller estimate need not fit into the free space, because the node may have some of the blocks. The node
+   * then refuses the upload only if it would have to delete removed content, and that would not free enough space.
    */
   readonly expectedBytes?: number | undefined
   /**
-   * False: the upload fails with a `NoSpaceError` before removed content is deleted for it. A Kubo never deletes
-   * anything for an upload.
+   * Whether the node may delete removed content to make space for this upload. If not, an upload that does not fit
+   * fails with a `NoSpaceError`. A Kubo never deletes anything for an upload.
    *
    * @default true
    */
   readonly mayReclaim?: boolean | undefined
-  /** An outsider has sent these CAR files, so a pin without a visibility publishes them. No API passes this on. */
+  /** An outsider has sent these CAR files, so a pin without a visibility publishes them. Clients cannot set this. */
   readonly isForeign?: boolean | undefined
-  /** Gets the stream of all blocks on its way to the IPFS node, and passes it on. It may throw to end the upload. */
+  /**
+   * Wraps the stream of blocks on its way to the IPFS node, for example to count the bytes. It must yield the same
+   * bytes, and may throw to end the upload.
+   */
   readonly meter?: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
   /** Called once, when the IPFS node has stored all blocks. */
   readonly onImported?: (stats: ImportStats) => void
@@ -253,17 +259,17 @@ export interface ImportOptions extends AddOptions {
    * @default shards only for content that fits on too few members
    */
   readonly shardBytes?: number | undefined
-  /** The same for all CAR files of one upload. They then go to the same members. */
+  /** Identifies an upload that has several CAR files. All files with the same id go to the same members. */
   readonly uploadId?: string | undefined
   /** See `IpfsAddOptions.onPartLease`. By default, the leases on this peer end with the upload. */
   readonly onPartLease?: (lease: Lease) => void
   /**
    * Says what `expectedBytes` means for an upload with a replication factor.
    *
-   * - True: it covers all requests, and the stored blocks that have no pin. If it fits, the upload may replace removed
-   *   content at once.
-   * - False: the client has left out the stored blocks, and the rest arrives only in unused space. After a
-   *   `NoSpaceError`, the client counts its size and tries again.
+   * - True: it is the size of the whole upload, over all its requests, including blocks that are stored but not pinned.
+   *   If this size fits, nodes may delete removed content for the upload at once.
+   * - False: the client sends only the blocks that the members lack, and the upload may use only free space. After a
+   *   `NoSpaceError`, the client measures the whole size and retries.
    *
    * @default the peer looks for an upper limit of the size when the unused space runs out
    */
@@ -271,21 +277,23 @@ export interface ImportOptions extends AddOptions {
   /** The free quota of the owner. The upload reserves no more than this for each copy. */
   readonly maxNewBytes?: number | undefined
   /**
-   * Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, the
-   * stream does so at its end.
+   * Receives a handle that protects the content from garbage collection. Dispose of it after the last root is pinned.
+   * Without this callback, the protection ends with the stream.
    */
   readonly onProtected?: (protection: AsyncDisposable) => void
 }
 
 /**
- * Protects the content of one upload from garbage collection. Call one of its two methods. A restart of the built-in
- * node ends its leases.
+ * Protects the content of one upload from garbage collection. Call either `release` or `abandon`. A restart of the
+ * built-in node ends its leases.
  */
 export interface Lease {
   readonly roots: readonly CID[]
-  /** Never rejects. If the node fails, this is like `abandon`. */
+  /** Ends the lease now. Never rejects: if the node fails, the call works like `abandon`. */
   release(): Promise<void>
-  /** Leaves the lease to the connector. It ends the lease ten minutes later, but not before `IpfsCopies.reconciled`. */
+  /**
+   * Lets the lease expire. The connector ends it after ten minutes, but not before `IpfsCopies.reconciled` is called.
+   */
   abandon(): void
 }
 
@@ -293,14 +301,14 @@ export interface Lease {
 export interface BlockImport extends Pick<AddOptions, 'expectedBytes' | 'isForeign' | 'mayReclaim'> {
   /** CAR sections, without a header. A chunk is valid until the next one is asked for. */
   readonly sections: AsyncIterable<Uint8Array>
-  /** Read after the last section. */
+  /** Returns the roots of the upload. The node calls this after it has read the last section. */
   readonly roots: () => readonly CID[]
-  /** The sections have all blocks of the roots. */
+  /** True if the sections are known to contain all blocks of the roots. */
   readonly isComplete: boolean
   readonly signal: AbortSignal
 }
 
-/** What a node has stored. */
+/** The result of `ImportBlocks`: how much was imported, and the lease that protects it. */
 export interface ImportedBlocks extends ImportStats {
   /** Undefined if there are no roots. */
   readonly lease: Lease | undefined
@@ -315,18 +323,21 @@ export type ImportBlocks = (upload: BlockImport) => Promise<ImportedBlocks>
 
 /** The options of `IpfsConnector.add`. */
 export interface IpfsAddOptions extends AddOptions {
-  /** Takes over the lease, before the first root comes. Without this function, the lease ends with the stream. */
+  /**
+   * Receives the lease before the first root is yielded, and must end it. Without this callback, the lease ends with
+   * the stream.
+   */
   readonly onLease?: (lease: Lease) => void
   /**
-   * Takes over a lease of the stored blocks, unless they are known to be complete DAGs. Only a Kubo makes this lease,
-   * because its garbage collection does not spare recent uploads.
+   * Receives a lease for imported blocks that may not form complete DAGs yet, and must end it. Only a Kubo makes this
+   * lease, because its garbage collection also deletes recent uploads.
    */
   readonly onPartLease?: (lease: Lease) => void
   /** Called for each root of a CAR file that lacks blocks. Yields those that other peers have, as CAR sections. */
   readonly gather?: (root: CID) => AsyncIterable<Uint8Array>
   /** Asked before `gather`. If it returns false, the upload fails instead. */
   readonly mayGather?: () => boolean
-  /** Gets the blocks instead of this node, and may store them on other members. */
+  /** Replaces the import into this node. The function may store the blocks on other members, or call `importHere`. */
   readonly route?: ((upload: BlockImport, importHere: ImportBlocks) => Promise<ImportedBlocks>) | undefined
 }
 
@@ -344,11 +355,11 @@ export interface AddedEntry {
    */
   readonly droppedBlocks?: number
   /**
-   * Instead of `droppedBlocks`, if the DAG continues outside of the upload, or is very large: the blocks for which this
-   * is not known.
+   * Replaces `droppedBlocks` if the DAG continues outside of the upload, or is very large: the number of blocks that
+   * could not be traced to a root.
    */
   readonly uncheckedBlocks?: number
-  /** For a root whose blocks may be on other members. See `ImportOptions.pin`. */
+  /** For a root: which members store its blocks. Pass it to the pin request. See `ImportOptions.pin`. */
   readonly placement?: StoredContent | undefined
 }
 
@@ -367,14 +378,17 @@ export interface OpenOptions extends AbortOptions {
    */
   readonly onlyMembers?: boolean | undefined
   /**
-   * The caller sends only the block of the root, unchanged.
+   * The caller reads only the root block, and follows no links. So a direct public pin is enough to allow a public
+   * read.
    *
    * @default false
    */
   readonly isOneBlock?: boolean | undefined
   /** The gateways among these addresses are asked first. Give them only for public content. */
   readonly origins?: readonly MultiaddrText[] | undefined
-  /** Reads only from the gateways in `origins`. So a walk sends them no link that they have not sent. */
+  /**
+   * Read only from the gateways in `origins`. A walk of the DAG then reveals no link that these gateways have not sent.
+   */
   readonly onlyOrigins?: boolean | undefined
   /** The idle timeout for blocks that have to come from other nodes. */
   readonly waitMs?: number | undefined
@@ -409,7 +423,7 @@ export interface BlocksOptions extends Pick<OpenOptions, 'offline' | 'signal' | 
   readonly within?: CID | undefined
 }
 
-/** The limit for the CIDs in one request for blocks. */
+/** The greatest number of CIDs in one request for blocks. */
 export const MAX_BLOCKS_ASKED = 128
 
 /** The options of `IpfsContent.has`. */
@@ -432,9 +446,11 @@ export interface HasOptions extends AbortOptions {
    */
   readonly checkedWithinMs?: number | undefined
   /**
-   * A peer asks all members, and ignores the other options. A DAG counts only if this many of them keep it inside of a
-   * pin. Each member that does not respond lowers this number by one, but not below 1. A Kubo cannot tell, so the first
-   * block is enough there. If all members use Kubo, one holder is enough.
+   * A DAG counts only if this many members keep it inside of a pin. A peer asks all members, and ignores the other
+   * options.
+   *
+   * Each member that does not respond lowers this number by one, but not below 1. A Kubo cannot tell which pins contain
+   * a DAG, so there the root block is enough. If all members use Kubo, one holder is enough.
    */
   readonly pinnedCopies?: number | undefined
   /** A peer asks only this member, and fails if the member does not respond. */
@@ -443,7 +459,7 @@ export interface HasOptions extends AbortOptions {
   readonly pin?: CID | undefined
 }
 
-/** The limit for the CIDs in one request that asks which content is stored. */
+/** The greatest number of CIDs in one request that asks which content is stored. */
 export const MAX_CIDS_ASKED = 512
 
 /** An entry of a UnixFS directory. */
@@ -460,14 +476,14 @@ export interface IpfsGarbage {
   readonly blocks: number
   /** Some of the deleted blocks, at most `MAX_GARBAGE_LISTED`. */
   readonly cids: readonly CID[]
-  /** Null if the node does not tell. */
+  /** Null if the node does not report it. */
   readonly freedBytes: number | null
 }
 
-/** The limit for the CIDs in the result of a garbage collection. */
+/** The greatest number of CIDs in the result of a garbage collection. */
 export const MAX_GARBAGE_LISTED = 1000
 
-/** The limit for the ids that `IpfsConnector.neighbours` returns. */
+/** The greatest number of ids that `IpfsConnector.neighbours` returns. */
 export const MAX_NEIGHBOURS_LISTED = 1000
 
 /** The advice for a public pin without origins, whose content no member has ever had. */
@@ -481,8 +497,8 @@ export const ROUTING_IS_OFF =
 export const DOES_NOT_FIT = 'The pin does not fit on this peer.'
 
 /**
- * The error of a pin of unknown size that no owner has room for. It names no owner, because all owners of the CID see
- * it.
+ * The error of a pin of unknown size that fits into the quota of none of its owners. It names no owner, because all
+ * owners of the CID see it.
  */
 export const OVER_QUOTA =
   'The pin does not fit into the quota of its owner. Remove pins, or ask an administrator for a larger quota. Then the pin continues by itself.'
@@ -494,21 +510,22 @@ export interface IpfsStorage {
   readonly freeBytes: number
   /** The part of `usedBytes` that no pin needs, and that the node deletes to make room. Missing: none. */
   readonly reclaimableBytes?: number
-  /** Names the setting that limits `freeBytes`, for people. Missing if the disk does. */
+  /** Names the setting that limits `freeBytes`, for people. Missing if the disk is the limit. */
   readonly limit?: string
 }
 
 /** Reads content, checks its hashes, and fetches missing blocks from other nodes. */
 export interface IpfsContent {
   /**
-   * Checks that the caller may read the DAG of `root`. Reads no block yet.
+   * Returns a reader for the DAG of `root`, if the caller may read it. Reads no block yet. Dispose of the reader after
+   * use.
    *
    * @throws {NotFoundError} when the caller may not read it.
    */
   open(root: CID, options?: OpenOptions): Promise<DagReader>
   /**
-   * One frame for each CID, in order: a length of four bytes (big-endian), and the block. The frame of a missing or
-   * damaged block is empty.
+   * Yields one frame for each CID, in order: a length of four bytes (big-endian), and the block. The frame of a missing
+   * or damaged block is empty.
    */
   blocks(cids: readonly CID[], options?: BlocksOptions): AsyncIterable<Uint8Array>
   /**
@@ -529,13 +546,13 @@ export interface ResolveOptions extends AbortOptions {
   /** Gateways to ask first, as HTTP or HTTPS URLs. */
   readonly origins?: readonly string[] | undefined
   /**
-   * Whether they may have plain HTTP or a private address.
+   * Whether the gateways in `origins` may use plain HTTP or a private address.
    *
    * @default false
    */
   readonly allowsPrivate?: boolean | undefined
   /**
-   * Ask nobody else for IPNS records.
+   * Ask only the gateways in `origins` for IPNS records.
    *
    * @default false
    */
@@ -556,9 +573,9 @@ export interface IpfsCall extends AbortOptions {
 export interface IpfsResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
-  /** Read only as fast as the caller reads. Throws when the response breaks off. */
+  /** The body, with backpressure. The iterator throws if the response is cut off. */
   readonly bytes: AsyncIterable<Uint8Array>
-  /** Known after the last byte. */
+  /** Returns the HTTP trailers. Call this after the last byte of the body. */
   readonly trailers: () => Readonly<Record<string, string>>
 }
 
@@ -597,7 +614,7 @@ export interface IpfsRpc {
  * what to do.
  */
 export interface IpfsConnector extends IpfsContent, IpfsCopies {
-  /** Ends all calls. */
+  /** Aborts all running calls. */
   stop(): Promise<void>
   /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
@@ -645,11 +662,11 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /** The ids of connected IPFS nodes, at most `MAX_NEIGHBOURS_LISTED`. */
   neighbours(options?: AbortOptions): Promise<readonly string[]>
   /**
-   * Names the IPFS nodes of all other members. The node stays connected to them, until it restarts.
+   * Sets the IPFS nodes of all other members. The node stays connected to them. It forgets the list when it restarts.
    * The built-in node gives private content only to them, and closes its connections to former members.
    *
-   * @param options.kubos - the ids of the Kubos of present and former members. They may have uploads, so no block from
-   *   them is foreign.
+   * @param options.kubos - the ids of the Kubos of present and former members. They may store private uploads, so
+   *   blocks from them never count as foreign.
    */
   setSiblings(
     siblings: readonly IpfsSibling[],

@@ -1,4 +1,4 @@
-/** The part of the port that keeps pins. Only the pin tracker changes them. */
+/** The part of `IpfsConnector` that manages the pins of the node. Only the pin tracker changes these pins. */
 import type { CID } from 'multiformats/cid'
 
 import type { IpfsError, NoSpaceError, NotArrivedError } from '../errors.ts'
@@ -13,36 +13,44 @@ export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>
 
 /** A pin whose copy the node may have checked before. */
 export interface PinToCheck extends WantedPin {
-  /** The caller has recorded damage in this copy. So no stored check of a Kubo counts. */
+  /** The caller knows that this copy is damaged. So the adapter for Kubo ignores its record of an earlier check. */
   readonly isDamaged?: boolean | undefined
 }
 
-/** A pin to make. */
+/** A pin that the node should create, with the options that all kinds of pinning share. */
 export interface PinToMake extends PinToCheck {
   /**
-   * Turn a recursive pin of this cluster into a direct one. Without this, it stays recursive. The first block is
-   * protected meanwhile.
+   * Allows the node to turn a recursive pin of this cluster into a direct pin. Without this option, the pin stays
+   * recursive. The root block stays protected during the change.
    */
   readonly mayWeaken?: boolean | undefined
-  /** The log still needs a report, so the result should have the optional fields of `PinnedCopy`. */
+  /**
+   * Asks for `isExact` and `knowsProvenance` in the result. The peer needs them to report the size and the provenance
+   * of the pin to the log.
+   */
   readonly needsFacts?: boolean | undefined
 }
 
-/** A pin of `NodeBatch.pins`. */
+/** A pin for content that the node may store already. See `NodeBatch.pins`. */
 export interface StoredPin extends PinToMake {
-  /** Also pin an incomplete copy, if the node can. It may have the only sound copy of some blocks. */
+  /** Also pin an incomplete copy, if the node can. It may have the only undamaged copy of some blocks. */
   readonly keepsIncomplete?: boolean | undefined
 }
 
 /** A pin of `NodeBatch.fetches`. */
 export interface FetchedPin extends PinToMake, Pick<Pin, 'visibility'> {
-  /** Addresses of IPFS nodes and gateways that are likely to have the content. No gateway hears of a private pin. */
+  /**
+   * Addresses of IPFS nodes and gateways that are likely to have the content. No gateway is asked for a private pin.
+   */
   readonly origins?: readonly MultiaddrText[] | undefined
-  /** The pin is a shard of this public root. Outsiders announce the root, and do not have the list of the shard. */
+  /**
+   * The pin is a shard of this public root. Outsiders announce only the root, and do not have the block that lists the
+   * content of the shard.
+   */
   readonly shardOf?: CID | undefined
   /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. */
   readonly oldVersion?: CID | null | undefined
-  /** With this, the node refuses content that cannot fit before it fetches more than some blocks near the root. */
+  /** Lets the node fail early if the content cannot fit. It then fetches only a few blocks near the root. */
   readonly size?: ExpectedSize | undefined
 }
 
@@ -52,28 +60,31 @@ export interface ExpectedSize {
   readonly knownBytes?: number | undefined
   /** The estimate of a member. If so many bytes fit, no block has to be read. */
   readonly estimatedBytes?: number | undefined
-  /** Do not believe the sizes that the blocks declare. */
+  /** Do not refuse the content because of the sizes that its blocks declare. They may be wrong. */
   readonly ignoresDeclared?: boolean | undefined
 }
 
 /** The options for `NodeBatch.fetches`. */
 export interface FetchOptions extends AbortOptions {
-  /** The ids of members' IPFS nodes that have just said that they have the first blocks. The node asks them first. */
+  /** The ids of members' IPFS nodes that have just reported the root blocks of these pins. The node asks them first. */
   readonly sources?: readonly string[] | undefined
   /** Called while blocks arrive, with the totals of the call so far. */
   readonly onProgress?: (progress: PinProgress) => void
   /**
    * Called with a sentence for people about the search for nodes that have the content. With Kubo, it tells only why
-   * origins have failed. An empty text takes the last sentence back.
+   * origins have failed. An empty text clears the last sentence.
    */
   readonly onSearch?: (found: string) => void
 }
 
-/** A copy that `IpfsCopies.apply` has pinned. The node adds only facts that cost it no further read. */
+/** A copy that `IpfsCopies.apply` has pinned. The optional fields are set only if they need no further read. */
 export interface PinnedCopy extends CompleteCopy {
-  /** No block counts twice in `bytes`. */
+  /** True if `bytes` is the exact size, because no block counts twice. */
   readonly isExact?: boolean | undefined
-  /** A user or an outsider has given the first block to this node, so its report needs no question to the members. */
+  /**
+   * True if this node knows that the root block was uploaded or is foreign. So the peer can report the provenance
+   * without asking other members.
+   */
   readonly knowsProvenance?: boolean | undefined
 }
 
@@ -98,47 +109,54 @@ export interface NodeBatch {
 /** The options of `IpfsCopies.apply`. The signal also ends the downloads. */
 export interface ApplyOptions extends FetchOptions {
   /**
-   * Check stored DAGs of any size, and throw if an error leaves open whether one is stored. Otherwise a Kubo reads only
-   * a few megabytes of each, because other pins wait.
+   * Check stored DAGs of any size, and throw if an error makes the result uncertain. Without this option, a Kubo reads
+   * only a few megabytes of each DAG, so that other pins are not delayed.
    */
   readonly isThorough?: boolean | undefined
   /**
-   * The `sources` are only a guess. The node takes what they send at once, up to these bytes, and asks nobody else. A
-   * Kubo cannot do that, so it pins only what it stores.
+   * Makes the fetch speculative: the `sources` may not have the content. The node accepts up to this many bytes that
+   * they send at once, and asks nobody else. A Kubo cannot do that, so it pins only what it stores.
    */
   readonly guessedBytes?: number | undefined
 }
 
 /** The results for the lists of a `NodeBatch`, in their order. */
 export interface AppliedBatch {
-  /** Undefined: no verified copy is pinned now. */
+  /** The copy for each item of `pins`. Undefined: no verified copy is pinned now. */
   readonly pinned: readonly (PinnedCopy | undefined)[]
-  /** `kept` where a Kubo has a pin of somebody else, and an error where it refuses. */
+  /**
+   * The result for each item of `unpins`. `kept`: the pin belongs to another user of the Kubo. An error: the Kubo has
+   * refused.
+   */
   readonly unpinned: readonly ('unpinned' | 'kept' | IpfsError)[]
   /**
-   * Undefined only after a wrong guess. Rejects when the node fails or the signal is aborted; then some pins may have
-   * been made.
+   * The result for each item of `fetches`, once all have ended. Undefined: a speculative fetch did not get the content;
+   * see `ApplyOptions.guessedBytes`. Rejects when the node fails or the signal is aborted; then some pins may have been
+   * made.
    */
   readonly fetched: Promise<readonly (Fetched | undefined)[]>
 }
 
-/** How the tracker has to treat a kind of node. */
+/** The capabilities of a kind of IPFS node. The pin tracker reads them, so it need not know the kind. */
 export interface NodePolicy {
-  /** The pause between two comparisons of all pins. Infinity if no other program can change them. */
+  /** The pause between two full reconciliations of the node's pins. Infinity if no other program can change them. */
   readonly comparePauseMs: number
-  /** Multiplies the longest pause between searches for absent content. 1 if only a search finds added content. */
+  /**
+   * Multiplies the maximum backoff for a pin whose content was not found. 1 if the peer learns of added content only by
+   * searching again.
+   */
   readonly searchPauseFactor: number
-  /** The node measures its storage at once, so it may be asked after each change. */
+  /** The node reports its disk usage quickly, so the peer may ask after each change. */
   readonly isStorageCheap: boolean
   /** The node asks no outsider for a private pin. */
   readonly hidesPrivatePins: boolean
   /** The node knows all pins that contain a damaged block. */
   readonly tracesDamage: boolean
-  /** The node may collect garbage without asking the peer, which has the unfinished pins. */
+  /** The node may collect garbage without asking the peer. So it may delete the blocks of unfinished pins. */
   readonly collectsByItself: boolean
   /** A garbage collection does not wait for the running downloads. */
   readonly collectsDuringFetches: boolean
-  /** A garbage collection names the downloads that have filled the node. See `WantedRoots.find`. */
+  /** A garbage collection tells the peer which downloads have failed for lack of space. See `WantedRoots.find`. */
   readonly namesTooLarge: boolean
 }
 
@@ -152,8 +170,8 @@ export interface NodePolicy {
  *
  * Only a pin that this cluster has made counts. Other users of a Kubo may remove their pins at any time.
  *
- * `isInDoubt`: since its check, a Kubo may have restarted, or found damage in a shared block. No release may rest on
- * it.
+ * `isInDoubt`: the Kubo may have restarted since the check, or has found damage in a shared block. Verify such a copy
+ * again before another copy or version is removed because of it.
  */
 export type IpfsCopy =
   | ({ readonly state: 'complete'; readonly isInDoubt?: true } & CompleteCopy)
@@ -162,30 +180,36 @@ export type IpfsCopy =
 
 /** What a node stores of a DAG, with or without a pin. */
 export interface DagStat {
-  /** `root`: it has the first block. If the question needs only the root, the node may have the other blocks too. */
+  /**
+   * How much of the DAG the node stores. `root`: the root block. If `StatOptions.needs` asks only for the root, the
+   * node may have the other blocks too.
+   */
   readonly has: 'nothing' | 'root' | 'all'
-  /** From the index or from the first block. Nothing proves this number, so it must not admit a pin under a quota. */
+  /**
+   * An estimate of the size, from the index or from the root block. It is not verified, so do not check a quota with
+   * it.
+   */
   readonly estimatedBytes?: number | undefined
   /** The exact size of a complete DAG. Each block counts once, as in `ipfs dag stat`. */
   readonly bytes?: number | undefined
-  /** Of the first block, if the question needs it. A Kubo cannot tell. */
+  /** The provenance of the root block, if `StatOptions.needs` asks for it. Always missing for a Kubo. */
   readonly provenance?: Provenance | undefined
 }
 
-/** The distinct blocks that exactly these roots contain. */
+/** The size of the distinct blocks that are in all of these roots, and in none of the other roots. */
 export interface OverlapGroup {
   /** Indexes into the list of roots, in ascending order. */
   readonly roots: readonly number[]
   readonly bytes: number
 }
 
-/** The limit for the roots of `IpfsCopies.overlap`. */
+/** The greatest number of roots in one call of `IpfsCopies.overlap`. */
 export const MAX_OVERLAP_ROOTS = 4096
 
 /** The options of `IpfsCopies.stat`. */
 export interface StatOptions extends AbortOptions {
   /**
-   * How much the node must find out. It tells more if that costs nothing. For `completeness` and `size`, a Kubo reads
+   * How much the node must find out. It returns more if that costs nothing. For `completeness` and `size`, a Kubo reads
    * all blocks. The built-in node walks its index only for `size`.
    *
    * For `pin`, the built-in node has a DAG only if a recursive pin contains it. A Kubo has no index that could tell, so
@@ -198,20 +222,20 @@ export interface StatOptions extends AbortOptions {
 
 /** The health of the blocks of a node. */
 export interface IpfsStoreHealth {
-  /** Changes whenever the node may have lost pins or blocks, for example after a restart. */
+  /** An id that changes whenever the node may have lost pins or blocks, for example after a restart. */
   readonly instance: string
   /** Pins with known damage, at most `MAX_DAMAGED_LISTED`. */
   readonly damagedPins: readonly CID[]
   /** Blocks that this instance has found damaged or missing. Includes repaired blocks. */
   readonly damagedBlocks: number
   /**
-   * Counts the changes of the pins, durably. A lower count or another id shows that the node may lack pins. Missing
-   * for a Kubo.
+   * A durable counter of the changes of the pins: its value at the start of the node, and now. If it has gone back, or
+   * `indexId` has changed, the node may have lost pins. Missing for a Kubo.
    */
   readonly pinChanges?: { readonly indexId: string; readonly atStart: number; readonly now: number } | undefined
 }
 
-/** The limit for the CIDs in a list of damaged pins or blocks. */
+/** The greatest number of CIDs in a list of damaged pins or blocks. */
 export const MAX_DAMAGED_LISTED = 1000
 
 /** The options of `IpfsCopies.verify`. */
@@ -249,7 +273,7 @@ export interface IpfsVerification {
  */
 export interface IpfsCopies {
   readonly policy: NodePolicy
-  /** What is known about these pins. Reads at most the first block of each. */
+  /** Returns the known state of the copy of each pin. Reads at most the first block of each. */
   copies(pins: readonly PinToCheck[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
   /**
    * Gives the node a batch of changes. Resolves when the downloads have begun and the other changes are made.
@@ -257,12 +281,12 @@ export interface IpfsCopies {
    * @throws when the node fails or the signal is aborted. Some changes may have been made.
    */
   apply(batch: NodeBatch, options?: ApplyOptions): Promise<AppliedBatch>
-  /** The CIDs of all pins that this cluster has made or adopted, in pages and in any order. Leases are no pins. */
+  /** The CIDs of all pins that this cluster has made or adopted, in pages and in any order. Leases are left out. */
   ownPins(options?: AbortOptions): AsyncIterable<readonly CID[]>
   /**
    * Takes over the pins of a Kubo that have this mode and no name, durably.
    *
-   * @returns true for these, also if they were adopted before.
+   * @returns for each pin, whether the cluster has adopted it, now or earlier.
    */
   adopt(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly boolean[]>
 
@@ -308,25 +332,30 @@ export interface IpfsCopies {
     options: Pick<VerifyOptions, 'maxBytesPerSecond' | 'signal' | 'sinceMs'>,
   ): Promise<void>
   /**
-   * Says that the node has all pins that it should have. Before this, the built-in node collects no garbage, and
-   * abandoned leases stay.
+   * Tells the node that reconciliation is complete: it has all pins that it should have. Before this call, the built-in
+   * node collects no garbage, and abandoned leases stay.
    *
    * @throws {IpfsError} when the built-in node has restarted since it had this `instance`.
    */
   reconciled(instance: string, options?: AbortOptions): Promise<void>
-  /** Undefined for a Kubo: it may collect garbage at any time, and gives no notice. */
+  /**
+   * Lets the peer control the garbage collections that the node starts. Undefined for a Kubo, which may collect garbage
+   * at any time without notice.
+   */
   readonly ownCollections?: OwnCollections | undefined
 }
 
 /**
- * The roots that a garbage collection must keep although the node has no pin for them, with all stored blocks below.
+ * Additional roots for the mark phase of a garbage collection. The node has no pins for them, but must keep them and
+ * all stored blocks below them.
  */
 export interface WantedRoots {
   /**
-   * The built-in node asks this about the blocks of each step, just before it deletes them.
+   * Returns which of these blocks are wanted roots. The built-in node calls this for each batch, just before it deletes
+   * the blocks.
    *
    * @param tooLarge - those of `cids` whose fetch has just failed for lack of space. The peer does not know that yet.
-   * @returns for each CID the mode in which it is wanted, or undefined. Both versions of a CID count.
+   * @returns for each CID the mode in which it is wanted, or undefined. A CIDv0 and its CIDv1 count as the same root.
    */
   find(cids: readonly CID[], tooLarge: readonly CID[]): Promise<readonly (PinMode | undefined)[]>
   /** All these roots, in pages. A Kubo needs them before it begins, because it cannot pause. */
@@ -340,11 +369,11 @@ export interface CollectGarbageOptions extends AbortOptions {
 }
 
 /**
- * The garbage collections that the built-in node wants by itself. Each one waits until the peer has pinned the stored
- * content that has to stay.
+ * The garbage collections that the built-in node requests by itself. Each one waits until the peer has pinned the
+ * stored content that has to stay.
  */
 export interface OwnCollections {
-  /** Resolves when a collection waits. */
+  /** Resolves when the node has requested a collection, and waits for `run` or `refuse`. */
   next(options: { readonly signal: AbortSignal }): Promise<void>
   /** Lets the waiting collection run, and resolves at its end. The signal ends the collection too. */
   run(options: CollectGarbageOptions): Promise<void>

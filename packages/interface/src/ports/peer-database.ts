@@ -35,14 +35,16 @@ export interface PeerDatabase {
    */
   bind(cluster: { readonly clusterId: string; readonly epoch: number; readonly admission: Uint8Array }): Promise<void>
   /**
-   * Reserves `count` numbers above `above` that were never reserved before. Returns the first one, once the reservation
-   * is on disk.
+   * Reserves `count` consecutive serial numbers for the ids of writes. They are greater than `above`, and were never
+   * reserved before.
+   *
+   * @returns the first number, once the reservation is on disk.
    */
   reserveSerials(reservation: { readonly count: number; readonly above: number }): Promise<number>
   /** Begins to receive a new state. The present one stays in use. Deletes what an earlier receiver has written. */
   receiveState(): Promise<StateReceiver>
   /**
-   * Uses the received state, and deletes the old one once its snapshots are closed. Call this after the log has
+   * Switches to the received state, and deletes the old one once its snapshots are closed. Call this after the log has
    * recorded the switch.
    */
   adoptState(): Promise<void>
@@ -54,20 +56,28 @@ export interface PeerDatabase {
    * @returns false if the log has switched to a received state first.
    */
   replaceState(writeRows: (state: Pick<StateReceiver, 'write'>) => Promise<StateMeta>): Promise<boolean>
-  /** The next start replaces the present state by an empty one, and keeps the log. Works also after a failure. */
+  /**
+   * Records that the state is damaged. The next start replaces it by an empty state, and keeps the log. This call works
+   * even after the database has failed.
+   */
   markStateDamaged(): Promise<void>
   /** Whether the last run knew that the present state differs from that of other voters. */
   readonly wasDiverged: boolean
-  /** Sets `wasDiverged` of the next start. */
+  /** Records whether the state differs from that of other voters. The next start reads this as `wasDiverged`. */
   markDiverged(isDiverged: boolean): Promise<void>
   /** Stores the cluster outside the database, in case the database is lost. Resolves once it is on disk. */
   rememberCluster(cluster: KnownCluster): Promise<void>
   /**
-   * Never use this database again, except to read it. Returns where to ask for a new one. Null: the cluster cannot add
-   * this peer again, and nothing has changed.
+   * Records that this database may only be read from now on.
+   *
+   * @returns the cluster that this peer must join again with a new database. Null: the cluster cannot add this peer
+   *   again, and nothing has changed.
    */
   abandon(): Promise<KnownCluster | null>
-  /** A leader can replace the abandoned database, so the next start creates a new one. */
+  /**
+   * Allows the next start to replace the abandoned database by a new one. Call this once a leader is known that can add
+   * this peer again. Does nothing unless `abandon` has succeeded.
+   */
   allowReplacement(): Promise<void>
   /**
    * Sets the listener for the first failed write, or the first read that finds damage. It is called at once if this has

@@ -30,14 +30,14 @@ export type ConsensusRole = (typeof CONSENSUS_ROLES)[number]
 /** All values of `ConsensusRole`. */
 export const CONSENSUS_ROLES = ['follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'halted'] as const
 
-/** What a member says about its place in Raft. */
+/** The Raft role and the log position that a member reports. */
 export interface MemberLog {
   readonly peerId: PeerId
   readonly role: ConsensusRole
   readonly term: number
   /** The index of the last entry in its log. */
   readonly lastIndex: number
-  /** How many entries it has not applied, of those that a responding member knows to be committed. */
+  /** How many committed entries it has not applied yet. The highest commit index of all responding members counts. */
   readonly lag: number
   /** The index up to which a snapshot has replaced its log. Null: it has the whole log. */
   readonly snapshotIndex: number | null
@@ -51,7 +51,7 @@ export interface ReplicaStatus {
   readonly epoch: number
   readonly peerId: PeerId
   readonly relation: PeerRelation
-  /** True if this peer has no leader, because another one has recovered the cluster without it. */
+  /** True if this peer has no leader, because another peer has recovered the cluster without it. */
   readonly isLeftBehind: boolean
   readonly role: ConsensusRole
   readonly leader: PeerId | null
@@ -67,8 +67,11 @@ export interface ReplicaStatus {
   readonly pending: boolean
   readonly members: readonly ReplicaMemberStatus[]
   /**
-   * Numbers of voters: needed for a decision, and reachable without an obstacle now. `tolerates` is the number of
-   * members that may fail, whichever they are.
+   * The state of the quorum.
+   *
+   * - `size`: the number of voters that a decision needs.
+   * - `reachable`: the number of voters that are reachable now, and have no obstacle.
+   * - `tolerates`: how many members may fail in the worst case, without stopping writes.
    */
   readonly quorum: { readonly size: number; readonly reachable: number; readonly tolerates: number }
   /** The secret was changed, and not all members have the new one yet. Until then, the old one works, too. */
@@ -77,12 +80,15 @@ export interface ReplicaStatus {
   readonly haltedReason: string | null
 }
 
-/** A backup file begins with these bytes, in Latin-1. No text begins with the first one. A gzip stream follows. */
+/**
+ * A backup file begins with these bytes, in Latin-1. The first byte is not ASCII, so it tells a backup from a text
+ * file. A gzip stream follows.
+ */
 export const BACKUP_SIGNATURE = '\u0089pinset backup\n'
 
 /**
- * Work that exactly one peer has to do. Runs on the leader. `signal` is aborted when this peer stops to lead in this
- * term. A leader task that throws is started again after a pause.
+ * Work that exactly one peer has to do. Runs on the leader. `signal` is aborted when this peer loses the leadership of
+ * this term. A leader task that throws is started again after a pause.
  */
 export type LeaderTask = (leading: { readonly term: number; readonly signal: AbortSignal }) => Promise<void>
 
@@ -102,7 +108,7 @@ export interface ReplicaEvents {
    * leader can replace it. Restart the peer. It then joins the cluster with a new database.
    */
   'database:abandon': { readonly reason: string }
-  /** The state is damaged, and this peer has halted. Stop it and start it again; it then gets a sound state. */
+  /** The state is damaged, and this peer has halted. Stop it and start it again; it then gets an intact state. */
   'state:damage': { readonly reason: string }
 }
 
@@ -163,15 +169,16 @@ export interface Replication extends Startable {
   settings(): Omit<Membership, 'members'>
 
   /**
-   * On the leader: lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if it
-   * is known.
+   * Transfers the leadership to the voter `to`. If `to` is null, the voter with the newest log gets it. Call this on
+   * the leader.
    *
+   * @returns the new leader, or null if it is not known yet.
    * @throws {RefusedError} when that peer cannot lead now.
    */
   transferLeadership(to: PeerId | null): Promise<PeerId | null>
   /**
-   * Runs this leader task whenever this peer leads, once it has applied all writes of earlier leaders. Writes of a
-   * leader task must use its signal. Then only the leader of the current term makes them.
+   * Runs this leader task whenever this peer leads, once it has applied all writes of earlier leaders. The task must
+   * pass its signal to each write, so that its writes end with the term.
    */
   whileLeading(leaderTask: LeaderTask): void
   /** The leader that this peer knows. Null: none, for example during an election. */
@@ -199,9 +206,13 @@ export interface Replication extends Startable {
    */
   peers(): MembershipAt
   /**
-   * Limits for the present time, in Unix milliseconds, from the clocks of the voters. A recent jump of this peer's
-   * clock widens them. Code that deletes something by its date uses `passedMs`. Both are infinite until a majority have
-   * sent their time.
+   * A lower and an upper bound for the current time, in Unix milliseconds, from the clocks of the voters. A recent jump
+   * of this peer's clock may widen the bounds.
+   *
+   * - `passedMs`: this time has certainly passed. Use it to delete something by its date.
+   * - `latestMs`: a later date comes from a wrong clock.
+   *
+   * They are −Infinity and Infinity until a majority of the voters have sent their time.
    */
   time(): { readonly passedMs: number; readonly latestMs: number }
   /** The role, the log indexes and the quorum, as this peer sees them. Reads only memory. */

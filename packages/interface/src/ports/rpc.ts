@@ -26,7 +26,10 @@ export interface RpcMethod<Request, Response> {
   readonly response: Codec<Response>
   /** How long the caller waits, unless its signal is aborted earlier. Infinity: as long as the connection lasts. */
   readonly timeoutMs: number
-  /** The handler responds at once. So a pending call fails as soon as the member is known to be gone. */
+  /**
+   * True if the handler starts no long work. A pending call then fails as soon as the member is known to be gone. Other
+   * calls wait until the connection closes.
+   */
   readonly isQuick?: boolean
 }
 

@@ -7,9 +7,9 @@
  */
 import type { AbortOptions } from '../options.ts'
 
-/** The names of tables and indexes. */
+/** The pattern that the name of each table and index must match. */
 export const TABLE_NAME = /^[a-z][a-z0-9-]{0,31}$/
-/** The limit for the key of a row. */
+/** The greatest length of the key of a row. */
 export const MAX_KEY_BYTES = 1024
 
 /** Identifies a row. */
@@ -25,7 +25,7 @@ export interface Row extends RowKey {
   readonly value: Uint8Array
 }
 
-/** The limit for the value of a row. It fits into one chunk of a snapshot. */
+/** The greatest length of the value of a row. A row of this size fits into one chunk of a snapshot. */
 export const MAX_ROW_BYTES = 192 * 1024
 
 /**
@@ -39,7 +39,7 @@ export interface IndexKey {
 
 /** Selects a part of one table or index. */
 export interface KeyBounds extends AbortOptions {
-  /** Only this key and later ones. `after` replaces it. */
+  /** Only this key and later keys. Ignored if `after` is given. */
   readonly from?: Uint8Array | undefined
   /** Only keys before this one. */
   readonly before?: Uint8Array | undefined
@@ -136,8 +136,8 @@ export interface StateStore {
   /** Deletes the keys of all indexes, in several batches and without a sync. No write may run meanwhile. */
   clearIndexes(): Promise<void>
   /**
-   * Opens a view with all writes that have begun, also failed ones: a peer with a full disk stays readable. The caller
-   * must close it.
+   * Opens a view with all writes that have begun. It includes failed writes, so that a peer with a full disk stays
+   * readable. The caller must close it.
    */
   snapshot(): Promise<StateSnapshot>
 }

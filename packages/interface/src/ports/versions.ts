@@ -56,7 +56,7 @@ export interface VersionOptions {
   readonly keep?: number | undefined
   /** See `NameSettings.source`. At most 1 KiB. */
   readonly source?: string | undefined
-  /** Add the version although the name has another `source`. */
+  /** Add the version even if its `source` differs from the `source` of the name. Otherwise it is refused. */
   readonly isNewSource?: boolean | undefined
   /** See `PinRequest.isPartial`. A partial version never replaces another version. */
   readonly isPartial?: boolean | undefined
@@ -67,7 +67,10 @@ export interface VersionOptions {
 /** A CID, and only the options that the caller has chosen. Replication factors of 0 count as not chosen. */
 export interface VersionRequest extends Partial<PinOptions>, VersionOptions, Pick<PinRequest, 'holders' | 'version'> {
   readonly cid: CID
-  /** Puts the version in its old place. Its options do not become settings, and it replaces no other version. */
+  /**
+   * Inserts the version at this date, in Unix milliseconds, for example in an import. Its options then do not become
+   * settings, and it replaces no other version.
+   */
   readonly createdMs?: number | undefined
   /** See `PinRequest.bytes`. */
   readonly bytes?: number | undefined
@@ -88,7 +91,7 @@ export interface VersionWriteOptions extends Pick<
   | 'shards'
   | 'signal'
 > {
-  /** Add the version although it is empty, or has lost most of the bytes of the newest version. */
+  /** Add the version even if it is empty, or has less than half of the bytes of the newest version. */
   readonly allowEmpty?: boolean | undefined
   /**
    * Reads a block of the version from its source, to find out whether the version is empty.
@@ -119,9 +122,9 @@ export type VersionOutcome =
 /** The options that `changeRequest` can change. `expireAtMs: null` removes the expiry. */
 export type RequestChange = Partial<Omit<PinOptions, 'name' | 'pinUpdate'>> & Pick<VersionOptions, 'keep' | 'source'>
 
-/** The options of a write that names a request by its id. */
+/** The options of a write that selects a request by its id. */
 export interface RequestWriteOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
-  /** The requests of other owners count as missing. */
+  /** Restrict the write to this owner. A request of another owner is treated as not found. */
   readonly onlyOwner?: string | undefined
 }
 
@@ -131,14 +134,15 @@ export interface RequestResult extends Written {
 }
 
 /**
- * Names and versions. All methods are right on a peer that lags behind, and throw the same errors as
+ * Names and versions. All methods work correctly on a peer that lags behind. They throw the same errors as
  * `Consensus.logPin`.
  */
 export interface ClusterVersions {
   /**
    * Makes a CID the newest version of its name, and applies the retention. A given visibility, retention, source or
-   * number of copies becomes a setting of the name. An option that is neither given nor a setting comes from the
-   * owner's request for `pinUpdate`, or else from the newest version; but not the expiry, and not `public`.
+   * number of copies becomes a setting of the name. An option that is neither given nor a setting is inherited from the
+   * owner's request for `pinUpdate`, or else from the newest version. The expiry and the visibility `public` are never
+   * inherited in this way.
    *
    * If the newest version has this CID, it gets the given options instead. So it is safe to repeat the call. Weaker
    * options always make a new version, because the call never weakens a request. Without a name, the owner's newest
@@ -163,8 +167,10 @@ export interface ClusterVersions {
     options?: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<Committed<VersionOutcome>>
   /**
-   * Gives all versions another name. Their settings, and what refers to the name, move with them. After an
-   * interruption, the oldest of more than 100 versions may have the new name already; the same call moves the rest.
+   * Gives all versions another name. The settings, and the rows of extensions that refer to the name, move with them.
+   *
+   * With more than 100 versions, the rename is not atomic. After an interruption, the oldest versions may have the new
+   * name already. Repeat the call to move the rest.
    *
    * @throws {NotFoundError} when the name has no version.
    * @throws {RefusedError} when the new name is in use.
@@ -174,8 +180,10 @@ export interface ClusterVersions {
     options?: Pick<WriteOptions, 'actor' | 'signal'>,
   ): Promise<Written>
   /**
-   * Gives a successor to each version that `keep` newer versions can replace, and reports it. Only a complete version
-   * with a later date, which does not expire earlier, can replace another.
+   * Schedules the removal of each version that `keep` newer versions can replace, and yields these versions. Each gets
+   * a successor, and is removed when this successor is verified. With `dryRun`, nothing changes.
+   *
+   * Only a complete version with a later date, which does not expire earlier, can replace another.
    *
    * @throws {NotFoundError} when the name has no version.
    */
@@ -192,7 +200,8 @@ export interface ClusterVersions {
    */
   changeRequest(id: string, change: RequestChange, options?: RequestWriteOptions): Promise<RequestResult>
   /**
-   * Removes a request: at once, or when the request `successor` is verified.
+   * Removes a request at once. With `options.successor`, the request stays until the content of that request is
+   * verified.
    *
    * @throws {NotFoundError} when there is no such request.
    * @throws {RefusedError} when the request must stay, for example because its successor is missing or partial.
@@ -205,14 +214,17 @@ export interface ClusterVersions {
 
 /** The requests that were removed in the last 7 days. The cluster remembers about 100,000 for each owner. */
 export interface ClusterRemoved {
-  /** For each owner, the last removal comes first. Leaves out a request if its name has its CID again. */
+  /** Lists the removed requests, except those that were added again. For each owner, the latest removal comes first. */
   removed(filter?: RemovedFilter): AsyncIterable<RemovedRequest>
   /**
-   * Brings a request back, with its old date and options, but without an expiry. It replaces no version, and changes no
-   * setting of its name. It is safe to repeat the call. Throws the same errors as `Cluster.pin`.
+   * Restores a removed request with its old date and options, but without an expiry. It is private, unless `visibility`
+   * says otherwise. It replaces no version, and changes no setting of its name. It is safe to repeat the call.
    *
-   * @throws {NotFoundError} when there is no such removal, or no member has the whole content.
-   * @throws {RefusedError} when the name has no place for it, or a deny rule blocks it.
+   * @throws {NotFoundError} when there is no such removal, or no member has the whole content. If a garbage collection
+   *   deletes the content during the call, the request is restored although this error is thrown.
+   * @throws {RefusedError} when the name has as many versions as it keeps, is used for other content now, or is public
+   *   while the request is not. Also when a deny rule blocks the content.
+   * @throws the same errors as `Cluster.pin`.
    */
   undelete(
     target: Pick<RemovedRequest, 'id' | 'owner'> & UndeleteOptions,
