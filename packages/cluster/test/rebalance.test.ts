@@ -1,4 +1,4 @@
-import type { Pin } from '@pinset/interface'
+import type { PeerId, Pin } from '@pinset/interface'
 import { allocationsOf, toPlacement } from '@pinset/model'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -8,11 +8,11 @@ import { sum } from '../src/allocator/sum.ts'
 import { pinOf } from './fakes/samples.ts'
 
 const GB = 1e9
-const PEER_IDS = ['a', 'b', 'c', 'd', 'e', 'f']
+const PEER_IDS = ['a', 'b', 'c', 'd', 'e', 'f'] as PeerId[]
 const anyHolders = fc.subarray(PEER_IDS, { minLength: 1, maxLength: 3 })
 
 /** The capacity of each peer, in bytes. */
-type Disks = ReadonlyMap<string, number>
+type Disks = ReadonlyMap<PeerId, number>
 
 function equalDisks(count: number): Disks {
   return new Map(PEER_IDS.slice(0, count).map((peerId) => [peerId, 50 * GB]))
@@ -24,12 +24,12 @@ function toPins(holders: readonly (readonly string[])[], sizes: readonly number[
       bytes: sizes[at] ?? GB,
       replicationFactorMin: allocations.length,
       replicationFactorMax: allocations.length,
-      placement: toPlacement({ allocations }),
+      placement: toPlacement({ allocations: allocations as readonly PeerId[] }),
     }),
   )
 }
 
-function loadOf(pins: readonly Pin[], peerId: string): number {
+function loadOf(pins: readonly Pin[], peerId: PeerId): number {
   return sum(pins, (pin) => (allocationsOf(pin).includes(peerId) ? (pin.bytes ?? 0) : 0))
 }
 
@@ -51,7 +51,7 @@ async function rebalance(disks: Disks, pins: readonly Pin[]): Promise<readonly P
 
   return pins.map((pin) => {
     const allocations = rebalancer.allocationsOf(pin) ?? allocationsOf(pin)
-    return { ...pin, placement: toPlacement({ allocations }) }
+    return { ...pin, placement: toPlacement({ allocations: allocations as readonly PeerId[] }) }
   })
 }
 
