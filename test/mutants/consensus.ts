@@ -168,8 +168,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p41-retry-under-a-new-serial',
     breaks: 'P41',
     file: `${replica}/writes/requests.ts`,
-    find: '    const { attempt } = open\n',
-    replace: '    const { attempt } = open\n    if (attempt > 1) requestId.serial = this.#serials.take()\n',
+    find: '    const { attempt } = pending\n',
+    replace: '    const { attempt } = pending\n    if (attempt > 1) requestId.serial = this.#serials.take()\n',
     harm: 'A write whose first attempt is in the log is applied twice.',
   },
   {
@@ -184,8 +184,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p41-low-water-mark-above-open-requests',
     breaks: 'P41',
     file: `${replica}/writes/requests.ts`,
-    find: "if ('command' in asked) return serial - 1",
-    replace: "if ('command' in asked && serial === 0) return 0",
+    find: "if ('command' in request) return serial - 1",
+    replace: "if ('command' in request && serial === 0) return 0",
     harm: 'The state refuses requests that are still open.',
   },
   {
@@ -250,7 +250,7 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p40-wiped-member-is-taken-for-the-old-one',
     breaks: 'P40',
     file: `${replica}/membership/next-membership.ts`,
-    find: 'if (hasNewDatabase) return removed(current, known, { goesOn: true })',
+    find: 'if (hasNewDatabase) return removed(current, known, { isReplacement: true })',
     replace: '',
     and: [
       {
@@ -284,8 +284,8 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-healthy-peer-is-replaced',
     file: `${replica}/peers/changes.ts`,
-    find: 'if (goesOn && this.#isRunning(loses)) {',
-    replace: 'if (goesOn && loses === null) {',
+    find: 'if (isReplacement && this.#isRunning(removedOrDemoted)) {',
+    replace: 'if (isReplacement && removedOrDemoted === null) {',
     harm: 'A second process with the identity of a healthy voter replaces that voter in the cluster.',
   },
   {
@@ -328,7 +328,7 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-removed-peer-comes-back',
     file: `${replica}/membership/next-membership.ts`,
-    find: ': endCommonInvitations(left)',
+    find: ': revokeUnnamedInvitations(left)',
     replace: ': left',
     harm: 'A removed peer joins again with the invitation for everybody.',
   },
@@ -343,8 +343,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p44-unknown-reported-as-not-proposed',
     breaks: 'P44',
     file: `${replica}/writes/requests.ts`,
-    find: "if (response.kind === 'not-now' || response.kind === 'refused') open.doubts -= 1",
-    replace: 'open.doubts -= 1',
+    find: "if (response.kind === 'not-now' || response.kind === 'refused') pending.attemptsInDoubt -= 1",
+    replace: 'pending.attemptsInDoubt -= 1',
     harm: 'A client learns that nothing was proposed, but the write takes effect.',
   },
   {
@@ -358,8 +358,8 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-write-that-a-snapshot-has-passed-over',
     file: `${replica}/writes/requests.ts`,
-    find: 'open.mayBeInSnapshot ||= open.doubts > 0',
-    replace: 'open.mayBeInSnapshot = false',
+    find: 'pending.mayBeInSnapshot ||= pending.attemptsInDoubt > 0',
+    replace: 'pending.mayBeInSnapshot = false',
     harm: 'A snapshot has replaced the entry of a write. The peer takes its database for an old copy, and gives it up.',
     test: { file: 'packages/replica/test/writes/requests.test.ts' },
   },

@@ -11,7 +11,7 @@ export const progressMutants: readonly Mutant[] = [
   {
     id: 'progress-leader-waits-for-its-disk',
     file: `${raft}/election.ts`,
-    find: 'isHoldingUp(core, leader) || ',
+    find: 'isBottleneck(core, leader) || ',
     replace: '',
     harm: 'All writes stop while the disk of the leader hangs.',
     test: health,

@@ -141,11 +141,14 @@ describe('removed pins @long', { timeout: 180_000 }, () => {
     await pool.removeAll()
     const [peer, other] = pool.peers as [TestPeer, TestPeer]
     let collection: Promise<unknown> | undefined
-    const hold = Reflect.get(PoolMembers.prototype, 'hold')
-    using _ = vi.spyOn(PoolMembers.prototype, 'hold').mockImplementation(async function (this: PoolMembers, ...call) {
+    const protect = Reflect.get(PoolMembers.prototype, 'protect')
+    using _ = vi.spyOn(PoolMembers.prototype, 'protect').mockImplementation(async function (
+      this: PoolMembers,
+      ...call
+    ) {
       collection ??= other.cluster.collectGarbage({ local: true })
       await collection
-      await hold.apply(this, call)
+      await protect.apply(this, call)
     })
 
     await expect(peer.must(['undelete', 'pin-0'])).rejects.toThrow('the pin is back, but')

@@ -6,13 +6,13 @@ const CATCH_UP_MS = 2_000
 
 /** See `Cluster.catchUp`. Concurrent calls share one request to the leader. */
 export async function catchUp(
-  consensus: Pick<Consensus, 'find' | 'status'>,
+  consensus: Pick<Consensus, 'status' | 'waitForSync'>,
   { signal }: AbortOptions = {},
 ): Promise<boolean> {
   const { relation, quorum } = consensus.status()
   if (relation !== 'member' || quorum.reachable < quorum.size) return false
 
-  return await waitBriefly(consensus.find([], { consistency: 'linearizable', signal }), CATCH_UP_MS).catch(() => false)
+  return await waitBriefly(consensus.waitForSync({ signal }), CATCH_UP_MS).catch(() => false)
 }
 
 /** Rethrows the error of a read that comes before a write. A `NoLeaderError` then says that nothing has changed. */

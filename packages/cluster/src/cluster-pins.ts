@@ -188,6 +188,8 @@ function createWrites(
     async *pinMany(requests, options = {}) {
       const writer: ListConsensus = {
         find: (...query) => consensus.find(...query),
+        waitForSync: (...query) => consensus.waitForSync(...query),
+        waitForRevision: (...query) => consensus.waitForRevision(...query),
         logPins: async (pins, writing) => {
           await checkReservedOwners(consensus, pins, options)
           await checkListNotEmpty(components, pins, writing)

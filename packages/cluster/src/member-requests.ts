@@ -177,14 +177,14 @@ async function listOpenCopies(
   signal: AbortSignal,
 ): Promise<OpenCopies> {
   const limit = AbortSignal.any([signal, AbortSignal.timeout(REVISION_WAIT_MS)])
-  const [found, isChecked] = await Promise.all([
-    consensus.find([], { minRevision, signal: limit }).catch(() => undefined),
+  const [revision, isChecked] = await Promise.all([
+    consensus.waitForRevision(minRevision, { signal: limit }).catch(() => undefined),
     checksNode && watch.error === null ? waitBriefly(watch.checkAnew(), NODE_WAIT_MS) : true,
   ])
 
   const { identity } = await watch.health()
   const knowsCopies = (): boolean => identity !== null && watch.error === null && tracker.isCurrent
-  const wasCurrent = found !== undefined && isChecked && knowsCopies()
+  const wasCurrent = revision !== undefined && isChecked && knowsCopies()
   const copies = await tracker.openCopies(after, MAX_UNFINISHED)
   return { ...(identity && { node: identity.id }), isCurrent: wasCurrent && knowsCopies(), copies }
 }

@@ -146,7 +146,7 @@ describe.each<[string, () => Promise<unknown>]>([
   })
 
   it('deletes an upload without a pin whose request has ended in a stream of changes', async () => {
-    vi.spyOn(tracker.pace, 'gatherMs').mockReturnValue(400)
+    vi.spyOn(tracker.pace, 'batchDelayMs').mockReturnValue(400)
     const [first, second, open] = [await upload(), await upload(), await upload()]
     await first.endRequest()
     // After the first lease has ended, the tracker rests.
@@ -157,7 +157,7 @@ describe.each<[string, () => Promise<unknown>]>([
   })
 
   it('deletes an upload whose pin was just removed in a stream of changes', async () => {
-    vi.spyOn(tracker.pace, 'gatherMs').mockReturnValue(400)
+    vi.spyOn(tracker.pace, 'batchDelayMs').mockReturnValue(400)
     const { block, endRequest } = await upload()
     await pinInBurst(block)
     await endRequest()

@@ -22,7 +22,7 @@ let directory: string
 let store: CopyStore
 
 async function open(): Promise<void> {
-  const pauses = { ...TRACKER_DEFAULTS, searchPauseFactor: 1 }
+  const pauses = { ...TRACKER_DEFAULTS, maxBackoffFactor: 1 }
   store = new CopyStore({ directory, pauses, onChange() {}, onTransition() {}, onFailure() {} })
   await store.open()
 }

@@ -181,14 +181,14 @@ describe('the start of a node', () => {
     const machine = await startMachine([pinOf('diary')])
     await machine.consensus.put(pinOf('first'))
     await expect.poll(() => machine.isPublic('first'), WAIT).toBe(true)
-    const gatherMs = vi.spyOn(must(machine.tracker).pace, 'gatherMs').mockReturnValue(60_000)
+    const batchDelayMs = vi.spyOn(must(machine.tracker).pace, 'batchDelayMs').mockReturnValue(60_000)
 
     await machine.consensus.putAll(pinsOf('gathered', 300))
     await machine.consensus.put(pinOf('diary', { visibility: 'private' }))
     await expect.poll(() => machine.isPublic('diary'), WAIT).toBe(false)
     expect(machine.isPublic('gathered 0')).toBe(false)
 
-    gatherMs.mockRestore()
+    batchDelayMs.mockRestore()
     await machine.restart()
     expect(machine.isPublic('gathered 0')).toBe(true)
   })

@@ -166,7 +166,7 @@ describe('NodeAccess', () => {
     await node.following.flush()
     await node.consensus.put(pinOf('diary'))
     await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
-    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
+    vi.spyOn(node.pace, 'batchDelayMs').mockReturnValue(60_000)
 
     await node.consensus.put(pinOf('film'))
     await node.consensus.put(pinOf('diary', { visibility: 'private' }))
@@ -208,7 +208,7 @@ describe('NodeAccess', () => {
     await node.following.flush()
     await node.consensus.put(pinOf('trailer'))
     await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
-    vi.spyOn(node.pace, 'gatherMs').mockReturnValue(60_000)
+    vi.spyOn(node.pace, 'batchDelayMs').mockReturnValue(60_000)
 
     await node.consensus.putAll(Array.from({ length: 2048 }, (_, n) => pinOf(`film ${n}`)))
     await vi.waitFor(() => expect(node.roots.size).toBe(2049), WAIT)

@@ -338,7 +338,7 @@ describe('PinTracker', () => {
     })
 
     it('pins a CID again that is missing on a Kubo', async () => {
-      ipfs.policy = { ...KUBO_POLICY, comparePauseMs: 5 }
+      ipfs.policy = { ...KUBO_POLICY, reconcileIntervalMs: 5 }
       await startTracker()
       const pin = pinOf('a')
       await consensus.put(pin)
@@ -348,7 +348,7 @@ describe('PinTracker', () => {
     })
 
     it('does not ask the IPFS node about pins that the tracker already works on', async () => {
-      ipfs.policy = { ...KUBO_POLICY, comparePauseMs: 5 }
+      ipfs.policy = { ...KUBO_POLICY, reconcileIntervalMs: 5 }
       const asking = vi.spyOn(ipfs, 'copies')
       const [here, missing] = [pinOf('here'), pinOf('missing')]
       ipfs.immediate = false

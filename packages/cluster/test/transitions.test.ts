@@ -20,7 +20,7 @@ const TIMING: Timing = {
   nowMs: 1_000,
   unixMs: 0,
   jitter: 1,
-  pauses: { retryDelayMs: 100, maxRetryDelayMs: 10_000, reportTurnMs: 2_000, searchPauseFactor: 5 },
+  pauses: { retryDelayMs: 100, maxRetryDelayMs: 10_000, reportTurnMs: 2_000, maxBackoffFactor: 5 },
 }
 const failure = { code: 'ERR_IPFS', text: 'broken' } as const
 const report = { turn: 1, mayPublish: false }

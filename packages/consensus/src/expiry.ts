@@ -30,9 +30,9 @@ export function expiry(
     let removed = 0
     const wake = (): void => worker.wake()
     const subscribe = (): (() => void)[] => [followChanges({ events }, { onChanges: wake, onReset: wake })]
-    const minRestMs = (): number => (removed === 0 ? INTERVAL_MS : 0)
+    const minPauseMs = (): number => (removed === 0 ? INTERVAL_MS : 0)
 
-    const init = { task: 'remove expired pins', clock, logger, logLevel: 'warn', subscribe, minRestMs } as const
+    const init = { task: 'remove expired pins', clock, logger, logLevel: 'warn', subscribe, minPauseMs } as const
     const worker = new Worker(init, async () => {
       removed = 0
       if ((await duePins(Number.MAX_SAFE_INTEGER, 1, signal)).length === 0) return Infinity

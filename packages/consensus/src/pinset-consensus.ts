@@ -238,6 +238,14 @@ export class PinsetConsensus
     return { revision, records: values.map((row) => row && recordOfRow(row)) }
   }
 
+  async waitForSync({ signal }: AbortOptions = {}): Promise<number> {
+    return (await this.find([], { consistency: 'linearizable', signal })).revision
+  }
+
+  async waitForRevision(minRevision: number, { signal }: AbortOptions = {}): Promise<number> {
+    return (await this.find([], { minRevision, signal })).revision
+  }
+
   async state(options?: ReadOptions): Promise<PinsetView> {
     return await SnapshotView.open(await this.view(options))
   }

@@ -78,7 +78,7 @@ export class SnapshotView implements PinsetView {
     return this.#totals.sums.map(({ peerId }) => peerId as PeerId).filter((peerId) => peerId !== '')
   }
 
-  held(peerId: PeerId): ReturnType<PinsetView['held']> {
+  assignedTo(peerId: PeerId): ReturnType<PinsetView['assignedTo']> {
     const [own, everywhere] = [findSum(this.#totals, peerId), findSum(this.#totals)]
     return {
       allocated: own.pins,

@@ -64,7 +64,7 @@ describe.concurrent('the holders of pins', () => {
     expect(records.slice(1).every((record) => allocationsOf(record?.pin).join() === [first, second].join())).toBe(true)
 
     await using view = await consensus.state()
-    expect([first, second, third].map((peer) => view.held(peer))).toEqual([
+    expect([first, second, third].map((peer) => view.assignedTo(peer))).toEqual([
       { allocated: 502, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 503 },
       { allocated: 500, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 501 },
       { allocated: 1, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 2 },

@@ -122,14 +122,14 @@ export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
     const allowedBytes = Math.max(MIN_AHEAD_BYTES, READ_AHEAD_BYTES - (allAheadBytes - this.#aheadBytes))
     if (this.#aheadBytes >= allowedBytes) return
 
-    const guessedBytes = Math.max(this.#lastBlockBytes, USUAL_BLOCK_BYTES)
-    const count = Math.min(BURST_BLOCKS, Math.ceil(allowedBytes / guessedBytes))
+    const speculativeBytes = Math.max(this.#lastBlockBytes, USUAL_BLOCK_BYTES)
+    const count = Math.min(BURST_BLOCKS, Math.ceil(allowedBytes / speculativeBytes))
     const window = this.#stack.slice(-count).toReversed()
     const isUnread = ({ step, block }: Pending<Step>): boolean => block === undefined && !this.#skip(step)
     if (!window.slice(0, Math.ceil(count / 2)).some(isUnread)) return
 
     for (const each of window.filter(isUnread)) {
-      this.#count(each, guessedBytes)
+      this.#count(each, speculativeBytes)
       each.block = this.#getBlock(each.step.cid)
       each.block.then(
         ({ byteLength }) => each.aheadBytes > 0 && this.#count(each, Math.max(byteLength, MIN_BLOCK_BYTES)),

@@ -6,7 +6,7 @@ export class IdleTimeout {
   isSending = false
   readonly #limitMs: number
   readonly #onIdle: () => void
-  #holds = 0
+  #suspensions = 0
   #timer: NodeJS.Timeout | undefined
   #hasEnded = false
 
@@ -19,7 +19,7 @@ export class IdleTimeout {
   /** Call this when the node has shown that it works. */
   restart(): void {
     clearTimeout(this.#timer)
-    if (this.#holds === 0 && !this.#hasEnded) this.#timer = setTimeout(this.#onIdle, this.#limitMs)
+    if (this.#suspensions === 0 && !this.#hasEnded) this.#timer = setTimeout(this.#onIdle, this.#limitMs)
   }
 
   end(): void {
@@ -30,7 +30,7 @@ export class IdleTimeout {
   /** Wraps items from the node. While the caller uses an item, the node waits. */
   async *received<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item> {
     for await (const item of items) {
-      this.#hold()
+      this.#suspend()
       try {
         yield item
       } finally {
@@ -42,14 +42,14 @@ export class IdleTimeout {
   /** Wraps items for the node. Until there is an item, the node waits. */
   async *sent<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item> {
     this.isSending = true
-    this.#hold()
+    this.#suspend()
     try {
       for await (const item of items) {
         this.#release()
         try {
           yield item
         } finally {
-          this.#hold()
+          this.#suspend()
         }
       }
       this.isSending = false
@@ -58,13 +58,13 @@ export class IdleTimeout {
     }
   }
 
-  #hold(): void {
-    this.#holds += 1
+  #suspend(): void {
+    this.#suspensions += 1
     clearTimeout(this.#timer)
   }
 
   #release(): void {
-    this.#holds -= 1
+    this.#suspensions -= 1
     this.restart()
   }
 }

@@ -83,9 +83,14 @@ async function pin(node: IpfsNode, root: Block, sources: readonly IpfsNode[] = [
 }
 
 /** A guess uses only the channel, and not Bitswap. */
-async function guess(node: IpfsNode, roots: readonly Block[], source: IpfsNode, guessedBytes: number): Promise<void> {
+async function guess(
+  node: IpfsNode,
+  roots: readonly Block[],
+  source: IpfsNode,
+  speculativeBytes: number,
+): Promise<void> {
   const pins = roots.map((root) => toPin(root))
-  await node.pins.addMany(pins, { signal: AbortSignal.timeout(15_000), sources: [nodeId(source)], guessedBytes })
+  await node.pins.addMany(pins, { signal: AbortSignal.timeout(15_000), sources: [nodeId(source)], speculativeBytes })
 }
 
 const cidsOf = (node: IpfsNode): string[] =>

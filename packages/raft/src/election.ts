@@ -10,7 +10,7 @@ import {
   hasWorkingState,
   hasSlowConnections,
   hasWorkingQuorum,
-  isHoldingUp,
+  isBottleneck,
   isStalled,
   isWaitingForDisk,
 } from './health.ts'
@@ -226,7 +226,7 @@ function yieldTurn(core: Core, to: NodeId): void {
 
 /** Step down if no majority of the voters works, or if a majority only waits for this leader. */
 export function checkQuorum(core: Core, leader: LeaderState): void {
-  if (isHoldingUp(core, leader) || hasSlowConnections(core, leader)) {
+  if (isBottleneck(core, leader) || hasSlowConnections(core, leader)) {
     const request = askSuccessor(core, leader)
     if (request !== null) core.outbox.send(request)
     becomeFollower(core, core.term, null)

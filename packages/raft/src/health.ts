@@ -25,7 +25,7 @@ export type Health =
   | 'silent'
 
 /** After so many election timeouts, a node is behind, and a write is overdue. */
-export const PATIENCE = 3
+export const BEHIND_AFTER = 3
 /** After so many election timeouts without an advance, a node no longer counts for a quorum. */
 export const STALLED_AFTER = 10
 /** For so many election timeouts, the log waits for a node that fell silent during a snapshot. */
@@ -68,7 +68,7 @@ export function healthOf(core: Core, progress: Progress): Health {
   if (!isHeard(core, progress)) return 'silent'
   if (progress.flow.kind === 'snapshot') return 'behind'
   if (isStalled(core, progress.wait)) return 'stalled'
-  if (core.now - (progress.upToDateTick ?? progress.sinceTick) >= allowedTicks(core, PATIENCE)) return 'behind'
+  if (core.now - (progress.upToDateTick ?? progress.sinceTick) >= allowedTicks(core, BEHIND_AFTER)) return 'behind'
 
   const isRoundShort = core.now - progress.round.tick < allowedTicks(core, 1)
   return isRoundShort && progress.upToDateTick !== undefined ? 'caught-up' : 'unknown'
@@ -97,7 +97,7 @@ export function hasWorkingState(core: Core): boolean {
 
 /** The work of this node that takes too long. */
 export function findOverdue(core: Core): 'write' | 'apply' | null {
-  if (core.writeWait.ticks >= Math.min(allowedTicks(core, PATIENCE), stalledTicks(core))) return 'write'
+  if (core.writeWait.ticks >= Math.min(allowedTicks(core, BEHIND_AFTER), stalledTicks(core))) return 'write'
   return isStalled(core, core.applyWait) ? 'apply' : null
 }
 
@@ -114,7 +114,7 @@ export function hasWorkingQuorum(core: Core, leader: LeaderState): boolean {
 }
 
 /** Whether the other voters would be much faster without this leader, which waits for its own disk or state. */
-export function isHoldingUp(core: Core, leader: LeaderState): boolean {
+export function isBottleneck(core: Core, leader: LeaderState): boolean {
   const wait = isStalled(core, core.applyWait) ? core.applyWait : core.writeWait
   const { ticks } = wait
   if (ticks < core.settings.electionTicks) return false

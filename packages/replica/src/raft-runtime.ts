@@ -31,7 +31,7 @@ import {
   type InstallSnapshot,
   type Message,
   type NodeId,
-  PATIENCE,
+  BEHIND_AFTER,
   type Raft,
   type RaftStatus,
   type SoftState,
@@ -210,7 +210,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       onFailure: ({ message }) => this.progress.report('snapshot-failed', message),
       onStall: (isStalled) => this.progress.report('snapshot-failed', isStalled ? 'a write does not end' : undefined),
       stallMs: STALLED_AFTER * this.timing.electionTimeoutMs,
-      patienceMs: PATIENCE * this.timing.electionTimeoutMs,
+      patienceMs: BEHIND_AFTER * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
       holdMs,
     })
@@ -235,7 +235,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       { ...this.limits, maxBusyMs: this.timing.heartbeatMs / 10, baseIndex: boot.base.index },
     )
 
-    this.#startByMs = clock.nowMs() + PATIENCE * this.timing.electionTimeoutMs
+    this.#startByMs = clock.nowMs() + BEHIND_AFTER * this.timing.electionTimeoutMs
     components.raftTransport.setHandler({
       onMessage: (message: Message) => {
         // A peer whose disk hangs at its start cannot report that. So it must not seem to work.

@@ -240,7 +240,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
 
     const committed =
       idempotencyKey === undefined
-        ? await this.#requests.ask({ command: pending }, signal)
+        ? await this.#requests.submit({ command: pending }, signal)
         : await this.#proposeOnce(pending, idempotencyKey, signal)
     if (this.isDiverged()) {
       throw new CommitOutcomeUnknownError(
@@ -500,7 +500,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
     const fingerprint = hash('sha256', this.#runtime.codec.encodeCommand(command), 'buffer')
 
     try {
-      return await this.#requests.ask({ command, idempotency: { key, fingerprint } }, signal)
+      return await this.#requests.submit({ command, idempotency: { key, fingerprint } }, signal)
     } catch (error) {
       if (errorToResponse(toError(error)).kind !== 'refused') throw error
 
@@ -515,7 +515,7 @@ export class Replica<Command, Outcome, Events extends ReplicaEvents = ReplicaEve
   async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Written> {
     this.gate.check('membership')
     const wait = this.#wait(signal)
-    const { revision } = await this.#requests.ask({ change }, signal)
+    const { revision } = await this.#requests.submit({ change }, signal)
 
     // The caller should see its change in `status`. But the change is committed, so a failed wait is no error.
     await this.#runtime.conditions.until(() => this.#runtime.appliedIndex >= revision, wait).catch(() => false)

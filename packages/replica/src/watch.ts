@@ -13,7 +13,7 @@ import { isRollback } from './state/staged-backup.ts'
 /** A watch holds about so many bytes of the log at a time. */
 const READ_BYTES = 64 * 1024
 /** An ordinary election takes fewer election timeouts. See `WatchOptions.requireLeader`. */
-const LEADER_PATIENCE = 3
+const LEADER_WAIT_ELECTION_TIMEOUTS = 3
 
 /** The options of `watch`. */
 export interface WatchOptions extends AbortOptions {
@@ -121,7 +121,7 @@ async function waitForEntry(
     await gate.until('read', () => isApplied() || lacksLeader(), { signal })
     if (isApplied()) return
 
-    const deadlineMs = runtime.clock.nowMs() + LEADER_PATIENCE * runtime.timing.electionTimeoutMs
+    const deadlineMs = runtime.clock.nowMs() + LEADER_WAIT_ELECTION_TIMEOUTS * runtime.timing.electionTimeoutMs
     const isInTime = await gate.until('read', () => isApplied() || !lacksLeader(), { deadlineMs, signal })
     if (!isInTime) throw new NoLeaderError(`resume the watch later, or on another node: ${runtime.describeQuorum()}`)
   }

@@ -35,22 +35,22 @@ export interface WorkerInit {
    */
   readonly retryMs?: number
   /**
-   * The largest part of the time that rounds may take, from 0 to 1. Asked after each round. `wake` cannot shorten this
-   * rest.
+   * The largest part of the time that rounds may take, from 0 to 1. Asked after each round. `wake` cannot shorten the
+   * resulting pause.
    *
    * @default 1
    */
   readonly share?: () => number
   /**
-   * The shortest rest after a round, in which work gathers for the next one. Asked after each round.
+   * The shortest pause after a round, so that the next round gets a larger batch. Asked after each round.
    *
    * @default 0
    */
-  readonly minRestMs?: () => number
+  readonly minPauseMs?: () => number
 }
 
-/** A round that has waited for the network or a disk has not used the thread. So the rest for its share has a limit. */
-const MAX_REST_MS = 500
+/** Limits the pause for `share`, because a round that has waited for the network or a disk has not used the thread. */
+const MAX_SHARE_PAUSE_MS = 500
 /** The longest delay of a timer. */
 const MAX_PAUSE_MS = 2 ** 31 - 1
 
@@ -122,9 +122,9 @@ export class Worker {
       })
 
       const shareMs = Math.floor((clock.nowMs() - startMs) * (1 / (this.#init.share?.() ?? 1) - 1))
-      const restMs = Math.max(Math.min(shareMs, MAX_REST_MS), this.#init.minRestMs?.() ?? 0)
-      await this.#sleep(restMs, { canWake: false })
-      if (!this.#isDue) await this.#sleep(pauseMs - restMs, { canWake: true })
+      const minPauseMs = Math.max(Math.min(shareMs, MAX_SHARE_PAUSE_MS), this.#init.minPauseMs?.() ?? 0)
+      await this.#sleep(minPauseMs, { canWake: false })
+      if (!this.#isDue) await this.#sleep(pauseMs - minPauseMs, { canWake: true })
     }
   }
 

@@ -66,7 +66,7 @@ describe('Worker', () => {
   })
 
   it('lets work gather after a round, also if it is woken', async () => {
-    const { worker, starts } = await start(() => taking(10, Infinity), { minRestMs: () => 50 })
+    const { worker, starts } = await start(() => taking(10, Infinity), { minPauseMs: () => 50 })
     await vi.advanceTimersByTimeAsync(15)
     worker.wake()
     await vi.advanceTimersByTimeAsync(200)

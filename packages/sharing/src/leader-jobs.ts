@@ -130,7 +130,7 @@ export class LeaderJobs implements Startable {
     if (this.#init.takeOverMs === undefined || this.#inherited?.term === term) return
 
     await this.#setJobs(new Map())
-    await consensus.find([], { consistency: 'linearizable', signal })
+    await consensus.waitForSync({ signal })
     this.#inherited = { term, rows: consensus.all(this.#init.table) }
   }
 

@@ -6,14 +6,14 @@ import { Violation } from './violation.ts'
 
 /** @param pins - all pins of the view. */
 export function checkCounts(
-  { allocatedPeers, held }: Pick<PinsetView, 'allocatedPeers' | 'held'>,
+  { allocatedPeers, assignedTo }: Pick<PinsetView, 'allocatedPeers' | 'assignedTo'>,
   pins: readonly Pin[],
 ): void {
   const expected = new Map<PeerId, number>()
   for (const peer of pins.flatMap((each) => allocationsOf(each))) expected.set(peer, (expected.get(peer) ?? 0) + 1)
   const everywhere = pins.filter(({ placement }) => placement.kind === 'everywhere').length
   for (const peer of new Set([...expected.keys(), ...allocatedPeers])) {
-    const count = held(peer)
+    const count = assignedTo(peer)
     const sizes = pins
       .filter((each) => each.placement.kind === 'everywhere' || allocationsOf(each).includes(peer))
       .map(({ bytes }) => bytes)

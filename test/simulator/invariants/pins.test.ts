@@ -136,11 +136,11 @@ describe('finished pins', () => {
 describe('counted allocated peers', () => {
   it('checkCounts() finds a wrong count, and an allocated peer that the view does not know', () => {
     const pins = [pin, { ...pin, placement: toPlacement({ allocations: [a, b] }) }]
-    const held = () => ({ allocated: 1, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 2 })
-    checkCounts({ allocatedPeers: [a, b], held }, pins)
-    expect(() => checkCounts({ allocatedPeers: [a], held }, pins)).toThrow('counted holders')
-    expect(() => checkCounts({ allocatedPeers: [a, b, c], held }, pins)).toThrow('c has 0 pins')
-    expect(() => checkCounts({ allocatedPeers: [a, b], held }, [...pins, pin])).toThrow('2 of all peers')
+    const assignedTo = () => ({ allocated: 1, allocatedBytes: 0, everywhere: 1, bytes: 0, unknownSizes: 2 })
+    checkCounts({ allocatedPeers: [a, b], assignedTo }, pins)
+    expect(() => checkCounts({ allocatedPeers: [a], assignedTo }, pins)).toThrow('counted holders')
+    expect(() => checkCounts({ allocatedPeers: [a, b, c], assignedTo }, pins)).toThrow('c has 0 pins')
+    expect(() => checkCounts({ allocatedPeers: [a, b], assignedTo }, [...pins, pin])).toThrow('2 of all peers')
   })
 })
 

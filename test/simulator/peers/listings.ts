@@ -60,7 +60,7 @@ export async function checkView(world: PinsetWorld, { name }: SimulatedPeer, vie
     for (const [at, { cid }] of pins.entries()) {
       checkWanted(name, cid, world.pinset.versionAt(cid, revision), records[at])
     }
-    checkCounts({ allocatedPeers: view.allocatedPeers, held: (peer) => view.held(peer) }, pins)
+    checkCounts({ allocatedPeers: view.allocatedPeers, assignedTo: (peer) => view.assignedTo(peer) }, pins)
     for (const [at, select] of selections.entries()) checkListed(select, lists[at] ?? [], requests)
     const expired = new Set(
       requests.filter((each) => (each.expireAtMs ?? Infinity) < beforeMs).map(({ cid }) => cid.toString()),

@@ -69,7 +69,7 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
     get allocatedPeers(): never {
       throw needsAllPins()
     },
-    held() {
+    assignedTo() {
       throw needsAllPins()
     },
     pins,

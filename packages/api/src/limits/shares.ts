@@ -20,7 +20,7 @@ const RESERVE = 1 / 8
 
 export class Shares {
   readonly #max: number
-  readonly #held = new Map<string, number>()
+  readonly #usedByCaller = new Map<string, number>()
   #used = 0
 
   constructor(max: number) {
@@ -30,10 +30,10 @@ export class Shares {
   /** Whether this caller may take a slot now. */
   allows(caller: Caller): boolean {
     const free = this.#max - this.#used
-    const held = caller.reduce((sum, name) => sum + (this.#held.get(name) ?? 0), 0)
+    const used = caller.reduce((sum, name) => sum + (this.#usedByCaller.get(name) ?? 0), 0)
 
     const isLocal = caller === LOCAL_ADMINISTRATOR || caller === LOCAL_PROGRAMS
-    return isLocal ? free > 0 || held < this.#max * RESERVE : held < free
+    return isLocal ? free > 0 || used < this.#max * RESERVE : used < free
   }
 
   /** Call this only if `allows(caller)`, and call `release` once afterwards. */
@@ -52,17 +52,17 @@ export class Shares {
    * @param things - what the slots are for.
    */
   describe(caller: Caller, things: string): string {
-    const name = caller.findLast((each) => this.#held.has(each))
+    const name = caller.findLast((each) => this.#usedByCaller.has(each))
     if (name === undefined || this.#used >= this.#max) return `${this.#used} ${things}`
-    return `${this.#held.get(name)} ${things} of ${name}`
+    return `${this.#usedByCaller.get(name)} ${things} of ${name}`
   }
 
   #add(caller: Caller, slots: number): void {
     this.#used += slots
     for (const name of caller) {
-      const held = (this.#held.get(name) ?? 0) + slots
-      if (held === 0) this.#held.delete(name)
-      else this.#held.set(name, held)
+      const used = (this.#usedByCaller.get(name) ?? 0) + slots
+      if (used === 0) this.#usedByCaller.delete(name)
+      else this.#usedByCaller.set(name, used)
     }
   }
 }

@@ -96,7 +96,7 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
   const { members } = cluster.clusterStatus()
   if (caller.onlyOwner === undefined) {
     return members.map(({ peerId, name }) => {
-      const { allocated, everywhere, bytes, unknownSizes } = view.held(peerId)
+      const { allocated, everywhere, bytes, unknownSizes } = view.assignedTo(peerId)
       return { peerId, name, pins: allocated + everywhere, bytes, unknownSizes }
     })
   }

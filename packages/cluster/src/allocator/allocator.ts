@@ -193,7 +193,7 @@ export class Allocator {
     const { problem = '' } = this.#attempts.get(peerId) ?? {}
     // The caller gives up now. If it tries again, the situation may be better.
     if (problem !== '') this.#leaving.delete(peerId)
-    return { pins: view.held(peerId).allocated, revision: view.revision, problem }
+    return { pins: view.assignedTo(peerId).allocated, revision: view.revision, problem }
   }
 
   /**
@@ -434,7 +434,7 @@ export class Allocator {
       .map((peerId) => ({
         peerId,
         leaves: !members.has(peerId) || this.#isLeaving(peerId),
-        pins: view.held(peerId).allocated,
+        pins: view.assignedTo(peerId).allocated,
       }))
       .filter(({ peerId, leaves }) => (leaves || this.#isGone(peerId)) && !this.#isExpected(peerId))
   }

@@ -55,7 +55,7 @@ interface FailedCopy {
 }
 
 type MovePinsAwayComponents = StatusComponents & {
-  readonly consensus: Pick<Consensus, 'events' | 'leader'>
+  readonly consensus: Pick<Consensus, 'events' | 'leader' | 'waitForSync'>
   readonly departures: Pick<DepartureCheck, 'checkRemoval'>
 }
 
@@ -85,7 +85,7 @@ export async function* movePinsAway(
 
   const running = new RemovalCheck(components, peerId, { isDead: false })
   for (; ; await sleep(PAUSE_MS, undefined, { signal })) {
-    await consensus.find([], { consistency: 'linearizable', signal })
+    await consensus.waitForSync({ signal })
     const { response } = await reports.ask(member, { signal })
     failures = response === null ? failures + 1 : 0
     // The leader gives its pins to others after the removal.

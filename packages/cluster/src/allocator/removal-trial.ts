@@ -90,7 +90,7 @@ function addPinned(candidate: Candidate, bytes: number): Candidate {
 
 async function readAllocatedBytes(consensus: Pinset, peerId: PeerId): Promise<number> {
   await using view = await consensus.state()
-  return view.held(peerId).allocatedBytes
+  return view.assignedTo(peerId).allocatedBytes
 }
 
 /** Yields the pins of this peer. Their groups are copies, so that the trial can change them. */

@@ -91,7 +91,7 @@ export function watchDenylist(
 
 /** See `Cluster.changeDenyRules`. */
 export async function changeDenyRules(
-  consensus: ExtensionHost & Pick<Consensus, 'find'>,
+  consensus: ExtensionHost & Pick<Consensus, 'waitForSync'>,
   { rules: texts, remove = false }: DenyChange,
   options?: AbortOptions,
 ): Promise<Written> {
@@ -99,7 +99,7 @@ export async function changeDenyRules(
   let written: Written | undefined
   if (!remove) {
     // A peer that is behind may still have a rule that somebody has removed.
-    const { revision } = await consensus.find([], { ...options, consistency: 'linearizable' })
+    const revision = await consensus.waitForSync(options)
     wanted = findNewDenyRules(consensus.all(DENY), wanted)
     written = { revision }
   }

@@ -87,7 +87,7 @@ export class EventFeed implements Startable {
   /** See `Cluster.watch`. */
   async *watch({ after, signal }: WatchOptions = {}): AsyncGenerator<ClusterEvent> {
     const { consensus } = this.#components
-    if (after !== undefined) await consensus.find([], { minRevision: after, signal })
+    if (after !== undefined) await consensus.waitForRevision(after, { signal })
     const revision = after ?? consensus.status().appliedIndex
     const events = this.#buffer.read(revision, [{ kind: 'begin', revision }, ...this.#present], { signal })
 

@@ -11,7 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { askMembers } from '../rpc/ask-members.ts'
 
 /** How long to wait until all members know the same revision. */
-const PATIENCE_MS = 10_000
+const AGREEMENT_TIMEOUT_MS = 10_000
 const PAUSE_MS = 100
 
 /** The checksums of a member by revision. */
@@ -26,7 +26,7 @@ export async function compareMembers(
   { signal }: AbortOptions = {},
 ): Promise<PinsetAgreement> {
   const { members } = consensus.peers().membership
-  const deadlineMs = performance.now() + PATIENCE_MS
+  const deadlineMs = performance.now() + AGREEMENT_TIMEOUT_MS
 
   for (;;) {
     const responses = await askMembers(rpc, members, CONSENSUS_METHODS.checkpoints, null, { signal })

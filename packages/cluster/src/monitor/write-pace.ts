@@ -1,10 +1,10 @@
 /**
  * Measures how fast the pinset changes. After a lone change, the work for it begins at once. In a _stream_ of changes,
- * the work gathers for a moment, because each batch has a fixed cost.
+ * the work is delayed and batched, because each batch has a fixed cost.
  */
 
-/** Somebody may wait for the end of a short stream. So the work gathers longer only when the stream lasts. */
-const GATHER = { minMs: 400, maxMs: 800, shareOfStream: 0.1 }
+/** Somebody may wait for the end of a short stream. So the delay grows only when the stream lasts. */
+const BATCH_DELAY = { minMs: 400, maxMs: 800, shareOfStream: 0.1 }
 const DECAY_MS = 400
 /** A stream has at least about this many changes in `DECAY_MS`, which is 8 in a second. */
 const STREAM_CHANGES = 3.2
@@ -32,12 +32,12 @@ export class WritePace {
     if (recent < STREAM_CHANGES / 2) this.#streamBeganMs = this.#lastChangeMs
   }
 
-  /** For `WorkerInit.minRestMs`. 0 unless the pinset changes in a stream. */
-  readonly gatherMs = (): number => {
+  /** For `WorkerInit.minPauseMs`. 0 unless the pinset changes in a stream. */
+  readonly batchDelayMs = (): number => {
     if (this.#countRecent() < STREAM_CHANGES) return 0
 
     const streamMs = this.#lastChangeMs - this.#streamBeganMs
-    return Math.min(Math.max(GATHER.shareOfStream * streamMs, GATHER.minMs), GATHER.maxMs)
+    return Math.min(Math.max(BATCH_DELAY.shareOfStream * streamMs, BATCH_DELAY.minMs), BATCH_DELAY.maxMs)
   }
 
   #countRecent(): number {

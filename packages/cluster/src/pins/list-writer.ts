@@ -29,7 +29,10 @@ import { ListedNames } from './listed-names.ts'
 import { Group, groupsOf, roundsOf } from './pin-groups.ts'
 import type { Replacement } from './replacement.ts'
 
-export type ListConsensus = Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'>
+export type ListConsensus = Pick<
+  Consensus,
+  'find' | 'logPins' | 'logUnpins' | 'state' | 'status' | 'waitForRevision' | 'waitForSync'
+>
 
 export interface ListWriterComponents {
   readonly consensus: ListConsensus
@@ -190,10 +193,7 @@ export class ListWriter<Request extends ListedPin> {
     if (taken.length === 0) return nothing
 
     try {
-      this.#caughtUp ??= this.#components.consensus.find([], {
-        consistency: 'linearizable',
-        signal: this.#options.signal,
-      })
+      this.#caughtUp ??= this.#components.consensus.waitForSync(this.#options)
       await this.#caughtUp
 
       const { changes, revision } = await this.#compare(group)

@@ -29,7 +29,7 @@ export async function* pinMany<Request extends ListedPin>(
   adoption?: ListWriterComponents['adoption'],
 ): AsyncGenerator<PinManyProgress<Request>, void> {
   const { replace = false, onlyOwner, signal } = options
-  let { revision } = await consensus.find([], { consistency: replace ? 'linearizable' : 'local', signal })
+  let revision = await (replace ? consensus.waitForSync({ signal }) : consensus.waitForRevision(0, { signal }))
   const unchangedSince = options.unchangedSince ?? (replace ? revision : undefined)
   const replacement = replace ? new Replacement(unchangedSince ?? revision, onlyOwner) : undefined
   const writer = new ListWriter<Request>({ consensus, adoption, replacement }, { ...options, unchangedSince })

@@ -19,7 +19,7 @@ export function withoutShards(view: PinsetView): PinsetView {
     count: view.count - view.shardCount,
     shardCount: 0,
     allocatedPeers: view.allocatedPeers,
-    held: (peerId) => view.held(peerId),
+    assignedTo: (peerId) => view.assignedTo(peerId),
     async *pins(options) {
       for await (const page of readPages(view, options)) yield* page
     },

@@ -11,7 +11,7 @@ export interface PoolContext extends PoolComponents {
 }
 
 /** What decides where content goes. */
-export interface Wish {
+export interface PlacementPolicy {
   readonly copies: number
   /** Up to this many, where they fit. */
   readonly maxCopies?: number | undefined
@@ -23,7 +23,7 @@ export interface Wish {
 }
 
 /** Whether the content gets shards, also if it fits on single machines. */
-export function wantsShards({ previous, shardBytes }: Wish): boolean {
+export function wantsShards({ previous, shardBytes }: PlacementPolicy): boolean {
   return shardBytes !== undefined || previous?.placement.kind === 'shards'
 }
 

@@ -66,7 +66,7 @@ export async function keepShards(
   options: UploadOptions & TopOptions,
 ): Promise<StoredContent> {
   const usual = await planShards(context, cut, packing, options)
-  if (!needsSmallerShards(context, usual)) return await holdShards(context, usual, options)
+  if (!needsSmallerShards(context, usual)) return await leaseShards(context, usual, options)
 
   const maxPieceBytes = packing.maxPieceBytes * SMALL_SHARD_SHARE
   const unchanged = usual.below.flatMap(({ pieces }) => pieces).filter(({ base, bytes }) => base?.bytes === bytes)
@@ -75,7 +75,7 @@ export async function keepShards(
   const smallCut = await packing.cutAgain?.({ maxPieceBytes, earlier }).catch(() => undefined)
   const isComplete = smallCut?.pieces.every(({ holders }) => holders.length > 0) === true
   const second = isComplete ? await planShards(context, smallCut, { ...packing, maxPieceBytes }, options) : usual
-  return await holdShards(context, isRefused(second.plan) ? usual : second, options)
+  return await leaseShards(context, isRefused(second.plan) ? usual : second, options)
 }
 
 /** Leaves out a shard whose list is lost. Its pieces get new shards. */
@@ -140,7 +140,7 @@ async function planShards(
   return { cut, top, below, units, plan }
 }
 
-async function holdShards(
+async function leaseShards(
   context: PoolContext,
   { cut, top, below, units, plan }: ShardPlan,
   options: UploadOptions & TopOptions,
@@ -173,12 +173,12 @@ async function holdShards(
       if (peerId === undefined) return
       if (plan.unusedBytes < listBytes && (await wouldReclaim(context, peerId, listBytes, options))) {
         const fresh = own.filter(({ cid }) => units.some((unit) => unit.cid === cid))
-        await holdPieces(members, peerId, fresh, options)
+        await leasePieces(members, peerId, fresh, options)
       }
 
       const roots = own.map(({ cid }) => cid)
       const blocks = own.flatMap((shard) => shard.blocks)
-      await members.hold(peerId, roots, blocks, { ...options, isForeign })
+      await members.protect(peerId, roots, blocks, { ...options, isForeign })
     },
   )
   // After a failure, no call may go on and protect blocks beyond the end of the upload.
@@ -206,14 +206,14 @@ async function wouldReclaim(
 }
 
 /** Keeps a full member from deleting the pieces of these shards to make room for their lists. */
-async function holdPieces(
+async function leasePieces(
   members: PoolMembers,
   peerId: PeerId,
   shards: readonly PackedShard[],
   options: UploadOptions,
 ): Promise<void> {
   const stored = shards.flatMap(({ pieces }) => pieces).filter(({ holders }) => holders.includes(peerId))
-  for (const roots of splitList(stored.map(({ cid }) => cid))) await members.hold(peerId, roots, [], options)
+  for (const roots of splitList(stored.map(({ cid }) => cid))) await members.protect(peerId, roots, [], options)
 }
 
 /**

@@ -41,7 +41,7 @@ export async function keepWhole(
   options: UploadOptions,
 ): Promise<StoredContent> {
   const [holder = members.self] = holders
-  await members.hold(holder, [root], [], options)
+  await members.protect(holder, [root], [], options)
 
   const [whole] = await members.locate([root], options)
   if (whole === undefined) throw new IncompleteDagError('the peer that has the content no longer responds; try again')

@@ -14,7 +14,7 @@ import type { CID } from 'multiformats/cid'
 
 import { MIN_SHARD_BYTES } from '../allocator/plan.ts'
 import type { PlannedUnit } from './calls.ts'
-import { type PoolContext, wantsShards, type Wish } from './context.ts'
+import { type PoolContext, wantsShards, type PlacementPolicy } from './context.ts'
 import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
 import { keepShards, type Packing, readEarlierShards, sizeOf } from './keep-shards.ts'
 import { avoidFailures, followWholePlan } from './keep-whole.ts'
@@ -35,34 +35,39 @@ import { mayBeSpread } from './survey.ts'
 export async function placeContent(
   context: PoolContext,
   root: CID,
-  wish: Wish,
+  policy: PlacementPolicy,
   options: UploadOptions,
 ): Promise<StoredContent> {
-  return await avoidFailures(context, options, () => placeOnce(context, root, wish, options))
+  return await avoidFailures(context, options, () => placeOnce(context, root, policy, options))
 }
 
-async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: UploadOptions): Promise<StoredContent> {
+async function placeOnce(
+  context: PoolContext,
+  root: CID,
+  policy: PlacementPolicy,
+  options: UploadOptions,
+): Promise<StoredContent> {
   const { consensus, content, members } = context
-  const { copies, maxCopies } = wish
+  const { copies, maxCopies } = policy
   const [record] = (await consensus.find([root], { signal: options.signal })).records
   const isSharded = record?.pin.placement.kind === 'shards'
   // An existing pin keeps its form if it can, because it may have other owners.
-  const needsShards = record === undefined ? wantsShards(wish) : isSharded
+  const needsShards = record === undefined ? wantsShards(policy) : isSharded
   if (record === undefined && !needsShards) {
     // Somebody may add the files of a removed pin again.
     const [presence] = await context.survey.find([{ cid: root, mode: 'recursive' }], options)
     const placement =
       presence &&
       mayBeSpread(presence, copies) &&
-      (await shardInPlace(context, root, { ...wish, needsRoom: true }, options))
+      (await shardInPlace(context, root, { ...policy, needsRoom: true }, options))
     if (placement) return placement
   }
 
   using reader = await content.openStored(root, options)
   const getBlock: GetBlock = (cid) => reader.getBlock(cid).catch(explainMissing)
-  const earlier = await readEarlierShards(isSharded ? record.pin : wish.previous, getBlock)
+  const earlier = await readEarlierShards(isSharded ? record.pin : policy.previous, getBlock)
   const { shardBytes } = await members.plans.askSizes(copies, options)
-  const maxPieceBytes = Math.max(MIN_SHARD_BYTES, Math.min(wish.shardBytes || Infinity, shardBytes))
+  const maxPieceBytes = Math.max(MIN_SHARD_BYTES, Math.min(policy.shardBytes || Infinity, shardBytes))
   const locate: CutOptions['locate'] = (cids) => members.locate(cids, options)
   let cutting: Promise<Cut> | undefined
   const cut = (): Promise<Cut> => {
@@ -104,7 +109,7 @@ async function placeOnce(context: PoolContext, root: CID, wish: Wish, options: U
 export async function checkNamedRoom(
   context: PoolContext,
   root: CID,
-  { copies, previous, userAllocations }: Wish,
+  { copies, previous, userAllocations }: PlacementPolicy,
   options: UploadOptions,
 ): Promise<void> {
   const { content, members } = context

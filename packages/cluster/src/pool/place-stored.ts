@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { MAX_REPEATED_SHARE } from '../allocator/plan.ts'
 import { findRemovedSizes } from '../removed/removed-list.ts'
 import type { PlannedUnit } from './calls.ts'
-import type { PoolContext, Wish } from './context.ts'
+import type { PoolContext, PlacementPolicy } from './context.ts'
 import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
 import { keepShards, type Packing, readEarlierShards, sizeOf } from './keep-shards.ts'
 import { followWholePlan } from './keep-whole.ts'
@@ -18,7 +18,7 @@ import { findBases, sumParts } from './shared-bytes.ts'
  * Like `placeContent`, but the pieces stay on their holders, unless they share blocks with a version elsewhere. The
  * content gets shards if they save a move, or if further copies fit only as shards.
  *
- * @param wish.mayLackBlocks - also keep the rest of a removed pin that has lost blocks.
+ * @param policy.mayLackBlocks - also keep the rest of a removed pin that has lost blocks.
  * @returns undefined if blocks are missing.
  * @throws {NoSpaceError} with `needsRoom`, when the missing copies do not fit.
  * @throws {RefusedError} when a member that is off may have the missing blocks of a removed pin.
@@ -33,7 +33,7 @@ export async function shardInPlace(
     older = [],
     mayLackBlocks = false,
     needsRoom,
-  }: Pick<Wish, 'copies' | 'maxCopies' | 'previous'> &
+  }: Pick<PlacementPolicy, 'copies' | 'maxCopies' | 'previous'> &
     Pick<EarlierShards, 'older'> &
     Pick<Packing, 'needsRoom'> & { readonly mayLackBlocks?: boolean },
   options: UploadOptions,
@@ -122,7 +122,7 @@ export async function findPieces(
 async function cutStored(
   { content, members, survey }: PoolContext,
   root: CID,
-  { copies, maxPieceBytes, earlier }: Pick<Wish, 'copies'> & Pick<CutOptions, 'earlier' | 'maxPieceBytes'>,
+  { copies, maxPieceBytes, earlier }: Pick<PlacementPolicy, 'copies'> & Pick<CutOptions, 'earlier' | 'maxPieceBytes'>,
   options: AbortOptions,
 ): Promise<Cut | undefined> {
   // A part with too few whole copies is cut further if other members have its first block.

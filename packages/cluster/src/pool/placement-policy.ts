@@ -10,7 +10,7 @@ import { allocationsOf } from '@pinset/model'
 
 import { explainNoLeader } from '../catch-up.ts'
 import { chooseUpdated } from '../versions/read-name.ts'
-import { findVersions, type PoolContext, wantsShards, type Wish } from './context.ts'
+import { findVersions, type PoolContext, wantsShards, type PlacementPolicy } from './context.ts'
 
 /**
  * A forecast of the options that the pin will get. The pin itself does not depend on it.
@@ -18,10 +18,10 @@ import { findVersions, type PoolContext, wantsShards, type Wish } from './contex
  * @returns undefined if this peer will keep the whole content.
  * @throws {RefusedError} when the upload names peers, but all peers would keep it.
  */
-export async function findWish(
+export async function findPlacementPolicy(
   { consensus }: PoolContext,
   { pin = {}, shardBytes, signal }: ImportOptions,
-): Promise<Wish | undefined> {
+): Promise<PlacementPolicy | undefined> {
   const { members, replaced } = consensus.peers().membership
   const parent = await findParent(consensus, pin, { signal })
   const factor =
@@ -45,8 +45,8 @@ export async function findWish(
 
   const maxCopies =
     pin.replicationFactorMax || parent?.request?.replicationFactorMax || consensus.defaultReplication().max
-  const wish = { copies: Math.max(1, factor), maxCopies, userAllocations, previous: parent?.record.pin, shardBytes }
-  return (factor > 0 && members.length > 1) || wantsShards(wish) ? wish : undefined
+  const policy = { copies: Math.max(1, factor), maxCopies, userAllocations, previous: parent?.record.pin, shardBytes }
+  return (factor > 0 && members.length > 1) || wantsShards(policy) ? policy : undefined
 }
 
 /** The pin that the upload updates, or else the newest version of its name. The new pin inherits from `request`. */

@@ -52,7 +52,7 @@ export interface UploadOptions extends AbortOptions {
 }
 
 /** The protection of the roots of one upload. */
-interface Held {
+interface ProtectedUpload {
   readonly protections: AsyncDisposable[]
   readonly timer: NodeJS.Timeout
 }
@@ -65,7 +65,7 @@ export class PoolMembers implements Startable {
   readonly parts = new UploadParts(ABANDONED_MS)
   readonly plans: PoolPlans
   readonly #components: PoolComponents
-  readonly #held = new Map<string, Held>()
+  readonly #protected = new Map<string, ProtectedUpload>()
   readonly #ends: (() => void)[] = []
 
   constructor(components: PoolComponents, self: PeerId) {
@@ -90,7 +90,7 @@ export class PoolMembers implements Startable {
     for (const end of this.#ends.splice(0)) end()
     await this.parts.stop()
     await this.plans.stop()
-    await Promise.all([...this.#held.keys()].map((uploadId) => this.#release(uploadId)))
+    await Promise.all([...this.#protected.keys()].map((uploadId) => this.#release(uploadId)))
   }
 
   /** See `CutOptions.locate`. A member that does not respond has nothing. */
@@ -122,7 +122,7 @@ export class PoolMembers implements Startable {
    *
    * @throws {IncompleteDagError} when no member has one of their blocks.
    */
-  async hold(
+  async protect(
     peerId: PeerId,
     roots: readonly CID[],
     blocks: readonly Block[],
@@ -195,20 +195,20 @@ export class PoolMembers implements Startable {
   }
 
   #protect(uploadId: string, protection: AsyncDisposable): void {
-    const held = this.#held.get(uploadId) ?? {
+    const upload = this.#protected.get(uploadId) ?? {
       protections: [],
       timer: setTimeout(() => void this.#release(uploadId), ABANDONED_MS).unref(),
     }
 
-    held.protections.push(protection)
-    held.timer.refresh()
-    this.#held.set(uploadId, held)
+    upload.protections.push(protection)
+    upload.timer.refresh()
+    this.#protected.set(uploadId, upload)
   }
 
   async #endHere({ uploadId, minRevision }: UploadEnd, signal: AbortSignal): Promise<null> {
     const { consensus } = this.#components
     this.plans.end(uploadId)
-    await consensus.find([], { minRevision, signal })
+    await consensus.waitForRevision(minRevision, { signal })
 
     await this.parts.release(uploadId)
     await this.#release(uploadId)
@@ -216,8 +216,8 @@ export class PoolMembers implements Startable {
   }
 
   async #release(uploadId: string): Promise<void> {
-    const { protections = [], timer } = this.#held.get(uploadId) ?? {}
-    this.#held.delete(uploadId)
+    const { protections = [], timer } = this.#protected.get(uploadId) ?? {}
+    this.#protected.delete(uploadId)
     clearTimeout(timer)
 
     await Promise.all(protections.map((protection) => protection[Symbol.asyncDispose]()))

@@ -117,7 +117,7 @@ export class Pool implements Startable {
   ): Promise<Result> {
     const { cid: root, userAllocations } = request
     const [newest] = await findVersions(this.#context.consensus, request, 1, { signal })
-    const wish = {
+    const policy = {
       copies: Math.max(1, this.storedPins.countCopies(request)),
       maxCopies: request.replicationFactorMax,
       userAllocations,
@@ -126,7 +126,7 @@ export class Pool implements Startable {
     const uploadId = randomUUID()
 
     try {
-      return await pin(await placeContent(this.#context, root, wish, { uploadId, signal }))
+      return await pin(await placeContent(this.#context, root, policy, { uploadId, signal }))
     } finally {
       await this.#context.members.endUpload(uploadId)
     }

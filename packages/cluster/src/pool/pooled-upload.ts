@@ -28,10 +28,10 @@ import { askStat } from '../members/member-copies.ts'
 import type { UploadRoute } from '../pins/import-entries.ts'
 import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Plan } from './calls.ts'
-import { type PoolContext, wantsShards, type Wish } from './context.ts'
-import { findWish } from './find-wish.ts'
+import { type PoolContext, wantsShards, type PlacementPolicy } from './context.ts'
 import { keepWhole } from './keep-whole.ts'
 import { placeContent, checkNamedRoom } from './place-content.ts'
+import { findPlacementPolicy } from './placement-policy.ts'
 import { isMemberFailure, type PoolMembers, type UploadOptions } from './pool-members.ts'
 import { isRefused, toRefusal } from './pool-plans.ts'
 import { SectionReader } from './section-reader.ts'
@@ -51,8 +51,8 @@ interface Size {
   readonly mayReclaim: boolean
 }
 
-type Leg = Pick<Run, 'maxBytes' | 'peerId'> & Partial<Run> & Pick<Size, 'mayReclaim'>
-type Legs = AsyncIterator<Leg, never>
+type Segment = Pick<Run, 'maxBytes' | 'peerId'> & Partial<Run> & Pick<Size, 'mayReclaim'>
+type Segments = AsyncIterator<Segment, never>
 
 /** The state of a stream that outlives a plan. */
 interface Stream {
@@ -65,7 +65,7 @@ interface Stream {
   readonly full: Set<PeerId>
   size: Size
   /** The running request to a member. `countSent` updates `sentBytes`. */
-  request?: (Leg & { readonly countSent: () => void }) | undefined
+  request?: (Segment & { readonly countSent: () => void }) | undefined
 }
 
 export class PooledUpload implements UploadRoute {
@@ -75,7 +75,7 @@ export class PooledUpload implements UploadRoute {
   readonly #options: ImportOptions
   readonly #placements = new Map<string, StoredContent>()
   readonly #uploadId: string
-  #wish: Promise<Wish | undefined> | undefined
+  #policy: Promise<PlacementPolicy | undefined> | undefined
   /** Blocks were left out, because members store them. */
   #hasSkipped = false
 
@@ -87,10 +87,10 @@ export class PooledUpload implements UploadRoute {
 
   async importBlocks(upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
     // Check the named peers before the first byte.
-    if (this.#options.pin?.userAllocations?.length) await this.#findWish()
+    if (this.#options.pin?.userAllocations?.length) await this.#findPolicy()
 
     const { plans } = this.#context.members
-    if (plans.has(this.#uploadId)) this.isSpread = (await this.#findWish()) !== undefined
+    if (plans.has(this.#uploadId)) this.isSpread = (await this.#findPolicy()) !== undefined
 
     try {
       const imported = await this.#send(upload, importHere)
@@ -135,7 +135,7 @@ export class PooledUpload implements UploadRoute {
   async #hasLargeVersion(roots: readonly CID[]): Promise<boolean> {
     const { consensus, members, rpc } = this.#context
     const { signal } = this.#options
-    if ((await this.#findWish())?.previous === undefined) return false
+    if ((await this.#findPolicy())?.previous === undefined) return false
 
     const { records } = await consensus.find(roots, { signal })
     const fresh = roots.filter((_, at) => records[at] === undefined)
@@ -144,15 +144,15 @@ export class PooledUpload implements UploadRoute {
   }
 
   async #placeRoots(roots: readonly CID[], imported: ImportedBlocks): Promise<ImportedBlocks> {
-    const wish = this.isSpread ? await this.#findWish() : undefined
-    if (wish === undefined || roots.length === 0) {
+    const policy = this.isSpread ? await this.#findPolicy() : undefined
+    if (policy === undefined || roots.length === 0) {
       this.#context.members.plans.pause(this.#uploadId)
       return imported
     }
 
     this.#context.members.plans.resume(this.#uploadId)
     const options = { uploadId: this.#uploadId, signal: this.#options.signal }
-    for (const root of roots) this.#placements.set(cidKey(root), await this.#place(root, wish, options))
+    for (const root of roots) this.#placements.set(cidKey(root), await this.#place(root, policy, options))
     return { ...imported, lease: { roots, release: () => this.end(), abandon: () => {} } }
   }
 
@@ -164,17 +164,17 @@ export class PooledUpload implements UploadRoute {
     await this.#context.members.endUpload(this.#uploadId)
   }
 
-  async #place(root: CID, wish: Wish, options: UploadOptions): Promise<StoredContent> {
-    if (!isNamed(wish)) return await placeContent(this.#context, root, wish, options)
+  async #place(root: CID, policy: PlacementPolicy, options: UploadOptions): Promise<StoredContent> {
+    if (!isNamed(policy)) return await placeContent(this.#context, root, policy, options)
 
     const { consensus, members } = this.#context
     const [record] = (await consensus.find([root], { signal: options.signal })).records
     if (record?.pin.placement.kind === 'shards') throw shardsOnNamedPeers()
-    if (record === undefined) await checkNamedRoom(this.#context, root, wish, options)
+    if (record === undefined) await checkNamedRoom(this.#context, root, policy, options)
 
     const [whole] = await members.locate([root], options)
-    const holder = whole?.holders.find((peerId) => wish.userAllocations.includes(peerId))
-    const stored = await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(wish))], options)
+    const holder = whole?.holders.find((peerId) => policy.userAllocations.includes(peerId))
+    const stored = await keepWhole(this.#context, root, [holder ?? (await this.#chooseNamed(policy))], options)
 
     // Only the write of the pin knows which other peers may keep it. So this write plans and reserves again.
     await members.plans.release(options)
@@ -193,11 +193,11 @@ export class PooledUpload implements UploadRoute {
     }
 
     try {
-      for (let legs: Legs = this.#listLegs(stream); ;) {
+      for (let segments: Segments = this.#listSegments(stream); ;) {
         try {
-          return await this.#follow(legs, stream, upload, importHere)
+          return await this.#follow(segments, stream, upload, importHere)
         } catch (err) {
-          legs = await this.#recover(stream, err, upload.signal)
+          segments = await this.#recover(stream, err, upload.signal)
         }
       }
     } finally {
@@ -215,7 +215,7 @@ export class PooledUpload implements UploadRoute {
     if (stream.size.mayReclaim) return
 
     const { signal } = this.#options
-    const { copies = 1 } = (await this.#findWish()) ?? {}
+    const { copies = 1 } = (await this.#findPolicy()) ?? {}
     const distinct = new Map(blocks.map((block) => [cidKey(block.cid), block]))
     const bytes = await countUnpinnedBytes([...distinct.values()], copies, (cids, pinnedCopies) =>
       this.#context.content.has(cids, { pinnedCopies, signal }),
@@ -230,47 +230,52 @@ export class PooledUpload implements UploadRoute {
     return sums
   }
 
-  async #follow(first: Legs, stream: Stream, upload: BlockImport, importHere: ImportBlocks): Promise<ImportedBlocks> {
+  async #follow(
+    first: Segments,
+    stream: Stream,
+    upload: BlockImport,
+    importHere: ImportBlocks,
+  ): Promise<ImportedBlocks> {
     const { consensus, members } = this.#context
     const { reader, total, sentBytes } = stream
     const { signal, isForeign = false } = upload
     const hasOthers = consensus.peers().membership.members.length > 1
 
     stream.request = undefined
-    let legs = first
-    let leg = (await legs.next()).value
-    let endBytes = reader.bytes + leg.maxBytes
+    let segments = first
+    let segment = (await segments.next()).value
+    let endBytes = reader.bytes + segment.maxBytes
 
     // A node that runs out of space drops the earlier parts of the upload, so the stream must leave it before.
     const advanceTo = async (bytes: number): Promise<void> => {
       for (;;) {
         if (bytes <= endBytes) {
-          const storedBytes = (sentBytes.get(leg.peerId) ?? 0) + bytes - reader.bytes
-          if (leg.mayReclaim || storedBytes <= (leg.unusedBytes ?? Infinity)) return
+          const storedBytes = (sentBytes.get(segment.peerId) ?? 0) + bytes - reader.bytes
+          if (segment.mayReclaim || storedBytes <= (segment.unusedBytes ?? Infinity)) return
 
-          stream.full.add(leg.peerId)
+          stream.full.add(segment.peerId)
           const admitted = await this.#admitWhole(stream)
-          if (admitted !== undefined) legs = this.#toLegs(admitted, stream)
+          if (admitted !== undefined) segments = this.#toSegments(admitted, stream)
           endBytes = reader.bytes
         }
-        leg = (await legs.next()).value
-        endBytes += leg.maxBytes
+        segment = (await segments.next()).value
+        endBytes += segment.maxBytes
       }
     }
 
     for (;;) {
-      const { peerId, mayReclaim } = leg
+      const { peerId, mayReclaim } = segment
       const startBytes = reader.bytes
       const expectedBytes = mayReclaim ? Math.floor(Math.max(0, Math.min(endBytes, stream.size.bytes) - startBytes)) : 0
       const earlierBytes = sentBytes.get(peerId) ?? 0
       const countSent = (): void => void sentBytes.set(peerId, earlierBytes + reader.bytes - startBytes)
-      stream.request = { ...leg, countSent }
+      stream.request = { ...segment, countSent }
 
       const sections = reader.run(async (bytes) => {
         countSent()
         await advanceTo(bytes)
         reader.keepsCopies = hasOthers && endBytes < Infinity
-        return leg.peerId === peerId && leg.mayReclaim === mayReclaim
+        return segment.peerId === peerId && segment.mayReclaim === mayReclaim
       })
 
       const here = { ...upload, sections, mayReclaim, ...(upload.expectedBytes !== undefined && { expectedBytes }) }
@@ -292,14 +297,14 @@ export class PooledUpload implements UploadRoute {
    * Plans the rest of the stream after a member has failed. If blocks before the repeated sections are lost too, the
    * root is incomplete, and gets no pin.
    */
-  async #recover(stream: Stream, err: unknown, signal: AbortSignal): Promise<Legs> {
+  async #recover(stream: Stream, err: unknown, signal: AbortSignal): Promise<Segments> {
     const { reader, request, full, sentBytes } = stream
     const lacksSpace = err instanceof NoSpaceError
     const canResend = reader.keepsCopies && !reader.hasFailed
     if (request === undefined || !canResend || !(lacksSpace || isMemberFailure(err, signal))) throw err
 
-    const wish = await this.#findWish()
-    if (wish === undefined) throw err
+    const policy = await this.#findPolicy()
+    if (policy === undefined) throw err
 
     const { peerId } = request
     reader.rewind()
@@ -311,18 +316,18 @@ export class PooledUpload implements UploadRoute {
     else failed.add(peerId)
 
     const admitted = lacksSpace && !request.mayReclaim ? await this.#admitWhole(stream) : undefined
-    const hasOtherPeer = !isNamed(wish) || (!lacksSpace && this.#listWorkingNamed(wish).length > 0)
+    const hasOtherPeer = !isNamed(policy) || (!lacksSpace && this.#listWorkingNamed(policy).length > 0)
     if (admitted === undefined && !hasOtherPeer) throw err
 
-    const plan = admitted ?? (await this.#plan(wish, stream))
+    const plan = admitted ?? (await this.#plan(policy, stream))
     if (plan.kind === 'lacks-peers') throw err
-    return this.#toLegs(plan, stream)
+    return this.#toSegments(plan, stream)
   }
 
   /** Returns a plan that may delete removed content. Undefined: no upper limit of the size is known to fit. */
   async #admitWhole(stream: Stream): Promise<Plan | undefined> {
-    const wish = await this.#findWish()
-    if (wish === undefined || this.#options.isCounted === false) return undefined
+    const policy = await this.#findPolicy()
+    if (policy === undefined || this.#options.isCounted === false) return undefined
 
     const { reader, full } = stream
     const exactBytes = await reader.measure(MEASURED_BYTES)
@@ -331,12 +336,12 @@ export class PooledUpload implements UploadRoute {
     const earlierBytes = sum(this.#context.members.plans.sentBytes.get(this.#uploadId)?.values() ?? [], Number)
     const bytes =
       exactBytes === undefined
-        ? expectedBytes + (wish.previous?.bytes ?? 0)
+        ? expectedBytes + (policy.previous?.bytes ?? 0)
         : earlierBytes + stream.skippedBytes + exactBytes
     if (exactBytes === undefined && bytes < reader.bytes + MEASURED_BYTES) return undefined
 
     const size = { bytes, mayReclaim: true }
-    const plan = await this.#plan(wish, { ...stream, size })
+    const plan = await this.#plan(policy, { ...stream, size })
     if (isRefused(plan) && exactBytes === undefined) return undefined
 
     stream.size = size
@@ -369,12 +374,12 @@ export class PooledUpload implements UploadRoute {
 
   /** What any member can take without deleting removed content. */
   async #findUnusedBytes(): Promise<number> {
-    const wish = await this.#findWish()
-    if (wish === undefined) return Infinity
+    const policy = await this.#findPolicy()
+    if (policy === undefined) return Infinity
     // Unchanged blocks must stay with their peers, and must not count as new.
-    if (wish.previous !== undefined) return 0
+    if (policy.previous !== undefined) return 0
 
-    return (await this.#context.members.plans.askSizes(wish.copies, this.#options)).unusedBytes
+    return (await this.#context.members.plans.askSizes(policy.copies, this.#options)).unusedBytes
   }
 
   async #storeThere(...call: Parameters<PoolMembers['store']>): Promise<ImportedBlocks> {
@@ -389,7 +394,7 @@ export class PooledUpload implements UploadRoute {
       if (err instanceof NoSpaceError) {
         await this.#explainNamed(await this.#explainNoSpace(err), this.#context.members.self)
       }
-      if (!(err instanceof IncompleteDagError) || (await this.#findWish()) === undefined) throw err
+      if (!(err instanceof IncompleteDagError) || (await this.#findPolicy()) === undefined) throw err
 
       // Other members may have the rest, from earlier requests or versions.
       this.isSpread = true
@@ -401,7 +406,7 @@ export class PooledUpload implements UploadRoute {
   async #explainNoSpace(cause: NoSpaceError): Promise<NoSpaceError> {
     const { members } = this.#context.consensus.peers().membership
     const self = members.find(({ peerId }) => peerId === this.#context.members.self)
-    if (self === undefined || members.length === 1 || (await this.#findWish()) !== undefined) return cause
+    if (self === undefined || members.length === 1 || (await this.#findPolicy()) !== undefined) return cause
 
     const copies = Math.min(2, members.length - 1)
     return new NoSpaceError(
@@ -412,12 +417,12 @@ export class PooledUpload implements UploadRoute {
 
   /** Rethrows the error of this member. For a lack of space, it says why no other member gets the blocks. */
   async #explainNamed(cause: unknown, peerId: PeerId): Promise<never> {
-    const wish = cause instanceof NoSpaceError ? await this.#findWish() : undefined
-    if (!wish?.userAllocations.length) throw cause
+    const policy = cause instanceof NoSpaceError ? await this.#findPolicy() : undefined
+    if (!policy?.userAllocations.length) throw cause
 
-    const advice = wish.userAllocations.includes(peerId)
+    const advice = policy.userAllocations.includes(peerId)
       ? 'Name'
-      : `Start ${this.#namesText(wish.userAllocations)}, or name`
+      : `Start ${this.#namesText(policy.userAllocations)}, or name`
     throw new NoSpaceError(
       `${this.#namesText([peerId])}: ${messageOf(cause)} The upload may go on only to its named peers. ${advice} other peers with --allocations.`,
       { cause },
@@ -430,17 +435,17 @@ export class PooledUpload implements UploadRoute {
   }
 
   /**
-   * Yields the members for the stream, in order. `#toLegs` never returns, so nothing follows it.
+   * Yields the members for the stream, in order. `#toSegments` never returns, so nothing follows it.
    *
    * @throws {NoSpaceError} when the upload cannot fit, or needs more than all runs.
    */
-  async *#listLegs(stream: Stream): AsyncGenerator<Leg, never> {
+  async *#listSegments(stream: Stream): AsyncGenerator<Segment, never> {
     const { bytes: expectedBytes } = stream.size
     const { members, watch } = this.#context
     const { self } = members
     const mayNotFit = expectedBytes > (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE
-    // Without a wish, the upload stays on this peer in any case.
-    if (mayNotFit && (await this.#findWish()) !== undefined) await watch.refreshStorage()
+    // Without a policy, the upload stays on this peer in any case.
+    if (mayNotFit && (await this.#findPolicy()) !== undefined) await watch.refreshStorage()
 
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
@@ -448,32 +453,32 @@ export class PooledUpload implements UploadRoute {
       yield { peerId: self, maxBytes: smallBytes, mayReclaim: true }
     }
 
-    const wish = await this.#findWish()
+    const policy = await this.#findPolicy()
     const isAlone = this.#context.consensus.peers().membership.members.length === 1
     // An upload for named peers may be refused here, before it reserves room.
-    const fallback = wish !== undefined && isNamed(wish) ? await this.#chooseNamed(wish) : self
-    if (wish !== undefined) {
-      const isWhole = this.#options.isCounted === undefined && wish.previous === undefined && !beginsHere
+    const fallback = policy !== undefined && isNamed(policy) ? await this.#chooseNamed(policy) : self
+    if (policy !== undefined) {
+      const isWhole = this.#options.isCounted === undefined && policy.previous === undefined && !beginsHere
       const mayReclaim = isAlone || stream.size.mayReclaim || (isWhole && expectedBytes > 0)
       stream.size = { bytes: expectedBytes, mayReclaim }
 
-      const plan = await this.#plan(wish, stream)
+      const plan = await this.#plan(policy, stream)
       const isSmall = !beginsHere && expectedBytes <= smallBytes
       const goesOnUnplanned = plan.kind === 'lacks-peers' || (plan.kind === 'lacks-room' && isSmall)
-      if (!goesOnUnplanned) yield* this.#toLegs(plan, stream)
-      this.isSpread ||= wantsShards(wish) || fallback !== self
+      if (!goesOnUnplanned) yield* this.#toSegments(plan, stream)
+      this.isSpread ||= wantsShards(policy) || fallback !== self
     }
 
     // Without a plan, one peer stores the blocks, and the leader judges the pin.
-    for (;;) yield { peerId: fallback, maxBytes: Infinity, mayReclaim: wish === undefined || isAlone }
+    for (;;) yield { peerId: fallback, maxBytes: Infinity, mayReclaim: policy === undefined || isAlone }
   }
 
-  async *#toLegs(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): AsyncGenerator<Leg, never> {
+  async *#toSegments(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): AsyncGenerator<Segment, never> {
     if (isRefused(plan)) throw toRefusal(plan)
 
     this.isSpread = true
-    const wish = await this.#findWish()
-    const named = wish !== undefined && isNamed(wish) ? await this.#chooseNamed(wish, plan) : undefined
+    const policy = await this.#findPolicy()
+    const named = policy !== undefined && isNamed(policy) ? await this.#chooseNamed(policy, plan) : undefined
     for (const run of named === undefined ? plan.runs : [toNamedRun(plan, named)]) {
       if (!full.has(run.peerId)) yield { ...run, mayReclaim }
     }
@@ -492,7 +497,7 @@ export class PooledUpload implements UploadRoute {
     const { members, privateContent } = this.#context
     if (privateContent.isKeptHere || this.#options.pin?.visibility === 'public') return false
 
-    const named = (await this.#findWish())?.userAllocations ?? []
+    const named = (await this.#findPolicy())?.userAllocations ?? []
     return named.length > 0 && !named.includes(members.self)
   }
 
@@ -501,13 +506,13 @@ export class PooledUpload implements UploadRoute {
    *
    * @throws {RefusedError} when the upload asks for shards, or no member may take it.
    */
-  async #chooseNamed(wish: Wish, plan?: Plan): Promise<PeerId> {
-    if (wish.shardBytes !== undefined) throw shardsOnNamedPeers()
+  async #chooseNamed(policy: PlacementPolicy, plan?: Plan): Promise<PeerId> {
+    if (policy.shardBytes !== undefined) throw shardsOnNamedPeers()
 
-    const working = this.#listWorkingNamed(wish)
+    const working = this.#listWorkingNamed(policy)
     if (working.length === 0 && (await this.#avoidsOwnNode())) {
       throw new RefusedError(
-        `No named peer responds, and the Kubo of this peer would give the files to everybody. Start ${this.#namesText(wish.userAllocations)}, and try again.`,
+        `No named peer responds, and the Kubo of this peer would give the files to everybody. Start ${this.#namesText(policy.userAllocations)}, and try again.`,
       )
     }
 
@@ -515,7 +520,7 @@ export class PooledUpload implements UploadRoute {
     return working.find((peerId) => planned.includes(peerId)) ?? working[0] ?? this.#context.members.self
   }
 
-  #listWorkingNamed({ userAllocations }: Wish): readonly PeerId[] {
+  #listWorkingNamed({ userAllocations }: PlacementPolicy): readonly PeerId[] {
     const { content, members, reports } = this.#context
     const failed = members.plans.has(this.#uploadId) ? members.plans.failedMembers(this.#uploadId) : undefined
     return [members.self, ...content.listReachable()].filter(
@@ -530,12 +535,12 @@ export class PooledUpload implements UploadRoute {
   }
 
   /** Reserves the room for all copies. */
-  async #plan(wish: Wish, stream: Stream): Promise<Plan> {
+  async #plan(policy: PlacementPolicy, stream: Stream): Promise<Plan> {
     const { reader, size } = stream
     const sentBytes = this.#sumSentBytes(stream)
     const { maxNewBytes = Infinity, signal } = this.#options
     const { content, members } = this.#context
-    const keepers = listKeepers(this.#context.consensus, wish.previous)
+    const keepers = listKeepers(this.#context.consensus, policy.previous)
     const parts = Array.from(new Set([...keepers, ...sentBytes.keys()]), (peerId) => ({
       peerId,
       hasPrevious: keepers.includes(peerId),
@@ -544,14 +549,14 @@ export class PooledUpload implements UploadRoute {
     const reachable = content.listReachable()
 
     const cid = this.#standInCid
-    const kindWithoutNames = wantsShards(wish) ? 'divided' : 'any'
+    const kindWithoutNames = wantsShards(policy) ? 'divided' : 'any'
 
     const plan = await members.plans.ask(
       {
-        kind: isNamed(wish) ? 'whole' : kindWithoutNames,
+        kind: isNamed(policy) ? 'whole' : kindWithoutNames,
         units: [{ cid, bytes: Math.min(size.bytes, maxNewBytes), present: [], related: [], parts }],
-        copies: wish.copies,
-        userAllocations: wish.userAllocations,
+        copies: policy.copies,
+        userAllocations: policy.userAllocations,
         avoided: content.listOthers().filter((peerId) => !reachable.includes(peerId)),
         uploadId: this.#uploadId,
         sender: members.self,
@@ -562,13 +567,13 @@ export class PooledUpload implements UploadRoute {
     return { ...plan, reason: plan.reason.replace(cid.toString(), 'the upload') }
   }
 
-  #findWish(): Promise<Wish | undefined> {
-    this.#wish ??= findWish(this.#context, this.#options)
-    return this.#wish
+  #findPolicy(): Promise<PlacementPolicy | undefined> {
+    this.#policy ??= findPlacementPolicy(this.#context, this.#options)
+    return this.#policy
   }
 }
 
-function isNamed({ userAllocations }: Wish): boolean {
+function isNamed({ userAllocations }: PlacementPolicy): boolean {
   return userAllocations.length > 0
 }
 

@@ -120,7 +120,7 @@ export class StoredPins implements PinPlacer {
     const { consensus, members } = this.#context
     const versions = await findVersions(consensus, request, MAX_COMPARED_VERSIONS, { signal })
     const [previous, ...older] = versions.map(({ record }) => record.pin)
-    const wish = {
+    const policy = {
       copies: this.countCopies(request),
       maxCopies: request.replicationFactorMax,
       previous,
@@ -131,7 +131,7 @@ export class StoredPins implements PinPlacer {
     const uploadId = randomUUID()
     const place = (): Promise<StoredContent | undefined> =>
       avoidFailures(this.#context, { uploadId }, () =>
-        shardInPlace(this.#context, request.cid, wish, { uploadId, signal }),
+        shardInPlace(this.#context, request.cid, policy, { uploadId, signal }),
       )
 
     try {

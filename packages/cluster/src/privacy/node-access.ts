@@ -186,7 +186,7 @@ export class NodeAccess implements Startable {
     const { size } = this.#newPins
     const endsFlush = this.#flushed !== undefined && this.#isCurrent && size === 0
     if (endsFlush || size >= BATCH_ROOTS) return 0
-    return size > 0 || this.#isPositionDue ? this.#lastBatchMs + this.pace.gatherMs() - performance.now() : Infinity
+    return size > 0 || this.#isPositionDue ? this.#lastBatchMs + this.pace.batchDelayMs() - performance.now() : Infinity
   }
 
   get #isOpen(): boolean {

@@ -39,7 +39,7 @@ import { PublicModes } from './public-modes.ts'
 export interface PublicContentComponents extends MemberSearchComponents {
   readonly consensus: Pick<
     Consensus & ExtensionHost,
-    'all' | 'events' | 'find' | 'isDiverged' | 'ready' | 'state' | 'status'
+    'all' | 'events' | 'find' | 'isDiverged' | 'ready' | 'state' | 'status' | 'waitForRevision' | 'waitForSync'
   >
   /** Undefined: the node has no index of links, so this peer walks the public pins. */
   readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
@@ -201,7 +201,7 @@ export class PublicContent implements Startable {
   /** Responds to the `MemberSearch` of another peer. */
   async search(cids: readonly CID[], { minRevision, signal }: ReadOptions): Promise<readonly Search[]> {
     if (this.#isNodeDown) await this.#recheckNode()
-    await waitBriefly(this.#components.consensus.find([], { minRevision, signal }), BEHIND_MS)
+    await waitBriefly(this.#components.consensus.waitForRevision(minRevision ?? 0, { signal }), BEHIND_MS)
     return await Promise.all(cids.map((cid) => this.#searchHere(cid, { signal })))
   }
 

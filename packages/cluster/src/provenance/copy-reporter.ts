@@ -138,7 +138,7 @@ export class CopyReporter implements Startable {
     const pins = open.map(({ pin }) => pin)
 
     let unproven = await this.#findUnproven(pins, signal)
-    if (await this.#copyMarks(unproven.flat(), signal)) unproven = await this.#findUnproven(pins, signal)
+    if (await this.#copyProvenance(unproven.flat(), signal)) unproven = await this.#findUnproven(pins, signal)
 
     for (const [at, record] of open.entries()) {
       if (unproven[at]?.length === 0) verdicts.set(record, 'foreign')
@@ -170,7 +170,7 @@ export class CopyReporter implements Startable {
   }
 
   /** @returns whether a member knows any of these blocks as foreign. Then the node of this peer knows that too. */
-  async #copyMarks(blocks: readonly CID[], signal: AbortSignal): Promise<boolean> {
+  async #copyProvenance(blocks: readonly CID[], signal: AbortSignal): Promise<boolean> {
     const { access, privateContent } = this.#components
     const findings = await privateContent?.ask(blocks, { signal })
     const foreign = blocks.filter((_, at) => findings?.[at]?.provenance === 'foreign')
@@ -197,7 +197,7 @@ export class CopyReporter implements Startable {
     // A damaged copy lists the same blocks again.
     for (let last: CID | undefined; ;) {
       const [blocks = []] = await this.#findUnproven([pin], signal)
-      if (last?.equals(blocks.at(-1)) === true || !(await this.#copyMarks(blocks, signal))) break
+      if (last?.equals(blocks.at(-1)) === true || !(await this.#copyProvenance(blocks, signal))) break
       last = blocks.at(-1)
     }
 

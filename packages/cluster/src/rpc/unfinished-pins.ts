@@ -6,7 +6,7 @@ import { byBytes, MAX_UNFINISHED } from './methods.ts'
 
 export class UnfinishedPins {
   readonly #readPage: (after: CID | null) => Promise<readonly CID[]>
-  #held: readonly CID[] = []
+  #buffered: readonly CID[] = []
   #lastRead: CID | null = null
   #isWhole = false
 
@@ -27,21 +27,21 @@ export class UnfinishedPins {
    * @returns up to which CID the list is known. Null: it is known to the end.
    */
   async known(): Promise<CID | null> {
-    if (this.#held.length === 0 && !this.#isWhole) await this.#read()
+    if (this.#buffered.length === 0 && !this.#isWhole) await this.#read()
     return this.#isWhole ? null : this.#lastRead
   }
 
   /** Returns the next CIDs that were read, up to this one. Null: all of them. */
   take(last: CID | null): readonly CID[] {
-    const end = last === null ? -1 : this.#held.findIndex((cid) => byBytes(cid, last) > 0)
-    const taken = end === -1 ? this.#held : this.#held.slice(0, end)
-    this.#held = this.#held.slice(taken.length)
+    const end = last === null ? -1 : this.#buffered.findIndex((cid) => byBytes(cid, last) > 0)
+    const taken = end === -1 ? this.#buffered : this.#buffered.slice(0, end)
+    this.#buffered = this.#buffered.slice(taken.length)
     return taken
   }
 
   async #read(): Promise<void> {
     const page = await this.#readPage(this.#lastRead)
-    this.#held = [...this.#held, ...page]
+    this.#buffered = [...this.#buffered, ...page]
     this.#lastRead = page.at(-1) ?? this.#lastRead
     this.#isWhole = page.length < MAX_UNFINISHED
   }

@@ -6,7 +6,7 @@ import { catchUp } from '../catch-up.ts'
 import { CopySurvey } from './copy-survey.ts'
 
 interface Components {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status' | 'waitForSync'>
   readonly rpc: Pick<Rpc, 'call'>
 }
 

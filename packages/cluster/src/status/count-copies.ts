@@ -52,7 +52,7 @@ export async function summarizeCopies(
 
   await using view = await consensus.state({ signal })
   const heldBy = ({ peerId, mayBeAway }: Member): number =>
-    view.held(peerId).allocated + (mayBeAway ? 0 : view.held(peerId).everywhere)
+    view.assignedTo(peerId).allocated + (mayBeAway ? 0 : view.assignedTo(peerId).everywhere)
   const silentPeers = members.flatMap((member) => (isSilent(member.peerId) && heldBy(member) > 0 ? member.peerId : []))
   const counts: Counts = { ...NO_PROBLEMS, total: view.count, silentPeers, isExact: true }
   if (view.allocatedPeers.some((id) => !members.some(({ peerId }) => peerId === id))) counts.hasRemovedHolder = true
@@ -156,11 +156,13 @@ function listProblems(group: CopyGroup, { isSilent, isOneMissing }: Silence): re
  * IPFS node yet.
  */
 function withCounters(counts: Counts, view: PinsetView, reports: ReadonlyMap<PeerId, PeerResponse>): CopyCounts {
-  const onSilent = view.allocatedPeers.flatMap((peerId) => (reports.has(peerId) ? [] : view.held(peerId).allocated))
+  const onSilent = view.allocatedPeers.flatMap((peerId) =>
+    reports.has(peerId) ? [] : view.assignedTo(peerId).allocated,
+  )
   counts.incomplete = Math.max(counts.incomplete, ...onSilent)
 
   for (const [peerId, { pins, revision }] of reports) {
-    const { allocated, everywhere } = view.held(peerId)
+    const { allocated, everywhere } = view.assignedTo(peerId)
     const { pinned = 0, pin_error: failed = 0 } = pins.byStatus
     const lacking = allocated + everywhere - pinned
     if (lacking > counts.incomplete || revision === 0) counts.isExact = false

@@ -15,7 +15,7 @@ export async function countPins(
   options?: AbortOptions,
 ): Promise<{ readonly total: number; readonly here: PinCounts }> {
   await using view = await components.consensus.state(options)
-  const { allocated, everywhere } = view.held(peerId)
+  const { allocated, everywhere } = view.assignedTo(peerId)
   const held = allocated + everywhere
   return { total: view.count - view.shardCount, here: await components.tracker.counts(held, view.count - held) }
 }

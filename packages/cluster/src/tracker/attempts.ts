@@ -60,7 +60,7 @@ const GROWTH_BYTES = 1e6
 const MAX_SIZE_FACTOR = 1.5
 const MEASURE_MS = 2_000
 
-const GIVE_WAY = new Error('others wait for this slot')
+const PREEMPTED = new Error('others wait for this slot')
 const CHANGED = new Error('the pinset has changed')
 const PAUSED = new Error('the attempts are paused')
 
@@ -70,7 +70,7 @@ export class Attempts {
   readonly #context: JobContext
   readonly #running = new Map<string, Running>()
   /** The keys of the rows of `ignoreDeclaredSize`. */
-  readonly #insisted = new Set<string>()
+  readonly #ignoringDeclaredSize = new Set<string>()
   /** By `originsId`: when a pin with these origins last got data from outside, as in `performance.now()`. */
   readonly #deliveredMs = new LRUCache<number, number>({ max: 4096 })
   #pauses = 0
@@ -119,14 +119,14 @@ export class Attempts {
       if (free > 0 && store.waitMs(step) === 0) {
         for (const job of await jobs.take(step, signal, free)) this.#start(job, step, signal)
       }
-      await this.#makeRoom(step)
+      await this.#preempt(step)
     }
     return Math.min(...ATTEMPT_STEPS.map((step) => Math.max(store.waitMs(step), this.#untilFreeMs(step))))
   }
 
   /** Fetches this pin whatever size its blocks declare, until it is complete or has filled the node. */
   ignoreDeclaredSize(cid: CID): void {
-    this.#insisted.add(rowKey(cid))
+    this.#ignoringDeclaredSize.add(rowKey(cid))
   }
 
   /** Only a new attempt tells the node that its pin has become private, and so ends the search outside. */
@@ -184,7 +184,7 @@ export class Attempts {
     return step === 'download' || hasData(progress) ? Math.min(untilMs, lastDataMs + pauseMs) : untilMs
   }
 
-  async #makeRoom(step: AttemptStep): Promise<void> {
+  async #preempt(step: AttemptStep): Promise<void> {
     const { store } = this.#context
     if (store.waitMs(step) > 0 || this.#inSlots(step).length < this.#countSlots(step) || this.#untilFreeMs(step) > 0) {
       return
@@ -196,7 +196,7 @@ export class Attempts {
       const next = attempt.progress === undefined ? 'search' : 'download'
       const hasSlot = this.#inSlots(next).length < this.#countSlots(next)
       if (next !== step && hasSlot) this.#takeSlot(attempt, next)
-      else attempt.abort.abort(GIVE_WAY)
+      else attempt.abort.abort(PREEMPTED)
     }
   }
 
@@ -296,7 +296,7 @@ export class Attempts {
       },
       signal,
     })
-    if (result instanceof NoSpaceError || !(result instanceof Error)) this.#insisted.delete(rowKey(pin.cid))
+    if (result instanceof NoSpaceError || !(result instanceof Error)) this.#ignoringDeclaredSize.delete(rowKey(pin.cid))
     if (result === undefined || result instanceof Error) throw result ?? new Error('the IPFS node has sent no result')
 
     this.#noteDelivery(row)
@@ -333,7 +333,7 @@ export class Attempts {
 
     const source = sourceOf(row)
     const estimatedBytes = source?.kind === 'single' ? source.bytes : undefined
-    return { knownBytes: pin.bytes, estimatedBytes, ignoresDeclared: this.#insisted.has(rowKey(pin.cid)) }
+    return { knownBytes: pin.bytes, estimatedBytes, ignoresDeclared: this.#ignoringDeclaredSize.has(rowKey(pin.cid)) }
   }
 
   /**
@@ -361,7 +361,7 @@ export class Attempts {
   /** The result of an attempt that was ended, or has failed. */
   #afterEnd({ row, abort: { signal }, step, progress, searched }: Running, error: unknown): CopyEvent | undefined {
     // While the IPFS node does not respond, its rows wait. This is not a failure of the pins.
-    if (this.#context.watch.error !== null || (signal.aborted && signal.reason !== GIVE_WAY)) return undefined
+    if (this.#context.watch.error !== null || (signal.aborted && signal.reason !== PREEMPTED)) return undefined
 
     const hadData = progress !== undefined
     const failed = { kind: 'failed', reason: 'error', hadData } as const

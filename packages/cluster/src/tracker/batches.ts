@@ -124,7 +124,7 @@ export class Batches {
 
     const options: ApplyOptions = {
       sources: [...nodes],
-      guessedBytes: isGuess ? sumBytes(batch) : undefined,
+      speculativeBytes: isGuess ? sumBytes(batch) : undefined,
       onProgress: ({ bytes }) => {
         running.reportedBytes = bytes
       },

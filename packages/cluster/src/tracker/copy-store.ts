@@ -22,11 +22,11 @@ import {
   type StoredCursor,
   type StoredRow,
 } from './copy-table.ts'
-import { type CopyEvent, next, type Pauses } from './transitions.ts'
+import { type CopyEvent, next, type Delays } from './transitions.ts'
 
 export interface CopyStoreInit {
   readonly directory: string
-  readonly pauses: Pauses
+  readonly pauses: Delays
   /** Called whenever `waitMs` may have changed. */
   readonly onChange: () => void
   /** Called for each event that has had an effect. */

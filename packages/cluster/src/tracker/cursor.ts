@@ -65,7 +65,7 @@ export class Cursor {
     this.#reader = new Worker({ task: 'read missed changes of the pinset', logger }, (signal) =>
       this.#readMissed(signal),
     )
-    this.#saver = new Worker({ task: 'store the cursor', logger, minRestMs: pace.gatherMs }, () =>
+    this.#saver = new Worker({ task: 'store the cursor', logger, minPauseMs: pace.batchDelayMs }, () =>
       store.saveCursor().then(() => Infinity),
     )
   }

@@ -135,14 +135,14 @@ export class Jobs {
 
   /** The pin of a job, as the IPFS node needs it. */
   toMake({ pin: { cid, mode, name }, row }: Job): PinToMake {
-    const needsFacts = row.report === undefined ? undefined : true
+    const needsReport = row.report === undefined ? undefined : true
     const isDamaged = row.damage !== 'none'
-    if (mode === 'recursive') return { cid, mode, name, needsFacts, isDamaged }
+    if (mode === 'recursive') return { cid, mode, name, needsReport, isDamaged }
     return {
       cid,
       mode,
       name,
-      needsFacts,
+      needsReport,
       isDamaged,
       mayWeaken: this.hasCaughtUp && !this.#context.consensus.isDiverged(),
     }

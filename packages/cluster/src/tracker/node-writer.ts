@@ -92,7 +92,7 @@ export class NodeWriter {
 
     const dueMs =
       this.#pending > 0 ? 0 : Math.min(store.waitMs('pin'), jobs.hasCaughtUp ? store.waitMs('unpin') : Infinity)
-    return Math.max(dueMs, this.#lastBatchMs + pace.gatherMs() - performance.now())
+    return Math.max(dueMs, this.#lastBatchMs + pace.batchDelayMs() - performance.now())
   }
 
   /** The pins come first, because they may need blocks of the removed pins. */

@@ -79,7 +79,7 @@ export class PinTracker implements Startable {
     const store: CopyStore = new CopyStore({
       directory: settings.directory,
       onChange: wake,
-      pauses: { ...settings, searchPauseFactor: components.ipfs.policy.searchPauseFactor },
+      pauses: { ...settings, maxBackoffFactor: components.ipfs.policy.maxBackoffFactor },
       onTransition: (cid, before, after) => {
         this.#parts.jobs.announce(cid, before, after)
         this.#parts.ownReports.observe(before, after)

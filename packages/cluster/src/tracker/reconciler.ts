@@ -225,7 +225,7 @@ export class Reconciler {
     if ((await comparison.next()).done !== true) this.#comparison = comparison
 
     if (this.#comparison !== null || this.#isDue) return 0
-    return this.#context.ipfs.policy.comparePauseMs
+    return this.#context.ipfs.policy.reconcileIntervalMs
   }
 
   async *#compare(signal: AbortSignal): AsyncGenerator<void, void> {
@@ -267,7 +267,7 @@ export class Reconciler {
    */
   async #knowsAllPins(signal: AbortSignal): Promise<boolean> {
     const { consensus, jobs } = this.#context
-    const { revision } = await consensus.find([], { signal })
+    const revision = await consensus.waitForRevision(0, { signal })
     const known = Math.max(revision, (await consensus.unapplied()).lastIndex)
     return jobs.hasCaughtUp || (this.#startRevision > 0 && known >= this.#startRevision)
   }

@@ -89,11 +89,11 @@ export interface Timing {
   readonly unixMs: number
   /** From 0 to 1. */
   readonly jitter: number
-  readonly pauses: Pauses
+  readonly pauses: Delays
 }
 
 /** See `TRACKER_DEFAULTS` and `NodePolicy`. */
-export type Pauses = Readonly<Record<'retryDelayMs' | 'maxRetryDelayMs' | 'reportTurnMs' | 'searchPauseFactor', number>>
+export type Delays = Readonly<Record<'retryDelayMs' | 'maxRetryDelayMs' | 'reportTurnMs' | 'maxBackoffFactor', number>>
 
 const FIRST_STAGES: Readonly<Record<Desired, Stage>> = {
   pin: { state: 'fetching', source: { kind: 'own' } },
@@ -274,7 +274,7 @@ function endAttempt(row: Row, hadData: boolean, timing: Timing): Row {
 /** The pauses grow, and those of a dormant pin may grow to hours. */
 function backOff(row: Row, failure: Failure | undefined, { nowMs, unixMs, jitter, pauses }: Timing): Row {
   const isDormant = row.stage.state === 'searching' && row.askMs === NO_TIMER_MS && row.damage === 'none'
-  const maxDelayMs = pauses.maxRetryDelayMs * (isDormant ? pauses.searchPauseFactor : 1)
+  const maxDelayMs = pauses.maxRetryDelayMs * (isDormant ? pauses.maxBackoffFactor : 1)
 
   // The removal of a peer waits for its hand-overs, so their pauses stay a small part of the time so far.
   const growth = row.stage.state === 'handing-over' ? 1.2 : 2

@@ -42,12 +42,12 @@ export class Uploads {
   constructor(context: RowContext) {
     this.#context = context
     const { logger, pace } = context
-    const minRestMs = (): number => {
-      const restMs = pace.gatherMs()
+    const minPauseMs = (): number => {
+      const restMs = pace.batchDelayMs()
       this.#restsUntilMs = performance.now() + restMs
       return restMs
     }
-    const init = { task: 'end the leases of uploads', logger, share: () => SHARE, minRestMs }
+    const init = { task: 'end the leases of uploads', logger, share: () => SHARE, minPauseMs }
     this.#worker = new Worker(init, (round) => this.#look(round))
   }
 
@@ -88,7 +88,7 @@ export class Uploads {
       if (this.#context.stopping.aborted) return lease.abandon()
       this.#ended.add({ lease, roots: lease.roots, isFresh: true })
       this.#worker.wake()
-      const isGathering = this.#context.pace.gatherMs() > 0 || performance.now() < this.#restsUntilMs
+      const isGathering = this.#context.pace.batchDelayMs() > 0 || performance.now() < this.#restsUntilMs
       if (!isGathering) await this.#nextLook.promise
     }
   }

@@ -118,7 +118,7 @@ export class PinsetRoots implements WantedRoots {
     if (consensus.leader() === null || performance.now() < this.#nextCatchUpMs) return
 
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(CATCH_UP_MS)])
-    await consensus.find([], { consistency: 'linearizable', signal }).catch(() => {
+    await consensus.waitForSync({ signal }).catch(() => {
       this.#nextCatchUpMs = performance.now() + CATCH_UP_AGAIN_MS
     })
   }
@@ -147,7 +147,7 @@ export class PinsetRoots implements WantedRoots {
     )
     // A pin that was refused before its download keeps its blocks, if the node tells the difference.
     const hasFilled = (pin: Pin): boolean =>
-      ipfs.policy.namesTooLarge ? this.#tooLarge.has(cidKey(pin.cid.toV1())) : tooLarge.has(pin)
+      ipfs.policy.reportsOversizedFetches ? this.#tooLarge.has(cidKey(pin.cid.toV1())) : tooLarge.has(pin)
     const failedDownloads = await this.#selectNeverComplete(pins.filter(hasFilled))
 
     const needed = records.filter(({ pin }) => !safeElsewhere.has(pin) && !failedDownloads.has(pin))

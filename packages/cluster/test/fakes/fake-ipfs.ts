@@ -80,7 +80,7 @@ export class FakeIpfs implements IpfsConnector {
     const pinned = pins.length === 0 ? [] : await this.pinStored(pins)
     const unpinned = unpins.length === 0 ? [] : await this.unpin(unpins)
 
-    if (fetches.length > 0 && options.guessedBytes === undefined) {
+    if (fetches.length > 0 && options.speculativeBytes === undefined) {
       return { pinned, unpinned, fetched: this.fetch(fetches, options) }
     }
     const guessed = fetches.map((pin) =>

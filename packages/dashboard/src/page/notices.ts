@@ -41,7 +41,7 @@ class Notices {
   }
 
   /** The message stays while the person points at it. */
-  hold(): void {
+  pause(): void {
     clearTimeout(this.#timer)
   }
 

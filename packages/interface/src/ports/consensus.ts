@@ -137,7 +137,7 @@ export interface PinsetView extends AsyncDisposable {
    * Counts the pins that a peer has to keep. `allocated` and `allocatedBytes` cover the pins that are allocated to it.
    * `everywhere` counts the pins for all peers. `bytes` and `unknownSizes` cover both kinds.
    */
-  held(
+  assignedTo(
     peerId: PeerId,
   ): { readonly allocated: number; readonly allocatedBytes: number; readonly everywhere: number } & SizeSum
   /** Pins in the order of their CID bytes. */
@@ -327,6 +327,20 @@ export interface Consensus extends Replication {
    * @throws the same errors as `state`.
    */
   find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
+  /**
+   * A read barrier: waits until this peer has applied every write that completed before the call.
+   *
+   * @returns the applied revision.
+   * @throws the same errors as a linearizable `state`.
+   */
+  waitForSync(options?: AbortOptions): Promise<number>
+  /**
+   * Waits until this peer has applied the log up to this revision. Does not ask the leader.
+   *
+   * @returns the applied revision, which may be later.
+   * @throws the same errors as `state` with `minRevision`.
+   */
+  waitForRevision(minRevision: number, options?: AbortOptions): Promise<number>
   /**
    * Opens a view of the whole pinset at one revision, as new as the options require. The caller must close it.
    *

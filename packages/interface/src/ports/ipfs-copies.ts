@@ -28,7 +28,7 @@ export interface PinToMake extends PinToCheck {
    * Asks for `isExact` and `knowsProvenance` in the result. The peer needs them to report the size and the provenance
    * of the pin to the log.
    */
-  readonly needsFacts?: boolean | undefined
+  readonly needsReport?: boolean | undefined
 }
 
 /** A pin for content that the node may store already. See `NodeBatch.pins`. */
@@ -117,7 +117,7 @@ export interface ApplyOptions extends FetchOptions {
    * Makes the fetch speculative: the `sources` may not have the content. The node accepts up to this many bytes that
    * they send at once, and asks nobody else. A Kubo cannot do that, so it pins only what it stores.
    */
-  readonly guessedBytes?: number | undefined
+  readonly speculativeBytes?: number | undefined
 }
 
 /** The results for the lists of a `NodeBatch`, in their order. */
@@ -131,8 +131,8 @@ export interface AppliedBatch {
   readonly unpinned: readonly ('unpinned' | 'kept' | IpfsError)[]
   /**
    * The result for each item of `fetches`, once all have ended. Undefined: a speculative fetch did not get the content;
-   * see `ApplyOptions.guessedBytes`. Rejects when the node fails or the signal is aborted; then some pins may have been
-   * made.
+   * see `ApplyOptions.speculativeBytes`. Rejects when the node fails or the signal is aborted; then some pins may have
+   * been made.
    */
   readonly fetched: Promise<readonly (Fetched | undefined)[]>
 }
@@ -140,12 +140,12 @@ export interface AppliedBatch {
 /** The capabilities of a kind of IPFS node. The pin tracker reads them, so it need not know the kind. */
 export interface NodePolicy {
   /** The pause between two full reconciliations of the node's pins. Infinity if no other program can change them. */
-  readonly comparePauseMs: number
+  readonly reconcileIntervalMs: number
   /**
    * Multiplies the maximum backoff for a pin whose content was not found. 1 if the peer learns of added content only by
    * searching again.
    */
-  readonly searchPauseFactor: number
+  readonly maxBackoffFactor: number
   /** The node reports its disk usage quickly, so the peer may ask after each change. */
   readonly isStorageCheap: boolean
   /** The node asks no outsider for a private pin. */
@@ -157,7 +157,7 @@ export interface NodePolicy {
   /** A garbage collection does not wait for the running downloads. */
   readonly collectsDuringFetches: boolean
   /** A garbage collection tells the peer which downloads have failed for lack of space. See `WantedRoots.find`. */
-  readonly namesTooLarge: boolean
+  readonly reportsOversizedFetches: boolean
 }
 
 /**

@@ -34,14 +34,14 @@ export interface BuiltInConnectorInit extends ConnectorInit, CallClientInit, Nam
 }
 
 export const BUILT_IN_POLICY: NodePolicy = {
-  comparePauseMs: Infinity,
-  searchPauseFactor: 72,
+  reconcileIntervalMs: Infinity,
+  maxBackoffFactor: 72,
   isStorageCheap: true,
   hidesPrivatePins: true,
   tracesDamage: true,
   collectsByItself: false,
   collectsDuringFetches: true,
-  namesTooLarge: true,
+  reportsOversizedFetches: true,
 }
 
 /** The longest delay of a timer. */
@@ -126,7 +126,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     this.#call('copies', { owner: this.#owner, pins: pins.map(toNodePin) }, options)
 
   readonly apply: IpfsConnector['apply'] = async ({ access, pins = [], unpins = [], fetches = [] }, options = {}) => {
-    const { sources = [], guessedBytes, onProgress, onSearch, signal } = options
+    const { sources = [], speculativeBytes, onProgress, onSearch, signal } = options
     if (this.#owner === '' && pins.length + fetches.length > 0) throw noCluster()
 
     const applied = Promise.withResolvers<AppliedBatch['pinned']>()
@@ -143,7 +143,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
     const changes = { access, pins: pins.map(toNodePin), unpins, fetches: fetches.map(toFetchedPin) }
     const { stallMs } = this.limits
-    const request = { ...changes, owner: this.#owner, revision: this.#revision, sources, guessedBytes, stallMs }
+    const request = { ...changes, owner: this.#owner, revision: this.#revision, sources, speculativeBytes, stallMs }
     const fetched = this.#call('apply', request, { signal }, report)
     fetched.catch(applied.reject)
     return { pinned: await applied.promise, unpinned: unpins.map(() => 'unpinned'), fetched }
@@ -298,10 +298,10 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 }
 
 /** The caller may pass a pin of the pinset, which has many more fields. */
-function toNodePin({ cid, mode, mayWeaken, needsFacts, keepsIncomplete }: NodePin): NodePin {
-  return { cid, mode, mayWeaken, needsFacts, keepsIncomplete }
+function toNodePin({ cid, mode, mayWeaken, needsReport, keepsIncomplete }: NodePin): NodePin {
+  return { cid, mode, mayWeaken, needsReport, keepsIncomplete }
 }
 
-function toFetchedPin({ cid, mode, mayWeaken, needsFacts, origins, size, shardOf, visibility }: NodePin): NodePin {
-  return { cid, mode, mayWeaken, needsFacts, origins, size, shardOf, visibility }
+function toFetchedPin({ cid, mode, mayWeaken, needsReport, origins, size, shardOf, visibility }: NodePin): NodePin {
+  return { cid, mode, mayWeaken, needsReport, origins, size, shardOf, visibility }
 }

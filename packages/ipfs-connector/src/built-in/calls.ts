@@ -36,7 +36,7 @@ export interface NodePin {
   readonly visibility?: Pin['visibility']
   readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
-  readonly needsFacts?: boolean | undefined
+  readonly needsReport?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   readonly origins?: readonly MultiaddrText[] | undefined
   readonly size?: ExpectedSize | undefined
@@ -87,7 +87,7 @@ export interface NodeCalls {
       readonly unpins: readonly CID[]
       readonly fetches: readonly NodePin[]
       readonly sources: readonly string[]
-      readonly guessedBytes?: number | undefined
+      readonly speculativeBytes?: number | undefined
       readonly stallMs: number
     },
   ): readonly (Fetched | undefined)[]

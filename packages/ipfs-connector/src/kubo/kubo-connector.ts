@@ -86,14 +86,14 @@ const PARALLEL_FETCHES = 32
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
 
 export const KUBO_POLICY: NodePolicy = {
-  comparePauseMs: 3_600_000,
-  searchPauseFactor: 1,
+  reconcileIntervalMs: 3_600_000,
+  maxBackoffFactor: 1,
   isStorageCheap: false,
   hidesPrivatePins: false,
   tracesDamage: false,
   collectsByItself: true,
   collectsDuringFetches: false,
-  namesTooLarge: false,
+  reportsOversizedFetches: false,
 }
 
 export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc {
@@ -262,7 +262,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     const pinned = pins.length === 0 ? [] : await this.#copies.pinStored(pins, options)
     const unpinned = unpins.length === 0 ? [] : await this.#copies.unpin(unpins, options)
 
-    if (options.guessedBytes === undefined) return { pinned, unpinned, fetched: this.#fetch(fetches, options) }
+    if (options.speculativeBytes === undefined) return { pinned, unpinned, fetched: this.#fetch(fetches, options) }
     return { pinned, unpinned, fetched: Promise.resolve(await this.#copies.pinStored(fetches, options)) }
   }
 

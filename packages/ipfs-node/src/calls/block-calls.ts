@@ -33,7 +33,7 @@ const ROOTS_PER_TRANSFER = 10_000
  */
 export class Leases {
   readonly #node: IpfsNode
-  readonly #held = new Map<string, readonly Transfer[]>()
+  readonly #transfersByLease = new Map<string, readonly Transfer[]>()
 
   constructor(node: IpfsNode) {
     this.#node = node
@@ -44,16 +44,16 @@ export class Leases {
     for (let at = 0; at < roots.length; at += ROOTS_PER_TRANSFER) {
       transfers.push(this.#node.store.begin(...roots.slice(at, at + ROOTS_PER_TRANSFER)))
     }
-    if (roots.length > 0) this.#held.set(lease, transfers)
+    if (roots.length > 0) this.#transfersByLease.set(lease, transfers)
   }
 
   release(lease: string): void {
-    for (const transfer of this.#held.get(lease) ?? []) transfer[Symbol.dispose]()
-    if (this.#held.delete(lease)) this.#node.garbage.pinRemoved()
+    for (const transfer of this.#transfersByLease.get(lease) ?? []) transfer[Symbol.dispose]()
+    if (this.#transfersByLease.delete(lease)) this.#node.garbage.pinRemoved()
   }
 
   releaseAll(): void {
-    for (const lease of this.#held.keys()) this.release(lease)
+    for (const lease of this.#transfersByLease.keys()) this.release(lease)
   }
 }
 

@@ -53,10 +53,10 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'apply'> {
       call.send({ pinned: hasPins ? await inOrder(() => changePins(node, request, call.signal)) : [] })
       if (fetches.length === 0) return []
 
-      const { owner, sources, guessedBytes, stallMs } = request
+      const { owner, sources, speculativeBytes, stallMs } = request
       return await node.pins.addMany(
         fetches.map((pin) => toPin(pin, owner)),
-        { signal: call.signal, sources, guessedBytes, progress, stallMs },
+        { signal: call.signal, sources, speculativeBytes, progress, stallMs },
       )
     },
   }
@@ -247,7 +247,7 @@ function toCopy(copy: CompleteCopy | undefined): IpfsCopy {
 }
 
 function toPin(
-  { cid, mode, mayWeaken, needsFacts, keepsIncomplete, origins, size, shardOf }: NodePin,
+  { cid, mode, mayWeaken, needsReport, keepsIncomplete, origins, size, shardOf }: NodePin,
   owner: string,
 ): PinToAdd {
   return {
@@ -255,7 +255,7 @@ function toPin(
     isRecursive: mode === 'recursive',
     owner,
     mayWeaken,
-    needsFacts,
+    needsReport,
     keepsIncomplete,
     origins,
     size,

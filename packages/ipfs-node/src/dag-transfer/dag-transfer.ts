@@ -32,7 +32,7 @@ const MAX_CHANNELS = 8
 /** Channels to one member for one DAG. Each new connection of the member ends a channel. */
 const MAX_ATTEMPTS = 3
 /** Referred blocks wait this long for the window of the other receiver. Then the source may send them too. */
-const PATIENCE_MS = 2000
+const REFERRAL_TIMEOUT_MS = 2000
 /** Pauses between requests for a block that the other receiver is still fetching, and their limit in total. */
 const MIN_POLL_MS = 4
 const MAX_POLL_MS = 250
@@ -55,10 +55,10 @@ export interface PullOptions {
   /** Fetch only the roots themselves. */
   readonly isDirect?: boolean
   /** Ask only the given sources, and give up if one has more than these bytes to send. */
-  readonly guessedBytes?: number | undefined
+  readonly speculativeBytes?: number | undefined
 }
 
-/** `budget` has what is left of `guessedBytes`. */
+/** `budget` has what is left of `speculativeBytes`. */
 type RoundOptions = PullOptions & { readonly budget: { bytes: number } }
 
 type RequestOptions = PullOptions & { readonly acceptsReferrals: boolean; readonly maxBytes?: number }
@@ -122,7 +122,7 @@ export class DagTransfer {
     const { libp2p, isMember } = this.#components
     if (sources.size > 0 && ![...sources].some(isMember)) return 'ended'
 
-    const others = options.guessedBytes === undefined ? libp2p.getPeers().map(String) : []
+    const others = options.speculativeBytes === undefined ? libp2p.getPeers().map(String) : []
     const members = new Set([...sources, ...others].filter(isMember))
     let hasWorked = false
     let isInterrupted = false
@@ -150,7 +150,7 @@ export class DagTransfer {
     const ended = new AbortController()
     const signal = AbortSignal.any([options.signal, ended.signal])
     setMaxListeners(0, signal)
-    const rounds = { ...options, budget: { bytes: options.guessedBytes ?? Infinity }, signal }
+    const rounds = { ...options, budget: { bytes: options.speculativeBytes ?? Infinity }, signal }
     try {
       const areRaw = roots.length <= MAX_CIDS && roots.every(({ code }) => code === RAW)
       if (areRaw) return await raceSignal(this.#pullRaw(roots, source, rounds), signal)
@@ -399,7 +399,7 @@ export class DagTransfer {
   }
 }
 
-/** Waits for the window of `first`. After `PATIENCE_MS`, takes the window that is free first. */
+/** Waits for the window of `first`. After `REFERRAL_TIMEOUT_MS`, takes the window that is free first. */
 async function acquireEither(
   first: DagClient,
   second: DagClient,
@@ -418,7 +418,7 @@ async function acquireEither(
   const acquire = (client: DagClient): void =>
     void client.window.acquire(bytes, either).then((release) => take(client, release), reject)
   acquire(first)
-  const timer = setTimeout(acquire, PATIENCE_MS, second)
+  const timer = setTimeout(acquire, REFERRAL_TIMEOUT_MS, second)
   try {
     return await promise
   } finally {

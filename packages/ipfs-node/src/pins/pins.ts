@@ -51,7 +51,7 @@ export interface PinToAdd extends Pin {
   /** See `FetchedPin.shardOf`. */
   readonly shardOf?: CID | undefined
   readonly mayWeaken?: boolean | undefined
-  readonly needsFacts?: boolean | undefined
+  readonly needsReport?: boolean | undefined
   readonly keepsIncomplete?: boolean | undefined
   /** Addresses of nodes that are likely to have the content. */
   readonly origins?: readonly string[] | undefined
@@ -70,8 +70,8 @@ export interface FetchOptions {
   readonly signal: AbortSignal
   /** The ids of members that have just said that they have the first blocks. They are asked first. */
   readonly sources?: readonly string[] | undefined
-  /** See `ApplyOptions.guessedBytes`. */
-  readonly guessedBytes?: number | undefined
+  /** See `ApplyOptions.speculativeBytes`. */
+  readonly speculativeBytes?: number | undefined
   /** Updated while blocks are fetched. */
   readonly progress?: PinProgress | undefined
 }
@@ -114,7 +114,7 @@ export class Pins {
    * Undefined unless the store has all blocks that this pin would need. Reads no block. In `bytes`, a block counts once
    * for each block that links to it.
    */
-  copy({ cid, isRecursive, needsFacts }: Omit<PinToAdd, 'owner'>): PinnedCopy | undefined {
+  copy({ cid, isRecursive, needsReport }: Omit<PinToAdd, 'owner'>): PinnedCopy | undefined {
     const row = this.#components.store.db.get<CopyRow>(
       isRecursive ? WHOLE_COPY : DIRECT_COPY,
       cid.multihash.bytes,
@@ -123,7 +123,7 @@ export class Pins {
     if (row === undefined) return undefined
 
     const { bytes, checkedMs, length, source } = row
-    if (needsFacts !== true) return { bytes, checkedMs }
+    if (needsReport !== true) return { bytes, checkedMs }
     const knowsProvenance = source === SOURCES.uploaded || source === SOURCES.foreign
     return { bytes, checkedMs, isExact: bytes === length, knowsProvenance }
   }
@@ -140,7 +140,7 @@ export class Pins {
     pins: readonly PinToAdd[],
     options: FetchOptions & { readonly stallMs?: number },
   ): Promise<(Fetched | undefined)[]> {
-    const { sources = [], guessedBytes, progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
+    const { sources = [], speculativeBytes, progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
     const stalled = new AbortController()
     const timer = setTimeout(() => stalled.abort(new NotArrivedError(`came for ${stallMs / 1000} s`)), stallMs)
     const signal = AbortSignal.any([options.signal, stalled.signal])
@@ -151,9 +151,9 @@ export class Pins {
       progress.bytes += bytes
       if (!signal.aborted) timer.refresh()
     }
-    const call = { signal, sources, guessedBytes, progress, onBlock }
+    const call = { signal, sources, speculativeBytes, progress, onBlock }
     try {
-      if (guessedBytes !== undefined) return await this.#addTogether(pins, call)
+      if (speculativeBytes !== undefined) return await this.#addTogether(pins, call)
 
       // After a failure, each pin tries again and gets its own error.
       const copies = pins.length > 1 && sources.length > 0 ? await this.#addTogether(pins, call).catch(() => []) : []

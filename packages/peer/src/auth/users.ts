@@ -122,7 +122,7 @@ export class ClusterUsers implements Users {
 
   async setQuota(name: string, quota: QuotaChange, options?: AbortOptions): ReturnType<Users['setQuota']> {
     // Another peer may have added the user a moment ago.
-    await this.#consensus.find([], { ...options, consistency: 'linearizable' })
+    await this.#consensus.waitForSync(options)
     const user = name === LOCAL_USER ? this.#local : this.#consensus.all(USERS).get(name)
     if (user === undefined) throw unknownUser(name)
     if (quota.maxPins === undefined && quota.maxBytes === undefined) {

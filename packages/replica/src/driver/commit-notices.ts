@@ -14,7 +14,7 @@ const AWAITED_MS = 1000
 export class CommitNotices {
   readonly #clock: Clock
   readonly #send: (notice: AppendEntries) => void
-  readonly #held = new Map<NodeId, AppendEntries>()
+  readonly #delayed = new Map<NodeId, AppendEntries>()
   readonly #awaitedUntilMs = new Map<NodeId, number>()
   #cancel: (() => void) | null = null
 
@@ -35,10 +35,10 @@ export class CommitNotices {
     }
 
     // A newer notice says everything that an older one does, so it replaces it.
-    this.#held.set(notice.to, notice)
+    this.#delayed.set(notice.to, notice)
     this.#cancel ??= this.#clock.setTimer(HOLD_MS, () => {
       this.#cancel = null
-      for (const held of this.#take()) this.#send(held)
+      for (const delayed of this.#take()) this.#send(delayed)
     })
   }
 
@@ -47,24 +47,24 @@ export class CommitNotices {
    * reports the same commit.
    */
   beforeSending(message: Message): void {
-    const held = this.#held.get(message.to)
-    if (held === undefined) return
+    const delayed = this.#delayed.get(message.to)
+    if (delayed === undefined) return
 
-    this.#held.delete(message.to)
-    if (!('commitIndex' in message) || message.commitIndex < held.commitIndex) this.#send(held)
+    this.#delayed.delete(message.to)
+    if (!('commitIndex' in message) || message.commitIndex < delayed.commitIndex) this.#send(delayed)
   }
 
   /** Forgets the delayed messages. */
   close(): void {
     this.#cancel?.()
     this.#cancel = null
-    this.#held.clear()
+    this.#delayed.clear()
   }
 
   #take(): readonly AppendEntries[] {
-    const held = [...this.#held.values()]
-    this.#held.clear()
-    return held
+    const delayed = [...this.#delayed.values()]
+    this.#delayed.clear()
+    return delayed
   }
 
   #isAwaited(node: NodeId): boolean {

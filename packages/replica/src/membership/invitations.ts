@@ -96,7 +96,7 @@ export function removeInvitation(current: Membership, invited: string): Membersh
 }
 
 /** A removed peer may have the invitations that work for everybody. */
-export function endCommonInvitations(current: Membership): Membership {
+export function revokeUnnamedInvitations(current: Membership): Membership {
   return { ...current, invitations: current.invitations.filter(({ name }) => name !== '') }
 }
 

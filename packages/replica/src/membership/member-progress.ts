@@ -7,7 +7,7 @@
  */
 import type { Dialer, Logger, Obstacle, PeerId, Progress } from '@pinset/interface'
 import { bytesText, nameOf, obstacleText } from '@pinset/model'
-import { type Health, PATIENCE, type RaftStatus } from '@pinset/raft'
+import { type Health, BEHIND_AFTER, type RaftStatus } from '@pinset/raft'
 
 import type { Clock } from '../ports.ts'
 import type { Timing } from '../settings.ts'
@@ -210,7 +210,7 @@ export class MemberProgress {
 
     // After an election, nobody knows at first who is behind. That is no recovery.
     if (raft.leader === null || raft.term !== this.#led.term) this.#led = { term: raft.term, sinceMs: nowMs }
-    const hasLeaderJudged = nowMs - this.#led.sinceMs > (PATIENCE + 1) * timing.electionTimeoutMs
+    const hasLeaderJudged = nowMs - this.#led.sinceMs > (BEHIND_AFTER + 1) * timing.electionTimeoutMs
 
     for (const member of peerset.members) {
       const facts = this.#factsOf(member.peerId)

@@ -31,7 +31,7 @@ import {
   type Voucher,
 } from '../codec/membership-codec.ts'
 import { clusterIdOf } from '../state/digests.ts'
-import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
+import { admit, revokeUnnamedInvitations, withoutReturning } from './invitations.ts'
 import { nextSettings } from './next-settings.ts'
 import { type Refusal, refused } from './refusal.ts'
 import { predecessorOf, withSuccessor } from './replacement.ts'
@@ -43,9 +43,9 @@ export type MembershipDecision =
       readonly op: MembershipOperation
       readonly next: Membership
       /** The member that is removed or has no vote any more. */
-      readonly loses: PeerId | null
+      readonly removedOrDemoted: PeerId | null
       /** The old database is removed. Decide the same change again after the commit, to add the new one. */
-      readonly goesOn: boolean
+      readonly isReplacement: boolean
     }
   | { readonly kind: 'unchanged' }
   | Refusal
@@ -134,7 +134,9 @@ function decide(
     case 'add-invitation':
     case 'rm-invitation': {
       const decision = nextSettings(current, change, passedMs)
-      return decision.kind === 'changed' ? { ...decision, op: change.kind, loses: null, goesOn: false } : decision
+      return decision.kind === 'changed'
+        ? { ...decision, op: change.kind, removedOrDemoted: null, isReplacement: false }
+        : decision
     }
   }
 }
@@ -150,7 +152,7 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning:
 
   if (known === undefined) return addNewPeer(current, change, nowMs, isRunning)
   if (hasNewDatabase && isLastVoter(current, known)) return lastVoter(known, 'be replaced')
-  if (hasNewDatabase) return removed(current, known, { goesOn: true })
+  if (hasNewDatabase) return removed(current, known, { isReplacement: true })
 
   // A peer that asks for itself is not refused: an operator may have changed its vote while it repeats its request.
   if (change.ticket === null && (change.vote ?? known.vote) !== known.vote) {
@@ -174,7 +176,7 @@ function addNewPeer(current: Membership, change: AddPeer, nowMs: number, isRunni
   if (former !== undefined) {
     if (isLastVoter(current, former)) return lastVoter(former, 'be replaced')
     const next = withSuccessor(admission.next, former, newcomer)
-    return { kind: 'changed', op: 'rm-peer', next, loses: former.peerId, goesOn: true }
+    return { kind: 'changed', op: 'rm-peer', next, removedOrDemoted: former.peerId, isReplacement: true }
   }
 
   // A voter with an empty log would enlarge the quorum before it can confirm anything.
@@ -188,12 +190,12 @@ function removePeer(current: Membership, peerId: PeerId): MembershipDecision {
     // The peer may be between the two steps of a replacement. Then it must not come back.
     const former = current.returning.find((each) => each.peerId === peerId)
     if (former === undefined) return unknownPeer(peerId)
-    const next = endCommonInvitations(withoutReturning(current, former))
-    return { kind: 'changed', op: 'rm-peer', next, loses: null, goesOn: false }
+    const next = revokeUnnamedInvitations(withoutReturning(current, former))
+    return { kind: 'changed', op: 'rm-peer', next, removedOrDemoted: null, isReplacement: false }
   }
 
   if (isLastVoter(current, member)) return lastVoter(member, 'be removed')
-  return removed(current, member, { goesOn: false })
+  return removed(current, member, { isReplacement: false })
 }
 
 function promotePeer(current: Membership, peerId: PeerId, storageId: string): MembershipDecision {
@@ -244,15 +246,19 @@ function changed(op: MembershipOperation, current: Membership, member: Member): 
 
   const others = current.members.filter((other) => other.peerId !== peerId)
   const members = [...others, member].sort((a, b) => (a.peerId < b.peerId ? -1 : 1))
-  const loses = known?.suffrage === 'voter' && suffrage === 'learner' ? peerId : null
-  return { kind: 'changed', op, next: { ...current, members }, loses, goesOn: false }
+  const removedOrDemoted = known?.suffrage === 'voter' && suffrage === 'learner' ? peerId : null
+  return { kind: 'changed', op, next: { ...current, members }, removedOrDemoted, isReplacement: false }
 }
 
-/** @param goesOn - the member comes back with a new database. */
-function removed(current: Membership, member: Member, { goesOn }: { readonly goesOn: boolean }): MembershipDecision {
+/** @param isReplacement - the member comes back with a new database. */
+function removed(
+  current: Membership,
+  member: Member,
+  { isReplacement }: { readonly isReplacement: boolean },
+): MembershipDecision {
   const left = without(current, member)
-  const next = goesOn ? { ...left, returning: [...left.returning, member] } : endCommonInvitations(left)
-  return { kind: 'changed', op: 'rm-peer', next, loses: member.peerId, goesOn }
+  const next = isReplacement ? { ...left, returning: [...left.returning, member] } : revokeUnnamedInvitations(left)
+  return { kind: 'changed', op: 'rm-peer', next, removedOrDemoted: member.peerId, isReplacement }
 }
 
 /** Refuses a record that does not fit into an entry. */

@@ -90,7 +90,7 @@ export class MembershipChanges {
     for (;;) {
       const response = await this.#step(request, deadlineMs).catch((err: unknown) => errorToResponse(toError(err)))
       if (response === 'again') continue
-      if (response === 'goes on') {
+      if (response === 'first-step-done') {
         isFirstStepTaken = true
         continue
       }
@@ -103,9 +103,9 @@ export class MembershipChanges {
   /**
    * One attempt to append one membership.
    *
-   * @returns `goes on` after the first of two steps, and `again` if the attempt has to be repeated.
+   * @returns `first-step-done` in the middle of a replacement, and `again` if the attempt has to be repeated.
    */
-  async #step(request: ChangeRequest, deadlineMs: number): Promise<LeaderResponse | 'goes on' | 'again'> {
+  async #step(request: ChangeRequest, deadlineMs: number): Promise<LeaderResponse | 'first-step-done' | 'again'> {
     const { change, requestId, signal } = request
     const { clock, conditions, peerId, peerset, retryDelayMs } = this.#runtime
     signal?.throwIfAborted()
@@ -133,7 +133,7 @@ export class MembershipChanges {
 
     // The checks may have taken seconds.
     if (!this.#runtime.isLeader) return NOT_LEADER
-    if (decision.loses === peerId && this.#handedOverAt !== newest.index) {
+    if (decision.removedOrDemoted === peerId && this.#handedOverAt !== newest.index) {
       // First try to hand over leadership. The new leader then makes the change.
       this.#handedOverAt = newest.index
       await transfer(this.#runtime, null, { deadlineMs, signal })
@@ -141,7 +141,7 @@ export class MembershipChanges {
     }
 
     const dropped = await this.#propose(decision, newest, requestId, await this.#vouch(newest))
-    if (dropped === null) return decision.goesOn ? 'goes on' : { kind: 'taken' }
+    if (dropped === null) return decision.isReplacement ? 'first-step-done' : { kind: 'taken' }
     if (dropped.reason === 'not-leader' || dropped.reason === 'halted') return NOT_LEADER
 
     if (clock.nowMs() >= deadlineMs) return { kind: 'not-now', detail: dropped.detail }
@@ -156,13 +156,15 @@ export class MembershipChanges {
     members: readonly Member[],
   ): Promise<void> {
     const { change, replaces, signal } = request
-    if (decision.goesOn && this.#databaseOf(change) !== replaces) {
+    if (decision.isReplacement && this.#databaseOf(change) !== replaces) {
       // The request is older than the present database, and may name one that is lost.
-      throw new RefusedError(`nothing was changed: ${decision.loses} was added with another database in the meantime`)
+      throw new RefusedError(
+        `nothing was changed: ${decision.removedOrDemoted} was added with another database in the meantime`,
+      )
     }
 
-    if (decision.goesOn && change.kind === 'add-peer' && decision.loses !== change.newcomer.peerId) {
-      await this.#checkSilent(decision.loses as PeerId, change.newcomer.name, signal)
+    if (decision.isReplacement && change.kind === 'add-peer' && decision.removedOrDemoted !== change.newcomer.peerId) {
+      await this.#checkSilent(decision.removedOrDemoted as PeerId, change.newcomer.name, signal)
     }
     await this.#checkNotNeeded(request, decision, members)
   }
@@ -199,23 +201,23 @@ export class MembershipChanges {
    */
   async #checkNotNeeded(
     { change, signal }: ChangeRequest,
-    { loses, goesOn }: MembershipDecision & { readonly kind: 'changed' },
+    { removedOrDemoted, isReplacement }: MembershipDecision & { readonly kind: 'changed' },
     members: readonly Member[],
   ): Promise<void> {
     const isForced = change.kind === 'rm-peer' && change.force
-    if (loses === null || isForced) return
+    if (removedOrDemoted === null || isForced) return
     const progressOf = (peer: PeerId): Progress => this.#runtime.progress.of(peer)
-    await this.#listenUntil(() => whyNeeded(members, loses, progressOf) === null, signal)
-    if (goesOn && this.#isRunning(loses)) {
-      throw new RefusedError(`nothing was changed: ${loses} still takes part with its former database`)
+    await this.#listenUntil(() => whyNeeded(members, removedOrDemoted, progressOf) === null, signal)
+    if (isReplacement && this.#isRunning(removedOrDemoted)) {
+      throw new RefusedError(`nothing was changed: ${removedOrDemoted} still takes part with its former database`)
     }
-    const why = whyNeeded(members, loses, progressOf)
+    const why = whyNeeded(members, removedOrDemoted, progressOf)
     if (why === null) return
 
     // Only a removal can be forced.
     const fact = `nothing was changed: ${why}`
     if (change.kind !== 'rm-peer') throw new RefusedError(fact)
-    throw diagnosedError(RefusedError, fact, { code: 'voter-needed', peerId: loses }, this.#runtime.advise)
+    throw diagnosedError(RefusedError, fact, { code: 'voter-needed', peerId: removedOrDemoted }, this.#runtime.advise)
   }
 
   /** The vouchers for the entry that replaces this membership. */

@@ -15,7 +15,7 @@ import { acceptIntroduction } from './introductions.ts'
 import type { Joiner } from './joiner.ts'
 
 /** Ask the members after so many election timeouts without a leader. */
-const PATIENCE = 2
+const ASK_AFTER_ELECTION_TIMEOUTS = 2
 /** Ask again after so many election timeouts. */
 const PAUSE = 5
 /** The same on a removed peer. It still asks, because new members may have added it again. */
@@ -132,7 +132,7 @@ export class ClusterMembers implements Admission {
       if (hasLeader) this.#setLeftBehind(false)
 
       if (hasLeader || this.identity().clusterId === null) {
-        left = PATIENCE
+        left = ASK_AFTER_ELECTION_TIMEOUTS
       } else if (left === 0) {
         await this.#ask(signal)
         left = peerset.relation === 'removed' ? PAUSE_WHEN_REMOVED : PAUSE

@@ -23,7 +23,7 @@ const PAUSE = 10
 /** An idle follower waits for so many election timeouts instead. */
 const IDLE_PAUSE = 60
 /** A learner has so many election timeouts to apply the log up to the next checkpoint. */
-const LEARNER_PATIENCE = 10
+const LEARNER_WAIT_ELECTION_TIMEOUTS = 10
 /** The other voters may need a moment to reach the index of the leader. */
 const ATTEMPTS_BEFORE_SNAPSHOT = 2
 
@@ -82,7 +82,7 @@ export class StateComparison {
    */
   async confirms(learner: PeerId, signal: AbortSignal): Promise<boolean> {
     const { appliedIndex, clock, retryDelayMs, timing } = this.#runtime
-    const deadlineMs = clock.nowMs() + CHECKPOINT_MS + LEARNER_PATIENCE * timing.electionTimeoutMs
+    const deadlineMs = clock.nowMs() + CHECKPOINT_MS + LEARNER_WAIT_ELECTION_TIMEOUTS * timing.electionTimeoutMs
 
     while (clock.nowMs() < deadlineMs) {
       const [theirs, told] = await Promise.all([

@@ -34,7 +34,7 @@ export function keepIntroducing(runtime: RaftRuntime, rpc: Pick<Rpc, 'call'>): (
     const { ownRecord } = peerset
     if (ownRecord === undefined || driver.haltCause !== null) return
 
-    await Promise.all(listUnsureMembers(runtime).map(({ peerId }) => introduce(peerId, ownRecord, signal)))
+    await Promise.all(listMembersToIntroduceTo(runtime).map(({ peerId }) => introduce(peerId, ownRecord, signal)))
   })
 }
 
@@ -61,7 +61,7 @@ export async function acceptIntroduction(
  * A member that does not know this peer is connected, but silent. A member that knows only an earlier database of this
  * peer is not silent, so a peer without a leader also tries all voters.
  */
-function listUnsureMembers(runtime: RaftRuntime): readonly Member[] {
+function listMembersToIntroduceTo(runtime: RaftRuntime): readonly Member[] {
   const connections = runtime.connectionReports().get(runtime.peerId) ?? []
   const unconnected = new Set(connections.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
   const raft = runtime.status()

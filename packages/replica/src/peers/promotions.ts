@@ -11,7 +11,7 @@ import type { StateComparison } from './compare.ts'
 
 /** Sends a change to the leader, and waits until it is applied. */
 export interface Requests {
-  ask(request: { readonly change: MembershipChange }, signal: AbortSignal): Promise<unknown>
+  submit(request: { readonly change: MembershipChange }, signal: AbortSignal): Promise<unknown>
 }
 
 /**
@@ -55,7 +55,7 @@ export function promotions(
       }
 
       logger.info('Changing the members of the cluster', { ...change })
-      await requests.ask({ change }, signal)
+      await requests.submit({ change }, signal)
     }
   }
 }

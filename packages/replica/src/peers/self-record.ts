@@ -73,7 +73,7 @@ export class SelfRecord {
   async #update(self: Newcomer, stopping: AbortSignal): Promise<void> {
     const { clock, logger, timing } = this.#runtime
     try {
-      await this.#requests.ask({ change: { kind: 'update-peer', newcomer: self } }, stopping)
+      await this.#requests.submit({ change: { kind: 'update-peer', newcomer: self } }, stopping)
     } catch (err) {
       if (!stopping.aborted) {
         logger.warn('the member record of this peer could not be updated; trying again', { err: toError(err) })

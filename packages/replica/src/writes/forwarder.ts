@@ -13,7 +13,7 @@ import { checkMembersKnow, whyTooOld } from '../membership/quorum.ts'
 import type { MembershipChanges } from '../peers/changes.ts'
 import type { Scheduler } from '../ports.ts'
 import { type CommandIds, type Proposer, type Respond, toGroup } from './proposer.ts'
-import type { Sent } from './requests.ts'
+import type { IdentifiedRequest } from './requests.ts'
 
 const MAX_COMMANDS_PER_CALL = 500
 const MAX_CALLS = 4
@@ -56,7 +56,7 @@ export class Forwarder<Command> {
   }
 
   /** `respond` is called once, perhaps before this call returns. */
-  send(leader: PeerId, request: Sent<Command>, respond: Respond): void {
+  send(leader: PeerId, request: IdentifiedRequest<Command>, respond: Respond): void {
     const { peerId, proposer, changes } = this.#own
     if (leader === peerId) {
       if ('change' in request) void changes.make(request.change, request.requestId).then(respond)

@@ -100,12 +100,12 @@ describe('nextMembership', () => {
     expect(first).toEqual({
       kind: 'changed',
       op: 'rm-peer',
-      loses: 'c',
+      removedOrDemoted: 'c',
       next: { ...membership(member('a'), member('b')), returning: [member('c', learner)] },
-      goesOn: true,
+      isReplacement: true,
     })
     const second = decide({ ...membership(member('a'), member('b')), returning: [member('c', learner)] }, change)
-    expect(second).toMatchObject({ kind: 'changed', op: 'add-peer', goesOn: false })
+    expect(second).toMatchObject({ kind: 'changed', op: 'add-peer', isReplacement: false })
     expect(second.kind === 'changed' && second.next.members[2]).toEqual(member('c', { ...learner, storageId: 's2' }))
   })
 

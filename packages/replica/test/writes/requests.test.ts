@@ -10,7 +10,7 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
 import { type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { CommandResult } from '../../src/state/apply-entry.ts'
-import { Requests, type Sent } from '../../src/writes/requests.ts'
+import { Requests, type IdentifiedRequest } from '../../src/writes/requests.ts'
 import { Serials } from '../../src/writes/serials.ts'
 import { partOfRuntime } from '../support/part-of-runtime.ts'
 import { peer } from '../support/samples.ts'
@@ -18,7 +18,7 @@ import { VirtualClock } from '../support/virtual-clock.ts'
 
 interface Sending {
   readonly leader: string
-  readonly request: Sent<unknown>
+  readonly request: IdentifiedRequest<unknown>
   readonly respond: (response: LeaderResponse) => void
 }
 
@@ -65,7 +65,7 @@ describe('Requests', () => {
   })
 
   function write(number: number) {
-    const ended = requests.ask({ command: number })
+    const ended = requests.submit({ command: number })
     ended.catch(() => {})
     return ended
   }
@@ -124,7 +124,7 @@ describe('Requests', () => {
   })
 
   it('has as many open writes as the state can remember, whatever a change of the membership does meanwhile', () => {
-    void requests.ask(removal).catch(() => {})
+    void requests.submit(removal).catch(() => {})
     for (let number = 0; number < LOG_LIMITS.maxOpenRequests + 10; number++) void write(number)
     expect(sent.length).toBe(1 + LOG_LIMITS.maxOpenRequests)
     for (let at = 1; at <= 10; at++) apply(sent[at], 10 + at)
@@ -137,12 +137,12 @@ describe('Requests', () => {
 
   it('sends a change of the members at once, however many writes wait', () => {
     for (let number = 0; number < 10_000; number++) void write(number)
-    void requests.ask(removal).catch(() => {})
+    void requests.submit(removal).catch(() => {})
     expect(sent.at(-1)?.request).toMatchObject(removal)
   })
 
   it('ends when this peer is removed: the removal itself is done, the rest is not', async () => {
-    const itself = requests.ask({ change: { kind: 'rm-peer', peerId: peer('a'), force: false } })
+    const itself = requests.submit({ change: { kind: 'rm-peer', peerId: peer('a'), force: false } })
     const written = write(1)
     requests.removed(9)
     expect(await itself).toEqual({ outcome: null, revision: 9 })
@@ -164,7 +164,7 @@ describe('Requests', () => {
   })
 
   it('is not answered by a request from before a restart, even if the serials are equal', async () => {
-    const ended = requests.ask(removal)
+    const ended = requests.submit(removal)
     const requestId = sent[0]?.request.requestId
     const startedMs = requestId?.startedMs ?? 0
     const applyRemoval = (startedMs: number, index: number): void => {
@@ -178,7 +178,7 @@ describe('Requests', () => {
 
   it('ends with its signal, and keeps no listener', async () => {
     const giveUp = new AbortController()
-    const ended = requests.ask(removal, giveUp.signal)
+    const ended = requests.submit(removal, giveUp.signal)
     giveUp.abort(new Error('enough'))
     await expect(ended).rejects.toThrow('enough')
     expect(requests.count).toBe(0)

@@ -112,7 +112,7 @@ export class Domains {
     const { consensus } = this.#peer
     const host = parseDomain(text)
 
-    await consensus.find([], { consistency: 'linearizable', signal: options.signal })
+    await consensus.waitForSync(options)
     const found = consensus.all(DOMAINS).get(host)
     if (found === undefined) throw notPublished(host)
 

@@ -255,7 +255,7 @@ export class Follows implements Startable {
     const { name, meter } = job
     const { consensus, logger } = this.#peer
     // A new leader may not have applied the newest records yet.
-    await consensus.find([], { consistency: 'linearizable', signal })
+    await consensus.waitForSync({ signal })
     const follow = consensus.all(FOLLOWS).get(name)
     if (follow === undefined) return Infinity
 

@@ -40,7 +40,7 @@ export class Publications {
    */
   async find(ipnsName: string, { signal }: AbortOptions): Promise<StoredPublication> {
     const { consensus } = this.#peer
-    await consensus.find([], { consistency: 'linearizable', signal })
+    await consensus.waitForSync({ signal })
 
     const found = consensus.all(PUBLICATIONS).get(parseKey(ipnsName) ?? '')
     if (found !== undefined) return found

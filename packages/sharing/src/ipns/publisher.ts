@@ -184,7 +184,7 @@ export class Publisher implements Startable {
   async #send(ipnsName: string, signal: AbortSignal): Promise<number> {
     const { consensus, logger } = this.#components
     // A new leader may not have applied yet that a version has become private.
-    await consensus.find([], { consistency: 'linearizable', signal })
+    await consensus.waitForSync({ signal })
     const publication = consensus.all(PUBLICATIONS).get(ipnsName)
     if (publication === undefined) return Infinity
 

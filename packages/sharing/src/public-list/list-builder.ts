@@ -131,13 +131,13 @@ export class ListBuilder implements Startable {
   async #update(signal: AbortSignal): Promise<void> {
     const { consensus, tracker } = this.#peer
     const beginMs = performance.now()
-    const gatherMs = tracker.pace.gatherMs() > 0 ? STREAM_PAUSE_MS : 0
+    const batchDelayMs = tracker.pace.batchDelayMs() > 0 ? STREAM_PAUSE_MS : 0
     const hasChanges = this.#changed === 'all' || this.#changed.size > 0 || this.#denylist !== readDenylist(consensus)
     if (!hasChanges) {
       this.#dueMs = Math.max(this.#dueMs, beginMs)
       return
     }
-    if (beginMs < this.#dueMs + gatherMs) return
+    if (beginMs < this.#dueMs + batchDelayMs) return
 
     const versions = this.#versions
     const stored = await versions.newest(signal)
@@ -151,8 +151,8 @@ export class ListBuilder implements Startable {
     } finally {
       const restMs = Math.min(REST_FACTOR * (performance.now() - beginMs), MAX_REST_MS)
       const hasFailed = this.problem !== undefined
-      const minRestMs = hasFailed ? RETRY_MS : (await versions.list(signal)).length * PAUSE_MS_PER_VERSION
-      this.#dueMs = performance.now() + Math.max(restMs, minRestMs)
+      const minPauseMs = hasFailed ? RETRY_MS : (await versions.list(signal)).length * PAUSE_MS_PER_VERSION
+      this.#dueMs = performance.now() + Math.max(restMs, minPauseMs)
     }
   }
 

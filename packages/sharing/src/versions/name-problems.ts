@@ -14,7 +14,7 @@ const TIME_SHARE = 0.1
 /** A name that has not changed is checked again after this time, because copies come and go. */
 const RECHECK_MS = { served: 30_000, waiting: 2_000 }
 /** Each new version waits for its copies. After this time, that is a problem. */
-const PATIENCE_MS = { servesNothing: 10_000, servesOlder: 60_000 }
+const GRACE_MS = { servesNothing: 10_000, servesOlder: 60_000 }
 
 interface NameProblemsComponents {
   readonly cluster: Pick<Cluster, 'denylist'>
@@ -99,7 +99,7 @@ export class NameProblems {
 function describe({ served, problem, waitingSinceMs, needsPerson }: Check): string | undefined {
   if (waitingSinceMs === undefined) return served === null ? `serves nothing, because ${problem}` : undefined
 
-  const patienceMs = served === null ? PATIENCE_MS.servesNothing : PATIENCE_MS.servesOlder
+  const patienceMs = served === null ? GRACE_MS.servesNothing : GRACE_MS.servesOlder
   if (!needsPerson && performance.now() - waitingSinceMs < patienceMs) return undefined
 
   const content = served === null ? 'nothing' : `version ${served.version}`

@@ -18,7 +18,7 @@ import { LevelStore, writeError } from './level-store.ts'
 import { dropWritesAfterGap } from './lost-writes.ts'
 import { SyncRecord } from './sync-record.ts'
 import { checkTables } from './table.ts'
-import { cutTornWrites } from './torn-writes.ts'
+import { truncateTornWrites } from './torn-writes.ts'
 
 /**
  * This file in the directory of a database counts how often the database was opened since it was last checked or
@@ -73,7 +73,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
       if (!(await exists(join(path, 'CURRENT')))) throw new DatabaseMissingError(path)
       unchecked = Number(await readFile(openFile, 'utf8').catch(() => 0))
       await checkTables(path, { data: options.checkData === true || unchecked >= MAX_UNCHECKED })
-      sequence = await cutTornWrites(path, options, this.#logger)
+      sequence = await truncateTornWrites(path, options, this.#logger)
       if (options.checkData !== true) await dropWritesAfterGap(path)
     }
 

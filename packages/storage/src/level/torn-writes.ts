@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import type { OpenOptions } from '../key-value.ts'
 import { readManifest } from './manifest.ts'
 import { readSyncRecord } from './sync-record.ts'
-import { findCut, readLogRecords, sequenceOf } from './write-ahead-log.ts'
+import { findTruncationOffset, readLogRecords, sequenceOf } from './write-ahead-log.ts'
 
 const COPY_SUFFIX = '.uncut'
 
@@ -14,7 +14,7 @@ const COPY_SUFFIX = '.uncut'
  * @returns the number of the last operation that is left.
  * @throws {CorruptError} when a file has other damage, or a synced write is lost. Nothing was changed.
  */
-export async function cutTornWrites(directory: string, { batches }: OpenOptions, logger: Logger): Promise<number> {
+export async function truncateTornWrites(directory: string, { batches }: OpenOptions, logger: Logger): Promise<number> {
   const names = (await readdir(directory))
     .filter((name) => name.endsWith('.log'))
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
@@ -25,7 +25,7 @@ export async function cutTornWrites(directory: string, { batches }: OpenOptions,
     const path = join(directory, name)
     const file = await readFile(path)
     const isAllSynced = batches === 'synced' && name !== names.at(-1)
-    const offset = findCut(file, isAllSynced ? undefined : batches, path)
+    const offset = findTruncationOffset(file, isAllSynced ? undefined : batches, path)
     if (offset !== null) cuts.push({ path, offset })
     for (const batch of readLogRecords(file)) lastSequence = Math.max(lastSequence, sequenceOf(batch).end - 1)
   }

@@ -28,7 +28,7 @@ export const SECTOR_BYTES = 512
  *
  * @throws {CorruptError} when the file is damaged, and must not be cut.
  */
-export function findCut(file: Uint8Array, batches: OpenOptions['batches'], path: string): number | null {
+export function findTruncationOffset(file: Uint8Array, batches: OpenOptions['batches'], path: string): number | null {
   const offset = findDamageOffset(file)
   if (offset === null || batches === 'replayable') return offset
   if (batches === 'synced' && lacksSector(file, offset) && !hasLaterBatch(file, offset)) return offset

@@ -7,7 +7,7 @@ import { CorruptError, LockedError, StoppedError } from '@pinset/interface'
 
 import { DatabaseMissingError } from '../errors.ts'
 import type { BatchOperation, KeyValue, KeyValueEnvironment, KeyValueStore, OpenOptions } from '../key-value.ts'
-import { BLOCK_BYTES, findCut, readLogRecords } from '../level/write-ahead-log.ts'
+import { BLOCK_BYTES, findTruncationOffset, readLogRecords } from '../level/write-ahead-log.ts'
 import { EMPTY, toHex } from '../record/bytes.ts'
 import { MemoryStore } from './memory-store.ts'
 import { SortedTable } from './sorted-table.ts'
@@ -225,7 +225,7 @@ export class MemoryDisk {
     if (database === undefined) throw new DatabaseMissingError(path)
     if (database.isOpen) throw new LockedError(`the database ${path} is in use`)
     if (database.damage !== null) throw database.damage
-    if (database.tornFile !== undefined) findCut(database.tornFile, batches, path)
+    if (database.tornFile !== undefined) findTruncationOffset(database.tornFile, batches, path)
 
     database.tornFile = undefined
     database.isOpen = true

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 
 import { LevelEnvironment } from '../../src/index.ts'
 import { readSyncRecord } from '../../src/level/sync-record.ts'
-import { findCut, readLogRecords, SECTOR_BYTES } from '../../src/level/write-ahead-log.ts'
+import { findTruncationOffset, readLogRecords, SECTOR_BYTES } from '../../src/level/write-ahead-log.ts'
 import { collect, temporaryDirectory } from '../support/storages.ts'
 
 function put(key: number, bytes: number) {
@@ -53,7 +53,7 @@ describe('a database of synced batches', () => {
       const { file, lastStart } = await written('synced', [bytes, 2200])
       for (let lost = 1; lost < 32; lost++) {
         const torn = withoutSectors(file, lastStart, lost)
-        const left = torn.subarray(0, findCut(torn, 'synced', 'file') ?? undefined)
+        const left = torn.subarray(0, findTruncationOffset(torn, 'synced', 'file') ?? undefined)
         expect([...readLogRecords(left)]).toHaveLength(1)
       }
     },
@@ -85,13 +85,13 @@ describe('a database of synced batches', () => {
     for (let at = lastStart; at < file.length; at++) {
       const rotten = Buffer.from(file)
       rotten[at] = file.readUInt8(at) ^ (1 << (at % 8))
-      expect(() => findCut(rotten, 'synced', 'file'), `byte ${at}`).toThrow(CorruptError)
+      expect(() => findTruncationOffset(rotten, 'synced', 'file'), `byte ${at}`).toThrow(CorruptError)
     }
   })
 
   it('never takes a hole before another batch for a torn write', async () => {
     const { file } = await written('synced', [2000, 100])
-    expect(() => findCut(withoutSectors(file, 0, 2), 'synced', 'file')).toThrow(CorruptError)
+    expect(() => findTruncationOffset(withoutSectors(file, 0, 2), 'synced', 'file')).toThrow(CorruptError)
   })
 })
 

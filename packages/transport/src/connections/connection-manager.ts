@@ -120,7 +120,7 @@ export class ConnectionManager {
   }
 
   /** Keeps the connection open until the returned function is called. */
-  hold(connection: Connection): () => void {
+  keepOpen(connection: Connection): () => void {
     const open = this.#find(connection)
     if (open === undefined) return () => undefined
 

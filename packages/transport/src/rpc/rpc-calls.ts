@@ -160,7 +160,7 @@ export class RpcCalls {
 
     // Several callers may wait for this stream, so the signal of one caller must not end it.
     const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.handshakeMs)])
-    const release = connections.hold(connection)
+    const release = connections.keepOpen(connection)
     const channel = await RpcChannel.open(this.#context, connection, signal).finally(release)
 
     // If the peer has another connection by now, only the calls that have waited use this stream.

@@ -89,7 +89,7 @@ export class RpcChannel {
       throw unreachable(peer, null)
     }
 
-    this.#release ??= this.#context.connections.hold(this.connection)
+    this.#release ??= this.#context.connections.keepOpen(this.connection)
     this.#pending.set(id, call)
 
     call.cancel = () => {

@@ -86,7 +86,7 @@ export class RpcServer {
     const frames = createFrameStream(this.#context, 'rpc', stream, {
       maxQueuedBytes: isMember ? limits.rpcOutboxBytes : limits.maxSendBytes,
       // A spare connection must stay open while a long request or response is on its way.
-      onProgress: () => connections.hold(connection)(),
+      onProgress: () => connections.keepOpen(connection)(),
       onClose: (reason) => {
         for (const call of calls.values()) call.abort(reason ?? new Error('the caller has gone'))
       },
@@ -137,7 +137,7 @@ export class RpcServer {
     )
 
     session.calls.set(request.id, call)
-    const release = this.#context.connections.hold(session.connection)
+    const release = this.#context.connections.keepOpen(session.connection)
     const inFlight = this.#countCalls(peer, 1)
 
     let reply: RpcFrame

@@ -22,7 +22,7 @@ export async function receiveSnapshot(
   const { connections, localPeer, logger, notices } = context
   const peer = connection.remotePeer
   const channel = new SnapshotChannel(stream, context)
-  const release = connections.hold(connection)
+  const release = connections.keepOpen(connection)
 
   try {
     if ((await admit(context, { protocol: 'snapshot', frames: channel.frames, connection })) === null) return

@@ -31,7 +31,7 @@ export async function sendSnapshot(
   stop.throwIfAborted()
 
   const connection = await context.connections.acquire(peer, 'now')
-  const release = context.connections.hold(connection)
+  const release = context.connections.keepOpen(connection)
   let channel: SnapshotChannel | null = null
   using _ = addAbortListener(stop, () => channel?.abort(stop.reason as Error))
 

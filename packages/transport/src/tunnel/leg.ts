@@ -41,7 +41,7 @@ export class Leg {
   #headerBytes = 0
   /** What is missing of the current frame. */
   #dataBytes = 0
-  #heldBytes = 0
+  #bufferedBytes = 0
 
   constructor(socket: Writable, uplink: Uplink) {
     this.#socket = socket
@@ -55,7 +55,7 @@ export class Leg {
 
   /** Whether the target of `receive` still uses the memory of received bytes. */
   get holdsBytes(): boolean {
-    return this.#heldBytes > 0
+    return this.#bufferedBytes > 0
   }
 
   /** See `Send`. */
@@ -93,14 +93,14 @@ export class Leg {
       this.#uplink.traffic.received.add(data.length)
 
       const onSent = (): void => {
-        this.#heldBytes -= data.length
+        this.#bufferedBytes -= data.length
         this.#acknowledge(data.length)
       }
       if (forward(data, onSent)) passedBytes += data.length
-      else this.#heldBytes += data.length
+      else this.#bufferedBytes += data.length
     }
 
-    if (this.#heldBytes > MAX_WINDOW_BYTES + MIN_WRITE_BYTES) this.#socket.destroy()
+    if (this.#bufferedBytes > MAX_WINDOW_BYTES + MIN_WRITE_BYTES) this.#socket.destroy()
     this.#acknowledge(passedBytes)
     this.#pump()
   }

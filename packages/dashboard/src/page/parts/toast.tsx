@@ -23,7 +23,7 @@ export function Toast(): JSX.Element {
         ref={popover}
         popover="manual"
         class="toast row"
-        onMouseEnter={() => notices.hold()}
+        onMouseEnter={() => notices.pause()}
         onMouseLeave={() => notices.resume()}
       >
         <span>{withCode(notice?.text ?? '')}</span>
