@@ -51,7 +51,7 @@ async function rebalance(disks: Disks, pins: readonly Pin[]): Promise<readonly P
 
   return pins.map((pin) => {
     const allocations = rebalancer.allocationsOf(pin) ?? allocationsOf(pin)
-    return { ...pin, placement: toPlacement({ allocations: allocations as readonly PeerId[] }) }
+    return { ...pin, placement: toPlacement({ allocations }) }
   })
 }
 

@@ -357,7 +357,7 @@ export class Requests<Command> {
     }
   }
 
-  /** The state knows the serial of a request that is still pending. So this peer has not seen the entry that used it. */
+  /** The state knows the serial of a pending request. So this peer has not seen the entry that used it. */
   #missedFirstUse(pending: PendingRequest): void {
     if (pending.mayBeInSnapshot) {
       this.#fail(
