@@ -59,7 +59,7 @@ export interface BackupStatus {
   readonly failure: string | null
 }
 
-/** A current failure of a feature, such as a follow that cannot read its source. Status, alerts and metrics show it. */
+/** A current failure of a feature above the core. Status, alerts and metrics show it. */
 export interface FeatureProblem {
   /** The name of the feature: one word in lowercase. */
   readonly feature: string
