@@ -146,6 +146,7 @@ describe('the routes of the features', () => {
       isOnHold: () => false,
       status: () => ({}),
       find: fail,
+      waitForSync: fail,
       state: fail,
       logChange: fail,
     }
