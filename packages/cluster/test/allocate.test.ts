@@ -95,6 +95,11 @@ describe('allocate()', () => {
     )
   })
 
+  it('does not advise to start peers that are only full', () => {
+    const full = ['alice', 'bob'].map((name) => candidate(name, { problem: 'its disk is full', isFull: true }))
+    expect(() => allocate(requestOf('x', { min: 2, max: 2 }), full)).toThrow(/full\)\. Add a peer/u)
+  })
+
   it('says for every peer why it cannot hold the pin if too few can', () => {
     const problems = { alice: 'no answer for 3 min', bob: 'its disk is full' }
     const candidates = [

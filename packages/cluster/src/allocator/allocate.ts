@@ -330,7 +330,9 @@ function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedEr
   })
   const fitCount = candidates.length - problems.length
   const reasons = problems.length === 0 ? '' : ` (${problems.sort().join('; ')})`
-  const remedy = lacksRoom || candidates.length < min ? 'Add a peer' : 'Start or repair the missing peers, add a peer'
+  const hasMissingPeer = candidates.some(({ problem, isFull }) => problem !== null && isFull !== true)
+  const helpsToStart = hasMissingPeer && !lacksRoom && candidates.length >= min
+  const remedy = helpsToStart ? 'Start or repair the missing peers, add a peer' : 'Add a peer'
   return new RefusedError(
     `not enough peers to allocate ${(root?.cid ?? cid).toString()}: it needs ${min}, but ${fitCount} of ${candidates.length} can hold ${lacksRoom ? 'all of it' : 'pins now'}${reasons}. ` +
       `${remedy}, or allow fewer copies with --replication`,

@@ -16,7 +16,7 @@ export class ClusterView {
   readonly peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
   /** Undefined: not known yet. */
   readonly copies = signal<CopyCounts>()
-  /** Undefined while copies are on their way, or machines are off. The page then says that instead. */
+  /** Read only if all pins are complete, or if a pin has no copy although all machines answer. */
   readonly departures = signal<Departures>()
   /** `lost`: the peer behind this page does not respond. */
   readonly contact = signal<'connecting' | 'live' | 'lost'>('connecting')

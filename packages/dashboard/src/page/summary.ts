@@ -97,7 +97,7 @@ const ELECTION: Summary = {
 const LOST_CONTENT: Summary = {
   tone: 'problem',
   title: 'Some pins have no reachable copy',
-  detail: 'No machine has all of their content any more. Add the same files again, or remove these pins.',
+  detail: 'No machine that answers has all their content. If all machines run, add the same files again.',
   isAboutPins: true,
 }
 
