@@ -20,7 +20,7 @@ import { parseGivenPeerId } from './checks/given-peer-id.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
 import { askMembers } from './rpc/ask-members.ts'
-import { LOG_POSITION, REBALANCE, TRANSFER } from './rpc/methods.ts'
+import { LOG_POSITION, type PeerResponse, REBALANCE, TRANSFER } from './rpc/methods.ts'
 import type { DepartureCheck } from './status/departure-check.ts'
 
 const NEWCOMER_WAIT_MS = 5_000
@@ -101,22 +101,12 @@ function leaderOf({ consensus, advise }: ClusterComponents): PeerId {
 }
 
 /** What a peer tells about itself, or what is known without its response. */
-type Description = Omit<PeerInfo, 'id' | 'error' | 'rpcProtocol' | 'clusterPeers' | 'clusterPeersAddresses'>
+type Description = Omit<PeerInfo, 'id' | 'error' | 'rpcProtocol' | 'clusterPeers' | 'clusterPeersAddresses'> &
+  Pick<PeerResponse, 'trackerError'>
 
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
-  const {
-    name,
-    addresses,
-    version,
-    ipfs,
-    ipfsError,
-    storage,
-    tags,
-    gateway,
-    pins,
-    revision = 0,
-    writeError,
-  } = described
+  const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins, revision = 0 } = described
+  const writeError = described.writeError ?? described.trackerError
   const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins, ...(gateway && { gateway }) }
 
   const { members } = consensus.peers().membership

@@ -13,7 +13,7 @@ const NAMES = ['a', 'b', 'c', 'd']
 const worlds = fc.record({
   members: fc.array(
     fc.record({
-      state: fc.constantFrom('up', 'up', 'off', 'no IPFS node'),
+      state: fc.constantFrom('up', 'up', 'off', 'no IPFS node', 'no tracker'),
       mayBeAway: fc.boolean(),
     }),
     { minLength: 4, maxLength: 4 },
@@ -58,7 +58,8 @@ async function clusterOf(world: World) {
     if (state === 'off') continue
     const count = (status: PinStatus): number => pins.filter(({ statuses }) => statuses[at] === status).length
     const counters = { byStatus: { pinned: count('pinned'), pin_error: count('pin_error') }, arrivingBytes: 0 }
-    rpc.respond(member.peerId, INFO, () => toResponse(state === 'up' ? { pins: counters } : { ipfs: null }))
+    const fault = state === 'no tracker' ? { trackerError: 'the disk is full' } : { ipfs: null }
+    rpc.respond(member.peerId, INFO, () => toResponse(state === 'up' ? { pins: counters } : fault))
     const copies = pins.flatMap(({ pin: { cid }, statuses }): OpenCopy | [] => {
       const status = statuses[at] ?? 'remote'
       if (status === 'remote' || status === 'pinned') return []

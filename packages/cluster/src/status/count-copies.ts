@@ -12,7 +12,7 @@ import {
   visibleCidsOf,
 } from '@pinset/model'
 
-import type { PeerResponse } from '../rpc/methods.ts'
+import { canKeepCopies, type PeerResponse } from '../rpc/methods.ts'
 import { type CopyGroup, CopySurvey, lacksCopy } from './copy-survey.ts'
 import type { StatusComponents } from './pin-status.ts'
 
@@ -26,7 +26,7 @@ const PROBLEMS = ['incomplete', 'unfinished', 'failed', 'withoutCopy', 'unreacha
 type Problem = (typeof PROBLEMS)[number]
 const NO_PROBLEMS = { incomplete: 0, unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0 }
 
-/** The members that have not responded, or whose IPFS nodes do not work. */
+/** The members that have not responded, or that cannot keep copies. */
 interface Silence {
   readonly isSilent: (peerId: PeerId) => boolean
   /** Whether a member is silent that may not be away. */
@@ -46,7 +46,10 @@ export async function summarizeCopies(
   const reachable = new Set(consensus.status().members.flatMap((member) => (member.reachable ? member.peerId : [])))
   const asked = members.filter(({ peerId }) => reachable.has(peerId))
   const responses = await Promise.all(asked.map((member) => store.ask(member, { signal })))
-  const reports = new Map(responses.flatMap(({ peerId, response }) => (response?.ipfs ? [[peerId, response]] : [])))
+  const reports = new Map<PeerId, PeerResponse>()
+  for (const { peerId, response } of responses) {
+    if (response !== null && canKeepCopies(response)) reports.set(peerId, response)
+  }
   const isSilent = (peerId: PeerId): boolean => !reports.has(peerId)
   const isOneMissing = members.some(({ peerId, mayBeAway }) => isSilent(peerId) && !mayBeAway)
 

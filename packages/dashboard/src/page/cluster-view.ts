@@ -9,6 +9,7 @@ import { repeat, together } from './together.ts'
 
 /** For the disks, which have no events. */
 const REFRESH_MS = 10_000
+const LOSS_CHECK_MS = 5_000
 
 export class ClusterView {
   readonly status = signal<ClusterStatus>()
@@ -27,6 +28,7 @@ export class ClusterView {
   readonly hasKubo = computed(() => [...this.peers.value.values()].some(({ ipfs }) => ipfs?.servesEverybody === true))
   /** Nothing can be written now. */
   readonly isBlocked = computed(() => this.status.value === undefined || describeBlock(this.status.value) !== undefined)
+  #nextLossCheckMs = 0
 
   /** Follows the cluster until the signal is aborted. Connects again when the connection is lost. */
   async watch(onEvent: (event: ClusterEvent) => void, signal: AbortSignal): Promise<void> {
@@ -61,12 +63,28 @@ export class ClusterView {
 
     const readCopies = async (): Promise<void> => {
       const copies = await client.copies({ signal })
-      const isSettled = copies.total > 0 && copies.incomplete === 0
-      const mayHaveLoss = copies.withoutCopy > 0 && copies.isExact && copies.silentPeers.length === 0
-      this.departures.value = isSettled || mayHaveLoss ? await client.departures({ signal }) : undefined
-      this.copies.value = copies
+      try {
+        await this.#readDepartures(copies, signal)
+      } finally {
+        this.copies.value = copies
+      }
     }
     await Promise.all([readCopies(), this.#readInfos(signal)])
+  }
+
+  /** This surveys all machines once more. A new pin has no copy either, so a loss is looked for only now and then. */
+  async #readDepartures(copies: CopyCounts, signal: AbortSignal): Promise<void> {
+    const isSettled = copies.total > 0 && copies.incomplete === 0
+    const mayHaveLoss = copies.withoutCopy > 0 && copies.isExact && copies.silentPeers.length === 0
+    if (mayHaveLoss && performance.now() < this.#nextLossCheckMs) return
+
+    this.#nextLossCheckMs = mayHaveLoss ? performance.now() + LOSS_CHECK_MS : 0
+    let departures: Departures | undefined
+    try {
+      if (isSettled || mayHaveLoss) departures = await client.departures({ signal })
+    } finally {
+      this.departures.value = departures
+    }
   }
 
   async #readInfos(signal: AbortSignal): Promise<void> {

@@ -40,7 +40,7 @@ export interface PeerInfo {
   /** Null if the IPFS node did not respond. `ipfsError` then has the reason. */
   readonly ipfs: IpfsIdentity | null
   readonly ipfsError: string
-  /** Why the IPFS node cannot store content, and what to do. Missing if it can. */
+  /** Why the peer cannot store content, and what to do. Missing if it can. */
   readonly writeError?: string
   /** Null if it is not known. */
   readonly storage: IpfsStorage | null
