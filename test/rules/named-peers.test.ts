@@ -57,6 +57,22 @@ describe('an upload for a named peer @long', { timeout: 120_000 }, () => {
     expect(bytesOnDisk(other)).toBe(0)
   })
 
+  it('deletes no removed content of the asked peer if it cannot wait there', async () => {
+    await using pool = await startPool([4, 50, 50])
+    const [asked, named] = pool.peers as Three
+    const removed = randomFiles(8, MB / 4)
+    const { '': root } = await asked.add('root', `replication=1&user-allocations=${asked.peerId}`, removed)
+    await asked.untilPinned(root)
+    await asked.admin.unpin(root)
+    await switchOff(named, asked)
+
+    // An import sends these options, because the pin has reserved its size on the named peer.
+    const options = `replication=1&user-allocations=${named.peerId}&counted=true&expected-bytes=0`
+    await expect(asked.add('root', options, randomFiles(20, MB / 4))).rejects.toThrow('Start p1')
+
+    expect(filesOnDisk(asked, removed)).toHaveLength(8)
+  })
+
   it('is refused if it is small, and the leader would give its pin to another peer', async () => {
     await using pool = await startPool([50, 1, 50])
     const [asked, named] = pool.peers as Three

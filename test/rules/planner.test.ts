@@ -133,6 +133,23 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     },
   )
 
+  it('for all peers replaces removed content only if its changed files fit', async () => {
+    await using pool = await startPool([16, 16])
+    const [peer] = pool.peers
+    const removed = randomFiles(50, FILE_BYTES)
+    const addVersion = async (files: Files): Promise<string> =>
+      await add(peer, await peer.writeFiles(files), '--name', 'data', '--new-source', '--replication', 'all')
+    await addVersion(randomFiles(60, FILE_BYTES))
+    await addAndRemove(peer, removed)
+
+    await expect(addVersion(randomFiles(120, FILE_BYTES))).rejects.toThrow('storage limit')
+    expect(countCopies(pool.peers, removed)).toBe(2)
+
+    const fitting = randomFiles(80, FILE_BYTES)
+    await addVersion(fitting)
+    expect(countCopies(pool.peers, fitting)).toBe(2)
+  })
+
   it('counts the further copies of unchanged files', async () => {
     await using pool = await startPool([12, 6])
     const [peer] = pool.peers

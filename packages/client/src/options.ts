@@ -174,7 +174,7 @@ export interface ClientAddOptions extends Omit<AddOptions, 'joinsRoots' | 'onImp
   /** A random UUID, the same for all CAR files of one upload. They then go to the same peers. */
   readonly uploadId?: string
   /**
-   * Says what `expectedBytes` means for an upload with a replication factor.
+   * Says what `expectedBytes` means.
    *
    * - True: it covers all requests, and the stored blocks that have no pin. If it fits, the upload may replace removed
    *   content at once.

@@ -232,8 +232,8 @@ export class Uploader {
 
           this.#note('lost the connection to the peer; trying again')
           await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
-        } else if (error instanceof NoSpaceError && upload.copies !== undefined && upload.size.kind === 'estimated') {
-          upload.size = { kind: 'counting', copies: upload.copies }
+        } else if (error instanceof NoSpaceError && canCount(upload) && upload.size.kind === 'estimated') {
+          upload.size = { kind: 'counting', copies: upload.copies ?? 1 }
           this.#note('the files may not fit; counting the bytes that the cluster lacks')
         } else if ((error instanceof IncompleteDagError || error instanceof NotStoredError) && !upload.sendsAll) {
           incomplete += 1
@@ -406,9 +406,14 @@ function isPooled({ copies }: Upload): boolean {
   return copies !== undefined
 }
 
+/** Whether a count can give a better size than the estimate. A node checks a first version for all peers by itself. */
+function canCount(upload: Upload): boolean {
+  return isPooled(upload) || upload.storedBytes > 0
+}
+
 /** See `ClientAddOptions.isCounted`. */
 function isCounted(upload: Upload, isEstimateComplete: boolean): boolean | undefined {
-  if (!isPooled(upload)) return undefined
+  if (!canCount(upload)) return undefined
   if (upload.size.kind === 'counted' || isEstimateComplete) return true
   // A peer that gets all blocks can count them itself.
   return upload.sendsAll ? undefined : false

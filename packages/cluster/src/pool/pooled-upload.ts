@@ -26,7 +26,7 @@ import type { Run } from '../allocator/plan.ts'
 import { sum } from '../allocator/sum.ts'
 import { askStat } from '../members/member-copies.ts'
 import type { UploadRoute } from '../pins/import-entries.ts'
-import { SMALL_PIN_BYTES } from '../rpc/methods.ts'
+import { canKeepCopies, SMALL_PIN_BYTES } from '../rpc/methods.ts'
 import type { Plan } from './calls.ts'
 import { type PoolContext, wantsShards, type PlacementPolicy } from './context.ts'
 import { keepWhole } from './keep-whole.ts'
@@ -443,7 +443,7 @@ export class PooledUpload implements UploadRoute {
     const { bytes: expectedBytes } = stream.size
     const { members, watch } = this.#context
     const { self } = members
-    const mayNotFit = expectedBytes > (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE
+    const mayNotFit = (expectedBytes || SMALL_PIN_BYTES) > (watch.storage?.freeBytes ?? Infinity) * CHECKED_SHARE
     // Without a policy, the upload stays on this peer in any case.
     if (mayNotFit && (await this.#findPolicy()) !== undefined) await watch.refreshStorage()
 
@@ -470,7 +470,8 @@ export class PooledUpload implements UploadRoute {
     }
 
     // Without a plan, one peer stores the blocks, and the leader judges the pin.
-    for (;;) yield { peerId: fallback, maxBytes: Infinity, mayReclaim: policy === undefined || isAlone }
+    const mayReclaim = policy === undefined ? this.#options.isCounted !== false : isAlone
+    for (;;) yield { peerId: fallback, maxBytes: Infinity, mayReclaim }
   }
 
   async *#toSegments(plan: Plan, { reader, full, size: { mayReclaim } }: Stream): AsyncGenerator<Segment, never> {
@@ -479,6 +480,11 @@ export class PooledUpload implements UploadRoute {
     this.isSpread = true
     const policy = await this.#findPolicy()
     const named = policy !== undefined && isNamed(policy) ? await this.#chooseNamed(policy, plan) : undefined
+    // While the named peers are off, the upload waits on this peer, whose room the plan has not checked.
+    if (named !== undefined && policy?.userAllocations.includes(named) === false) {
+      for (;;) yield { peerId: named, maxBytes: Infinity, mayReclaim: false }
+    }
+
     for (const run of named === undefined ? plan.runs : [toNamedRun(plan, named)]) {
       if (!full.has(run.peerId)) yield { ...run, mayReclaim }
     }
@@ -523,10 +529,11 @@ export class PooledUpload implements UploadRoute {
   #listWorkingNamed({ userAllocations }: PlacementPolicy): readonly PeerId[] {
     const { content, members, reports } = this.#context
     const failed = members.plans.has(this.#uploadId) ? members.plans.failedMembers(this.#uploadId) : undefined
-    return [members.self, ...content.listReachable()].filter(
-      (peerId) =>
-        userAllocations.includes(peerId) && failed?.has(peerId) !== true && reports.get(peerId).response?.ipfs !== null,
-    )
+    const works = (peerId: PeerId): boolean => {
+      const { response } = reports.get(peerId)
+      return failed?.has(peerId) !== true && (response === null || canKeepCopies(response))
+    }
+    return [members.self, ...content.listReachable()].filter((peerId) => userAllocations.includes(peerId)).filter(works)
   }
 
   /** The root is not known yet. Each request of a name must still get the same holders. */

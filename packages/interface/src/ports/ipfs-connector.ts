@@ -264,7 +264,7 @@ export interface ImportOptions extends AddOptions {
   /** See `IpfsAddOptions.onPartLease`. By default, the leases on this peer end with the upload. */
   readonly onPartLease?: (lease: Lease) => void
   /**
-   * Says what `expectedBytes` means for an upload with a replication factor.
+   * Says what `expectedBytes` means.
    *
    * - True: it is the size of the whole upload, over all its requests, including blocks that are stored but not pinned.
    *   If this size fits, nodes may delete removed content for the upload at once.
