@@ -148,6 +148,19 @@ describe('an upload @long', { timeout: 240_000 }, () => {
     const fitting = randomFiles(80, FILE_BYTES)
     await addVersion(fitting)
     expect(countCopies(pool.peers, fitting)).toBe(2)
+    await expect(addVersion(randomFiles(300, FILE_BYTES))).rejects.toThrow('needs 30')
+  })
+
+  it('for all peers deletes nothing if a folder is too long to be estimated', async () => {
+    await using pool = await startPool([12, 12])
+    const [peer] = pool.peers
+    const removed = randomFiles(50, FILE_BYTES)
+    await addAndRemove(peer, removed)
+    const folder = await peer.writeFiles(randomFiles(1300, FILE_BYTES / 10))
+
+    await expect(add(peer, folder, '--replication', 'all')).rejects.toThrow('storage limit')
+
+    expect(countCopies(pool.peers, removed)).toBe(2)
   })
 
   it('counts the further copies of unchanged files', async () => {

@@ -86,7 +86,7 @@ export interface CopyCounts {
   readonly total: number
   /** Pins that lack at least one copy: the unfinished pins, and the pins that one of `silentPeers` has to keep. */
   readonly incomplete: number
-  /** Members that have to keep pins, but do not respond, or whose IPFS nodes do not respond. */
+  /** Members that have to keep pins, but do not respond, or whose IPFS node or pin tracker has stopped. */
   readonly silentPeers: readonly PeerId[]
   /** Pins that at least one member that responds still has to fetch. */
   readonly unfinished: number
@@ -94,10 +94,7 @@ export interface CopyCounts {
   readonly failed: number
   /** Pins without any complete copy. */
   readonly withoutCopy: number
-  /**
-   * Of the pins without a copy: those that are allocated only to peers that do not respond, or whose IPFS nodes do not
-   * respond.
-   */
+  /** Of the pins without a copy: those that are allocated only to `silentPeers`. */
   readonly unreachable: number
   /**
    * Pins whose only known copy is on one disk, because the other members are away or use the same IPFS node. Missing if

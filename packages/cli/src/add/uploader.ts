@@ -201,6 +201,7 @@ export class Uploader {
           ...upload,
           id: randomUUID(),
           print: undefined,
+          size: { kind: 'estimated' },
           optionsOf: (counts) => ({ ...optionsOf(counts), noPin: true }),
         })
       },
@@ -232,7 +233,7 @@ export class Uploader {
 
           this.#note('lost the connection to the peer; trying again')
           await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
-        } else if (error instanceof NoSpaceError && canCount(upload) && upload.size.kind === 'estimated') {
+        } else if (error instanceof NoSpaceError && this.#mayCount(upload) && upload.size.kind === 'estimated') {
           upload.size = { kind: 'counting', copies: upload.copies ?? 1 }
           this.#note('the files may not fit; counting the bytes that the cluster lacks')
         } else if ((error instanceof IncompleteDagError || error instanceof NotStoredError) && !upload.sendsAll) {
@@ -272,7 +273,7 @@ export class Uploader {
     const sender = new BlockSender({
       client: this.#context.client,
       // The estimate of a first version counts all files, also the stored ones.
-      options: { ...optionsOf(counts), uploadId, isCounted: isCounted(upload, upload.storedBytes === 0) },
+      options: { ...optionsOf(counts), uploadId, isCounted: this.#isCounted(upload) },
       estimateBytes: () => {
         if (size.kind === 'counted') return size.bytes
 
@@ -314,10 +315,9 @@ export class Uploader {
       if (built === undefined || newBytes !== undefined) return { ...counts, roots: [] }
 
       // Without a count, the last request announces only its own blocks.
-      const counted = {
-        isCounted: isCounted(upload, false),
-        ...(size.kind === 'counted' && { expectedBytes: size.bytes }),
-      }
+      const isEstimate = isPooled(upload) && !upload.sendsAll
+      const counted =
+        size.kind === 'counted' ? { isCounted: true, expectedBytes: size.bytes } : isEstimate && { isCounted: false }
       const added = await sender.finish(built.cid, { ...optionsOf(counts), uploadId, ...counted })
       await print?.([...files.takeAll(), ...directories.values()])
 
@@ -333,13 +333,32 @@ export class Uploader {
     }
   }
 
+  /** See `ClientAddOptions.isCounted`. */
+  #isCounted(upload: Upload): boolean | undefined {
+    if (upload.size.kind === 'counted' || this.#isEstimateComplete(upload)) return true
+    // A peer that gets all blocks can count them itself.
+    return isPooled(upload) && upload.sendsAll ? undefined : false
+  }
+
+  /** Whether a count may help after a refusal. In a pool, even a complete estimate may be too high. */
+  #mayCount(upload: Upload): boolean {
+    return isPooled(upload) || !this.#isEstimateComplete(upload)
+  }
+
+  #isEstimateComplete(upload: Upload): boolean {
+    return upload.storedBytes === 0 && this.#estimatesAllEntries(upload)
+  }
+
   /**
-   * A second pass over a large folder slows the upload. So only its first entries count, unless the
-   * size decides which members get it.
+   * A second pass over a large folder slows the upload. So only its first entries count, unless the size decides which
+   * members get it. After the pass for the progress line, the system has all entries in its cache.
    */
+  #estimatesAllEntries(upload: Upload): boolean {
+    return isPooled(upload) || this.#totalBytes !== undefined || upload.paths.every(({ stats }) => stats.isFile())
+  }
+
   #estimateBytes(upload: Upload): number {
-    // After the pass for the progress line, the system has all entries in its cache.
-    const maxEntries = isPooled(upload) || this.#totalBytes !== undefined ? Infinity : MAX_ESTIMATED_ENTRIES
+    const maxEntries = this.#estimatesAllEntries(upload) ? Infinity : MAX_ESTIMATED_ENTRIES
 
     let bytes = 0
     let entries = 0
@@ -404,19 +423,6 @@ export class Uploader {
 
 function isPooled({ copies }: Upload): boolean {
   return copies !== undefined
-}
-
-/** Whether a count can give a better size than the estimate. A node checks a first version for all peers by itself. */
-function canCount(upload: Upload): boolean {
-  return isPooled(upload) || upload.storedBytes > 0
-}
-
-/** See `ClientAddOptions.isCounted`. */
-function isCounted(upload: Upload, isEstimateComplete: boolean): boolean | undefined {
-  if (!canCount(upload)) return undefined
-  if (upload.size.kind === 'counted' || isEstimateComplete) return true
-  // A peer that gets all blocks can count them itself.
-  return upload.sendsAll ? undefined : false
 }
 
 /** A home directory contains these two. They change while it is added, and one has the secret of the cluster. */

@@ -65,7 +65,10 @@ function summary(counts: CopyCounts, members: readonly MemberStatus[], listed: n
     ...(counts.hasRemovedHolder === true ? [REMOVED_HOLDER] : []),
     ...members
       .filter(({ peerId }) => silentPeers.includes(peerId))
-      .map((member) => `${nameOf(member)}${member.reachable ? ' or its IPFS node' : ''} does not answer`),
+      .map(
+        (member) =>
+          `${nameOf(member)} ${member.reachable ? 'cannot keep copies now (see `pinset cluster status`)' : 'does not answer'}`,
+      ),
     `${listed === MAX_LISTED ? `only ${MAX_LISTED} are shown; ` : ''}\`pinset status --all\` lists all pins`,
   ].join('; ')
 }

@@ -48,6 +48,8 @@ export interface Candidate {
   readonly servesEverybody?: boolean | undefined
   /** `problem` says only that the peer has no space left. */
   readonly isFull?: boolean | undefined
+  /** The peer gets no new pins even while it runs. */
+  readonly mayBeAway?: boolean | undefined
   /** The writes of its IPFS node fail, so it cannot even pin blocks that it has. */
   readonly isUnwritable?: boolean | undefined
   /** Why this peer cannot get new pins now, for people, such as `no response for 3 min`. Null: it can. */
@@ -330,7 +332,7 @@ function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedEr
   })
   const fitCount = candidates.length - problems.length
   const reasons = problems.length === 0 ? '' : ` (${problems.sort().join('; ')})`
-  const hasMissingPeer = candidates.some(({ problem, isFull }) => problem !== null && isFull !== true)
+  const hasMissingPeer = candidates.some(({ problem, isFull, mayBeAway }) => problem !== null && !isFull && !mayBeAway)
   const helpsToStart = hasMissingPeer && !lacksRoom && candidates.length >= min
   const remedy = helpsToStart ? 'Start or repair the missing peers, add a peer' : 'Add a peer'
   return new RefusedError(

@@ -170,6 +170,7 @@ export class Candidates {
         ...this.#space(peerId, report),
         // Otherwise its pins would move each time it is switched off.
         problem: problem ?? (member.mayBeAway ? 'it may be away for long' : lackOfSpace),
+        ...(member.mayBeAway && { mayBeAway: true }),
         isUnwritable: this.isUnwritable(peerId),
         isFull: problem === null && !member.mayBeAway && lackOfSpace !== null,
       }

@@ -266,7 +266,9 @@ export class PooledUpload implements UploadRoute {
     for (;;) {
       const { peerId, mayReclaim } = segment
       const startBytes = reader.bytes
-      const expectedBytes = mayReclaim ? Math.floor(Math.max(0, Math.min(endBytes, stream.size.bytes) - startBytes)) : 0
+      const restBytes = Math.floor(Math.max(0, Math.min(endBytes, stream.size.bytes) - startBytes))
+      // Without a plan, the node must refuse what exceeds its whole store.
+      const expectedBytes = mayReclaim || endBytes === Infinity ? restBytes : 0
       const earlierBytes = sentBytes.get(peerId) ?? 0
       const countSent = (): void => void sentBytes.set(peerId, earlierBytes + reader.bytes - startBytes)
       stream.request = { ...segment, countSent }
@@ -450,7 +452,7 @@ export class PooledUpload implements UploadRoute {
     const smallBytes = Math.min(SMALL_PIN_BYTES, (watch.storage?.freeBytes ?? Infinity) / 2)
     const beginsHere = expectedBytes <= smallBytes && this.#options.shardBytes === undefined
     if (beginsHere && watch.writeError === undefined && !(await this.#avoidsOwnNode())) {
-      yield { peerId: self, maxBytes: smallBytes, mayReclaim: true }
+      yield { peerId: self, maxBytes: smallBytes, mayReclaim: this.#options.isCounted !== false }
     }
 
     const policy = await this.#findPolicy()

@@ -161,7 +161,7 @@ function describeStuckMachines({ members }: ClusterStatus): Summary | undefined 
 
 /** The case that some pins are only on machines that do not answer. */
 function describeUnreachablePins(
-  { members }: ClusterStatus,
+  status: ClusterStatus,
   peers: Known['peers'],
   copies: Known['copies'],
 ): Summary | undefined {
@@ -171,8 +171,11 @@ function describeUnreachablePins(
   const some = unreachable < withoutCopy ? numberText(unreachable) : undefined
   const subject = unreachable === 1 ? `${some ?? 'It'} is` : `${some ?? 'They'} are`
 
-  const needed = members.filter(({ peerId, reachable }) => !reachable || peers.get(peerId)?.ipfs === null)
+  const needed = status.members.filter(({ peerId, reachable }) => !reachable || peers.get(peerId)?.ipfs === null)
   const names = needed.map((member) => (member.reachable ? `the IPFS node of ${nameOf(member)}` : nameOf(member)))
+  const writeError = describeWriteError(status, peers)
+  if (names.length === 0 && writeError !== undefined) return writeError
+
   const advice = names.length === 0 ? '' : ` Start ${names.length > 3 ? 'these machines' : allOf(names)} again.`
 
   return {
