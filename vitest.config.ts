@@ -57,7 +57,7 @@ const FIRST = [
   'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.test.ts',
   'test/scenarios/peer/peers.test.ts',
   'packages/consensus/test/{lost-database,recovery}.test.ts',
-  'packages/cluster/test/move-pins-away.test.ts',
+  'packages/placement/test/move-pins-away.test.ts',
   'packages/ipfs-connector/test/conformance/*.test.ts',
 ]
 

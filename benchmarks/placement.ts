@@ -13,9 +13,9 @@ import type { PeerId, Pin } from '@pinset/interface'
 import { allocationsOf, toPlacement } from '@pinset/model'
 import { parseArgs } from 'node:util'
 
-import { allocate, type Candidate, hashToFraction } from '../packages/cluster/src/allocator/allocate.ts'
-import { Rebalancer } from '../packages/cluster/src/allocator/rebalance.ts'
-import { pinOf } from '../packages/cluster/test/fakes/samples.ts'
+import { pinOf } from '../packages/members/test/support/samples.ts'
+import { allocate, type Candidate, hashToFraction } from '../packages/placement/src/allocator/allocate.ts'
+import { Rebalancer } from '../packages/placement/src/allocator/rebalance.ts'
 import { printTable } from './support/script.ts'
 
 const TB = 1e12

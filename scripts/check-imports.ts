@@ -57,15 +57,15 @@ const PARSERS = [
   { file: 'packages/dag/src/codecs/ipld-codecs.ts', code: /'@ipld\/dag-\w+'/u },
 ]
 
-const GATE = 'packages/cluster/src/privacy/visibility-gate.ts'
+const GATE = 'packages/privacy/src/gate/visibility-gate.ts'
 const MAY_LOG_PINS = new Set([
   GATE,
   // It adds shards to a request, and changes none of its options.
-  'packages/cluster/src/pool/oversized-pins.ts',
+  'packages/placement/src/pool/oversized-pins.ts',
   // Its port leads to the gate.
-  'packages/cluster/src/pins/list-writer.ts',
+  'packages/catalog/src/lists/list-writer.ts',
   // It changes only the successor of a request.
-  'packages/cluster/src/versions/request-store.ts',
+  'packages/catalog/src/versions/request-store.ts',
 ])
 
 /** The package with the features, and those that show them to users. */

@@ -6,7 +6,7 @@ const file = 'test/end-to-end/deny.test.ts'
 export const denialMutants: readonly Mutant[] = [
   {
     id: 'content-deny-forgets-a-restarted-node',
-    file: 'packages/cluster/src/privacy/node-access.ts',
+    file: 'packages/privacy/src/serving/node-access.ts',
     find: 'const session = createSession(instance)',
     replace: 'const session = { ...createSession(instance), denyRows: readDenylist(this.#components.consensus).rows }',
     harm: 'After a crash, the IPFS node gives denied blocks to everybody.',
@@ -30,7 +30,7 @@ export const denialMutants: readonly Mutant[] = [
   },
   {
     id: 'content-deny-gateway-trusts-shards',
-    file: 'packages/cluster/src/privacy/public-modes.ts',
+    file: 'packages/privacy/src/serving/public-modes.ts',
     find: "return 'direct'",
     replace: "return 'recursive'",
     harm: 'The CAR file of a shard has the files of a denied folder.',

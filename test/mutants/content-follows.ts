@@ -40,7 +40,7 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-follow-owner-is-open',
-    file: 'packages/cluster/src/checks/reserved-owners.ts',
+    file: 'packages/catalog/src/checks/reserved-owners.ts',
     find: 'isFeature === true',
     replace: 'isFeature !== false',
     harm: 'A token adds to a follow, or chooses the list that the cluster signs.',
@@ -48,7 +48,7 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-follow-is-replaced',
-    file: 'packages/cluster/src/pins/replacement.ts',
+    file: 'packages/catalog/src/lists/replacement.ts',
     find: ' && !isReservedOwner(request.owner)',
     replace: '',
     harm: 'An import removes the pins of all follows.',
@@ -160,7 +160,7 @@ export const followMutants: readonly Mutant[] = [
   },
   {
     id: 'content-follow-fills-the-store',
-    file: 'packages/cluster/src/tracker/quota-guard.ts',
+    file: 'packages/tracker/src/workers/quota-guard.ts',
     find: 'MAX_EXEMPT = 3',
     replace: 'MAX_EXEMPT = Infinity',
     harm: 'Each pin that is too large writes the whole free quota.',

@@ -2,10 +2,9 @@
 import type { Mutant } from './mutant.ts'
 
 const machine = 'packages/consensus/src/machine'
-const versions = 'packages/cluster/src/versions'
-const lists = 'packages/cluster/src/pins/listed-names.ts'
+const lists = 'packages/catalog/src/lists/listed-names.ts'
 const file = 'test/rules/name-settings.test.ts'
-const writers = 'packages/cluster/test/write-version.test.ts'
+const writers = 'packages/catalog/test/write-version.test.ts'
 
 export const nameMutants: readonly Mutant[] = [
   {
@@ -18,7 +17,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-version-ignores-the-visibility',
-    file: `${versions}/decide-version.ts`,
+    file: 'packages/catalog/src/versions/decide-version.ts',
     find: 'settings?.visibility ?? ofEarlier',
     replace: 'ofEarlier',
     harm: 'The next upload takes a published site down.',
@@ -26,7 +25,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-public-comes-from-an-old-version',
-    file: `${versions}/decide-version.ts`,
+    file: 'packages/catalog/src/versions/decide-version.ts',
     find: "earlier?.visibility === 'private' ? 'private' : undefined",
     replace: 'earlier && decidedVisibilityOf(earlier)',
     harm: 'An upload becomes public because an unrelated pin has its name.',
@@ -50,7 +49,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-adding-token-changes-settings',
-    file: `${versions}/decide-version.ts`,
+    file: 'packages/catalog/src/versions/decide-version.ts',
     find: 'if (onlyAdds && newest !== undefined) {',
     replace: 'if (false) {',
     harm: 'A stolen token publishes the later uploads of its owner, or removes old versions.',
@@ -66,7 +65,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-first-retention-covers-imports',
-    file: `${versions}/retention.ts`,
+    file: 'packages/catalog/src/versions/retention.ts',
     find: 'request.version === 0 &&',
     replace: 'false &&',
     harm: 'The first nightly upload removes imported pins.',
@@ -74,7 +73,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-import-empties-a-site',
-    file: `${versions}/empty-version.ts`,
+    file: 'packages/catalog/src/versions/empty-version.ts',
     find: "settings?.visibility === 'public'",
     replace: 'false',
     harm: 'A domain serves an empty folder.',
@@ -98,7 +97,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-rename-forgets-the-settings',
-    file: `${versions}/rename.ts`,
+    file: 'packages/catalog/src/versions/rename.ts',
     find: 'isLast ? settings :',
     replace: 'isLast ? undefined :',
     harm: 'After a rename, the next upload takes the site down.',
@@ -114,7 +113,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-rename-joins-two-names',
-    file: `${versions}/rename.ts`,
+    file: 'packages/catalog/src/versions/rename.ts',
     find: 'ofNext?.renamedFrom !== name &&',
     replace: 'false &&',
     harm: 'The retention of one name removes the versions of another.',
@@ -146,7 +145,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-empty-version-follows-content',
-    file: `${versions}/write-version.ts`,
+    file: 'packages/catalog/src/versions/write-version.ts',
     find: '!needsEmptyNewest &&',
     replace: '',
     harm: 'An empty version replaces content that has just arrived.',
@@ -154,7 +153,7 @@ export const nameMutants: readonly Mutant[] = [
   },
   {
     id: 'content-names-pin-trusts-an-old-state',
-    file: `${versions}/write-version.ts`,
+    file: 'packages/catalog/src/versions/write-version.ts',
     find: '{ ...options, ifModifiedIndex, isAttempt: true }',
     replace: '{ ...options, isAttempt: true }',
     harm: 'A peer that is behind lowers the number of copies.',

@@ -1,18 +1,17 @@
 /** Mutants that give private blocks or their CIDs to outsiders. */
 import type { Mutant } from './mutant.ts'
 
-const cluster = 'packages/cluster/src'
 const node = 'packages/ipfs-node/src'
 const access = { file: 'packages/ipfs-node/test/access.test.ts' }
-const restart = { file: 'packages/cluster/test/node-access-restart.test.ts' }
+const restart = { file: 'packages/privacy/test/node-access-restart.test.ts' }
 const rules = 'test/rules/provenance.test.ts'
 const machine = { file: 'packages/consensus/test/machine/provenance.test.ts' }
-const gateway = { file: 'packages/cluster/test/public-content.test.ts' }
+const gateway = { file: 'packages/privacy/test/public-content.test.ts' }
 
 export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-upload-relies-on-its-old-pin',
-    file: `${cluster}/privacy/visibility-gate.ts`,
+    file: 'packages/privacy/src/gate/visibility-gate.ts',
     find: '!isAwaited) return undefined',
     replace: "!isAwaited) return 'public'",
     harm: 'Files become public if they are added again while their pin is removed.',
@@ -92,7 +91,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-former-kubo-is-outsider',
-    file: `${cluster}/monitor/ipfs-siblings.ts`,
+    file: 'packages/members/src/ipfs/ipfs-siblings.ts',
     find: '{ kubos, signal }',
     replace: '{ signal }',
     harm: 'The removal of a member with a Kubo publishes the uploads that it has.',
@@ -100,7 +99,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-missed-removal-is-foreign',
-    file: `${cluster}/privacy/root-state.ts`,
+    file: 'packages/privacy/src/serving/root-state.ts',
     find: "? 'unpinned' : 'not-public'",
     replace: "? 'unpinned' : 'foreign'",
     harm: 'Outsiders learn the CID of a private pin that was removed while the node was off.',
@@ -108,7 +107,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-position-before-the-pages',
-    file: `${cluster}/privacy/node-access.ts`,
+    file: 'packages/privacy/src/serving/node-access.ts',
     find: "{ roots: this.#page, part: 'next' }",
     replace: "{ roots: this.#page, part: 'next', position: this.#components.consensus.position() }",
     harm: 'After a crash, a node never gets the changes that were waiting.',
@@ -116,7 +115,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-stored-pins-ignore-the-hold',
-    file: `${cluster}/privacy/node-access.ts`,
+    file: 'packages/privacy/src/serving/node-access.ts',
     find: "'last', isOnHold: this.#isOnHold",
     replace: "'last'",
     harm: 'A node that restarts during a hold serves outsiders.',
@@ -157,11 +156,11 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-old-pinset-is-published',
-    file: 'packages/cluster/src/privacy/node-access.ts',
+    file: 'packages/privacy/src/serving/node-access.ts',
     find: '#hasCaughtUp = false',
     replace: '#hasCaughtUp = true',
     harm: 'A peer that was away publishes a pin that has become private.',
-    test: { file: 'packages/cluster/test/node-access.test.ts', name: 'before the peer has caught up' },
+    test: { file: 'packages/privacy/test/node-access.test.ts', name: 'before the peer has caught up' },
   },
   {
     id: 'content-privacy-skipped-line-ends-old-version',
@@ -245,7 +244,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-provenance-of-the-root-alone',
-    file: `${cluster}/provenance/copy-reporter.ts`,
+    file: 'packages/privacy/src/provenance/copy-reporter.ts',
     find: 'record.pin.cid.code === RAW ?',
     replace: 'true ?',
     harm: 'A foreign folder publishes the upload that it links to.',
@@ -253,7 +252,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-provenance-search-before-the-members',
-    file: `${cluster}/provenance/private-content.ts`,
+    file: 'packages/privacy/src/provenance/private-content.ts',
     find: " && provenance !== 'untraced'",
     replace: '',
     harm: 'An origin learns the CID of a block of an upload.',
@@ -261,7 +260,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-provenance-silent-member-is-ignored',
-    file: `${cluster}/privacy/visibility-gate.ts`,
+    file: 'packages/privacy/src/gate/visibility-gate.ts',
     find: "isCertain ? 'outside' : 'doubtful'",
     replace: "'outside'",
     harm: 'An upload is published without a check for secrets while its holder is off.',
@@ -277,7 +276,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-provenance-read-of-private-shards',
-    file: `${cluster}/pool/pool-content.ts`,
+    file: 'packages/placement/src/pool/pool-content.ts',
     find: '{ ...options, onlyMembers }',
     replace: '{ ...options, onlyMembers: onlyMembers && false }',
     harm: 'A read of a private pin sends the CIDs of its pieces to outsiders.',
@@ -285,7 +284,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hanging-node-learns-nothing',
-    file: `${cluster}/monitor/ipfs-watch.ts`,
+    file: 'packages/members/src/ipfs/ipfs-watch.ts',
     find: 'this.instance = store.instance',
     replace: 'this.instance = state.readError === undefined ? store.instance : undefined',
     harm: 'A node with one hanging pack keeps serving a pin that has become private.',
@@ -293,7 +292,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-gateway-serves-private-pins',
-    file: `${cluster}/privacy/public-modes.ts`,
+    file: 'packages/privacy/src/serving/public-modes.ts',
     find: 'if (roots.length === 0) return undefined',
     replace: 'if (roots.length === 0) return record.pin.mode',
     harm: 'The public gateway serves private pins.',
@@ -301,7 +300,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-gateway-follows-another-codec',
-    file: `${cluster}/privacy/public-content.ts`,
+    file: 'packages/privacy/src/serving/public-content.ts',
     find: "asRaw && { ...asRaw, mode: 'direct' }",
     replace: 'asRaw',
     harm: 'The public gateway reads a public file as links, and serves private blocks.',
@@ -309,7 +308,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-gateway-believes-a-member',
-    file: `${cluster}/privacy/public-content.ts`,
+    file: 'packages/privacy/src/serving/public-content.ts',
     find: 'search.pin && (await this.#findRecursive([search.pin], options))',
     replace: 'search.pin',
     harm: 'A member that is behind makes the public gateway serve a private pin.',
@@ -317,7 +316,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-gateway-renders-inlined-pages',
-    file: `${cluster}/privacy/public-content.ts`,
+    file: 'packages/privacy/src/serving/public-content.ts',
     find: 'isOneBlock && isInlined(cid)',
     replace: 'isInlined(cid)',
     harm: 'A stranger puts any page on the public gateway.',
@@ -341,7 +340,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-gateway-continues-a-read',
-    file: `${cluster}/privacy/public-content.ts`,
+    file: 'packages/privacy/src/serving/public-content.ts',
     find: 'if (cache !== this.#cache) {',
     replace: 'if (false) {',
     harm: 'A download continues after its pin has become private.',
@@ -349,7 +348,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-gateway-follows-a-direct-pin',
-    file: `${cluster}/privacy/public-content.ts`,
+    file: 'packages/privacy/src/serving/public-content.ts',
     find: "if (grant.mode === 'direct' && !cid.toV1().equals(root.toV1())) throw notPublic()",
     replace: '',
     harm: 'The public gateway serves the private blocks below a public pin of one block.',
@@ -397,15 +396,15 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-search-outlives-a-report',
-    file: `${cluster}/tracker/attempts.ts`,
+    file: 'packages/tracker/src/workers/attempts.ts',
     find: 'attempt?.isPrivate === false',
     replace: 'false',
     harm: 'A search outside goes on for a pin that has become private.',
-    test: { file: 'packages/cluster/test/sources.test.ts', name: 'makes its pin private' },
+    test: { file: 'packages/tracker/test/sources.test.ts', name: 'makes its pin private' },
   },
   {
     id: 'content-cut-measures-uploads-outside',
-    file: `${cluster}/pool/oversized-pins.ts`,
+    file: 'packages/placement/src/pool/oversized-pins.ts',
     find: 'onlyOrigins: true, ',
     replace: '',
     harm: 'An origin learns the links of an upload.',
@@ -413,7 +412,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-diverged-peer-reports',
-    file: `${cluster}/provenance/copy-reporter.ts`,
+    file: 'packages/privacy/src/provenance/copy-reporter.ts',
     find: ' || consensus.isDiverged()',
     replace: '',
     harm: 'A peer with a wrong state publishes a pin.',

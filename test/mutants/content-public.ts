@@ -1,7 +1,7 @@
 /** Mutants that make content public without a wish or a check, or hide that a site is down. */
 import type { Mutant } from './mutant.ts'
 
-const gate = 'packages/cluster/src/privacy/visibility-gate.ts'
+const gate = 'packages/privacy/src/gate/visibility-gate.ts'
 const file = 'test/rules/public.test.ts'
 
 export const publicMutants: readonly Mutant[] = [
@@ -47,7 +47,7 @@ export const publicMutants: readonly Mutant[] = [
   },
   {
     id: 'content-public-check-skips-shards',
-    file: 'packages/cluster/src/privacy/secret-files.ts',
+    file: 'packages/privacy/src/gate/secret-files.ts',
     find: '...node.shards.map(',
     replace: '...node.shards.slice(0, 0).map(',
     harm: 'The .git of a large folder becomes public.',
@@ -103,7 +103,7 @@ export const publicMutants: readonly Mutant[] = [
   },
   {
     id: 'content-public-list-widens-direct-pin',
-    file: 'packages/cluster/src/pins/compare-listed.ts',
+    file: 'packages/catalog/src/lists/compare-listed.ts',
     find: '|| callerPublishes ||',
     replace: '|| true ||',
     harm: 'An import publishes the files below a public first block.',
@@ -111,7 +111,7 @@ export const publicMutants: readonly Mutant[] = [
   },
   {
     id: 'content-public-upload-widens-direct-pin',
-    file: 'packages/cluster/src/versions/decide-version.ts',
+    file: 'packages/catalog/src/versions/decide-version.ts',
     find: 'addsBlocks(present, given) ? undefined',
     replace: 'false ? undefined',
     harm: 'An upload inherits the visibility of its first block.',
@@ -159,7 +159,7 @@ export const publicMutants: readonly Mutant[] = [
   },
   {
     id: 'content-public-adding-token-prepares-name',
-    file: 'packages/cluster/src/versions/decide-version.ts',
+    file: 'packages/catalog/src/versions/decide-version.ts',
     find: "onlyAdds && given.visibility === 'public'",
     replace: 'false',
     harm: 'A stolen token publishes the later uploads of its owner.',

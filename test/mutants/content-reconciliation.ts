@@ -1,19 +1,18 @@
 /** Mutants of how a peer compares its IPFS node with the pinset, and of whose pins it removes. */
 import type { Mutant } from './mutant.ts'
 
-const cluster = 'packages/cluster/src'
 const node = 'packages/ipfs-node/src'
 const connector = 'packages/ipfs-connector/src'
 const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
 const kubo = 'packages/ipfs-connector/test/conformance/kubo.test.ts'
-const tracker = { file: 'packages/cluster/test/pin-tracker.test.ts' }
-const steadyUse = (name: string) => ({ file: 'packages/cluster/test/steady-use.test.ts', name })
-const reconciliation = { file: 'packages/cluster/test/reconciliation.test.ts' }
+const tracker = { file: 'packages/tracker/test/pin-tracker.test.ts' }
+const steadyUse = (name: string) => ({ file: 'packages/tracker/test/steady-use.test.ts', name })
+const reconciliation = { file: 'packages/tracker/test/reconciliation.test.ts' }
 
 export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-unpins-with-an-old-pinset',
-    file: `${cluster}/tracker/jobs.ts`,
+    file: 'packages/tracker/src/workers/jobs.ts',
     find: 'hasCaughtUp = false',
     replace: 'hasCaughtUp = true',
     harm: 'A peer that catches up unpins content that a later entry pins again.',
@@ -29,7 +28,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-cursor-passes-a-pin-in-memory',
-    file: `${cluster}/tracker/copy-store.ts`,
+    file: 'packages/tracker/src/store/copy-store.ts',
     find: 'oldest?.cursor ?? cursor',
     replace: 'cursor',
     harm: 'After a crash, a pin that was never fetched counts as complete.',
@@ -41,11 +40,11 @@ export const reconciliationMutants: readonly Mutant[] = [
     find: 'overtaken.get(cidKey(each.cid)) ?? each',
     replace: 'each',
     harm: 'A pin that was removed or made private during a listing comes back.',
-    test: { file: 'packages/cluster/test/change-feed.test.ts' },
+    test: { file: 'packages/members/test/change-feed.test.ts' },
   },
   {
     id: 'content-reconcile-skips-a-used-node',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: 'this.#isNewPeer && isEmpty',
     replace: 'isEmpty',
     harm: 'The pins of a node whose disk was replaced still count as complete.',
@@ -53,7 +52,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-cursor-trusts-a-replaced-state',
-    file: `${cluster}/tracker/cursor.ts`,
+    file: 'packages/tracker/src/workers/cursor.ts',
     find: 'isReplaced ? await this.#confirm(rowless) : rowless',
     replace: 'rowless',
     harm: 'A pin that a rollback brings back counts as complete.',
@@ -61,7 +60,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-reconcile-trusts-an-older-index',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: 'changes >= noted.changes',
     replace: 'true',
     harm: 'The newest pins are missing on a node whose folder was restored, and nobody fetches them.',
@@ -69,11 +68,11 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-cursor-change-misses-its-row',
-    file: `${cluster}/tracker/copy-store.ts`,
+    file: 'packages/tracker/src/store/copy-store.ts',
     find: 'this.#inbox.push({ cid: task.cid',
     replace: 'this.#inbox.unshift({ cid: task.cid',
     harm: 'A pin whose content never came counts as complete, after it was removed and pinned again.',
-    test: { file: 'packages/cluster/test/copy-store.test.ts', name: 'the gathered changes' },
+    test: { file: 'packages/tracker/test/copy-store.test.ts', name: 'the gathered changes' },
   },
   {
     id: 'content-reconcile-trusts-older-databases',
@@ -85,7 +84,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-reconcile-restores-no-pins',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: 'await pinStored(ipfs, unpinned, { isThorough: true, signal })',
     replace: '',
     harm: 'After the node has lost its pins, garbage collection deletes the stored copies.',
@@ -93,7 +92,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-reconcile-allows-collection-with-an-old-pinset',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: 'isCurrent && ',
     replace: '',
     harm: 'A peer with an empty pinset lets its node delete all content.',
@@ -101,7 +100,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-reconcile-misses-a-restart-of-the-node',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: 'instance !== this.#node?.instance ||',
     replace: 'this.#node === null ||',
     harm: 'The node loses its pins between two health checks, and they still show `pinned`.',
@@ -109,7 +108,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-reconcile-ignores-damage',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: 'if (damagedPins.length === 0) return',
     replace: 'return',
     harm: 'A copy with known damage shows `pinned`, and nobody repairs it.',
@@ -157,23 +156,23 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-table-accepts-an-old-result',
-    file: `${cluster}/tracker/copy-store.ts`,
+    file: 'packages/tracker/src/store/copy-store.ts',
     find: 'return task?.isStale === true',
     replace: 'return false',
     harm: 'The result of a step hides a later change of its pin.',
-    test: { file: 'packages/cluster/test/copy-store.test.ts' },
+    test: { file: 'packages/tracker/test/copy-store.test.ts' },
   },
   {
     id: 'content-table-writes-after-a-failure',
-    file: `${cluster}/tracker/sqlite-thread.ts`,
+    file: 'packages/tracker/src/store/sqlite-thread.ts',
     find: "db.exec('PRAGMA query_only = ON')",
     replace: '',
     harm: 'The cursor passes changes whose rows a full disk has undone.',
-    test: { file: 'packages/cluster/test/copy-store.test.ts' },
+    test: { file: 'packages/tracker/test/copy-store.test.ts' },
   },
   {
     id: 'content-removal-overtakes-a-snapshot',
-    file: `${cluster}/tracker/pin-tracker.ts`,
+    file: 'packages/tracker/src/pin-tracker.ts',
     find: ' && !mayHaveSurplus',
     replace: '',
     harm: 'A peer is removed with the only copy of a pin that a snapshot has moved.',
@@ -181,15 +180,15 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removal-skips-an-unfinished-copy',
-    file: `${cluster}/release/removal-check.ts`,
+    file: 'packages/placement/src/departure/removal-check.ts',
     find: ' && info.keepsCopy !== true',
     replace: '',
     harm: 'A peer whose node has failed is removed with the only copy of a pin that awaits its report.',
-    test: { file: 'packages/cluster/test/move-pins-away.test.ts', name: 'keeps a copy' },
+    test: { file: 'packages/placement/test/move-pins-away.test.ts', name: 'keeps a copy' },
   },
   {
     id: 'content-reconcile-keeps-the-rows-of-removed-pins',
-    file: `${cluster}/tracker/cursor.ts`,
+    file: 'packages/tracker/src/workers/cursor.ts',
     find: 'this.#hasOldRows = true',
     replace: '',
     harm: 'A pin that a snapshot has removed or moved still counts as a copy.',
@@ -197,18 +196,18 @@ export const reconciliationMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removal-skips-a-missed-change',
-    file: `${cluster}/tracker/pin-tracker.ts`,
+    file: 'packages/tracker/src/pin-tracker.ts',
     find: ' || mayHaveCopy',
     replace: '',
     harm: 'A peer that has restarted without its node is removed with the only copy of a pin.',
-    test: { file: 'packages/cluster/test/sources.test.ts', name: 'counts as kept after a restart' },
+    test: { file: 'packages/tracker/test/sources.test.ts', name: 'counts as kept after a restart' },
   },
   {
     id: 'content-unpin-overtakes-a-pin',
-    file: `${cluster}/tracker/node-writer.ts`,
+    file: 'packages/tracker/src/workers/node-writer.ts',
     find: 'row.changedMs >= waitFromMs',
     replace: 'false',
     harm: 'A Kubo loses an old pin before a new pin protects the shared blocks.',
-    test: { file: 'packages/cluster/test/sources.test.ts', name: 'is pinned before a later unpin' },
+    test: { file: 'packages/tracker/test/sources.test.ts', name: 'is pinned before a later unpin' },
   },
 ]

@@ -1,16 +1,15 @@
 /** Mutants of the rule that nothing is released before its successor is verified: copies, old versions and peers. */
 import type { Mutant } from './mutant.ts'
 
-const cluster = 'packages/cluster/src'
-const departures = { file: 'packages/cluster/test/departures.test.ts' }
-const handOver = { file: 'packages/cluster/test/hand-over.test.ts' }
-const oldVersions = { file: 'packages/cluster/test/old-versions.test.ts' }
-const removal = { file: 'packages/cluster/test/move-pins-away.test.ts' }
+const departures = { file: 'packages/placement/test/departures.test.ts' }
+const handOver = { file: 'packages/tracker/test/hand-over.test.ts' }
+const oldVersions = { file: 'packages/catalog/test/old-versions.test.ts' }
+const removal = { file: 'packages/placement/test/move-pins-away.test.ts' }
 
 export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-departure-counts-an-uncompared-member',
-    file: `${cluster}/status/copy-survey.ts`,
+    file: 'packages/placement/src/departure/copy-survey.ts',
     find: 'if (!isCurrent) unconfirmed',
     replace: 'if (false) unconfirmed',
     harm: 'The last copy is wiped, because an empty member has not listed its work yet.',
@@ -18,7 +17,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-departure-counts-a-former-holder',
-    file: `${cluster}/status/copy-survey.ts`,
+    file: 'packages/placement/src/departure/copy-survey.ts',
     find: 'else formerHolders.push(peerId)',
     replace: 'else holders.push(peerId)',
     harm: 'The only holder is wiped while the former holder deletes its copy.',
@@ -26,7 +25,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-departure-ignores-an-upload',
-    file: `${cluster}/status/departure-rules.ts`,
+    file: 'packages/placement/src/departure/departure-rules.ts',
     find: "has !== 'nothing' && has !== 'never-found'",
     replace: "has === 'recursive'",
     harm: 'A machine is wiped with an acknowledged upload that it has not pinned yet.',
@@ -34,7 +33,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-departure-ignores-a-slow-source',
-    file: `${cluster}/status/departure-check.ts`,
+    file: 'packages/placement/src/departure/departure-check.ts',
     find: 'stat === undefined || hasContent',
     replace: 'hasContent',
     harm: 'A Kubo is wiped with the only copy of a large pin, which it has not verified yet.',
@@ -42,7 +41,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-departure-ignores-a-move',
-    file: `${cluster}/status/confirmed-survey.ts`,
+    file: 'packages/placement/src/departure/confirmed-survey.ts',
     find: ' && !hasMoved',
     replace: '',
     harm: 'A member that has given up its download counts as a holder.',
@@ -50,11 +49,11 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-away-copy-of-a-later-pin',
-    file: `${cluster}/members/away-copies.ts`,
+    file: 'packages/members/src/reports/away-copies.ts',
     find: 'modifiedIndex <= last.revision && ',
     replace: '',
     harm: 'A person deletes their own files, because the status shows a copy on a laptop that never had it.',
-    test: { file: 'packages/cluster/test/away-copies.test.ts' },
+    test: { file: 'packages/members/test/away-copies.test.ts' },
   },
   {
     id: 'content-kubo-remembers-a-damaged-copy',
@@ -90,7 +89,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-kubo-collects-passed-on-parts',
-    file: 'packages/cluster/src/pool/pool-members.ts',
+    file: 'packages/placement/src/pool/pool-members.ts',
     find: 'this.parts.keep(uploadId, lease)',
     replace: 'void lease.release()',
     harm: 'A collection deletes the parts of a running upload.',
@@ -98,15 +97,15 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-rests-on-a-doubted-check',
-    file: `${cluster}/tracker/verifier.ts`,
+    file: 'packages/tracker/src/workers/verifier.ts',
     find: '!copy.isInDoubt && ',
     replace: '',
     harm: 'The last sound copy is deleted, although the other Kubo has found damage since its check.',
-    test: { file: 'packages/cluster/test/pin-tracker-reports.test.ts', name: 'in doubt' },
+    test: { file: 'packages/tracker/test/pin-tracker-reports.test.ts', name: 'in doubt' },
   },
   {
     id: 'content-hand-over-to-a-peer-without-a-copy',
-    file: `${cluster}/release/verify-copies.ts`,
+    file: 'packages/members/src/copies/verify-copies.ts',
     find: "responses[row]?.status === 'pinned'",
     replace: 'responses[row] !== undefined',
     harm: 'The last copy is deleted before another peer has the content.',
@@ -114,7 +113,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-to-unchecked-copies',
-    file: `${cluster}/tracker/hand-over.ts`,
+    file: 'packages/tracker/src/workers/hand-over.ts',
     find: "verdict?.kind === 'verified'",
     replace: "verdict?.kind !== 'lacking'",
     harm: 'A sound copy is deleted while the other peers still read theirs, which may be damaged.',
@@ -122,7 +121,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-to-one-copy',
-    file: `${cluster}/release/verify-copies.ts`,
+    file: 'packages/members/src/copies/verify-copies.ts',
     find: 'Math.max(1, wanted)',
     replace: '1',
     harm: 'A move leaves fewer copies than the minimum of the pin.',
@@ -130,7 +129,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-counts-a-shared-node-twice',
-    file: `${cluster}/release/verify-copies.ts`,
+    file: 'packages/members/src/copies/verify-copies.ts',
     find: 'countNodes(copies) >=',
     replace: 'copies.length >=',
     harm: 'Two peers that use one Kubo count as two copies.',
@@ -138,7 +137,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-unpins-on-a-shared-node',
-    file: `${cluster}/tracker/hand-over.ts`,
+    file: 'packages/tracker/src/workers/hand-over.ts',
     find: 'if (verdict?.nodes.has(identity.id) === true) continue',
     replace: '',
     harm: 'A peer removes the copy of an allocated peer that uses the same Kubo.',
@@ -146,7 +145,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-after-an-error',
-    file: `${cluster}/tracker/hand-over.ts`,
+    file: 'packages/tracker/src/workers/hand-over.ts',
     find: '      signal.throwIfAborted()\n',
     replace: '      return unpin(context, batch.map(({ pin }) => pin.cid), signal) as never\n',
     harm: 'A peer that cannot check the other copies deletes its own.',
@@ -154,7 +153,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-is-skipped',
-    file: `${cluster}/tracker/hand-over.ts`,
+    file: 'packages/tracker/src/workers/hand-over.ts',
     find: "verdict?.kind === 'verified' && isUnchanged",
     replace: 'true',
     harm: 'A peer deletes its copy as soon as the pin is allocated to other peers.',
@@ -162,7 +161,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-forgets-an-upload',
-    file: `${cluster}/tracker/cursor.ts`,
+    file: 'packages/tracker/src/workers/cursor.ts',
     find: 'isUploaded(cid) || ',
     replace: '',
     harm: 'A peer does not keep an upload for the allocated peers, although it has the only copy.',
@@ -170,7 +169,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-trusts-an-earlier-check',
-    file: `${cluster}/tracker/verifier.ts`,
+    file: 'packages/tracker/src/workers/verifier.ts',
     find: 'askedMs - check.maxAgeMs',
     replace: '0',
     harm: 'A copy that was damaged after its last check becomes the only copy.',
@@ -178,7 +177,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-drops-unpinned-blocks',
-    file: `${cluster}/tracker/hand-over.ts`,
+    file: 'packages/tracker/src/workers/hand-over.ts',
     find: 'if (unpinned.length > 0)',
     replace: 'if (false)',
     harm: 'Garbage collection deletes a copy that has lost its pin, before the allocated peers have the blocks.',
@@ -186,7 +185,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-for-a-missing-version',
-    file: `${cluster}/release/old-versions.ts`,
+    file: 'packages/catalog/src/versions/old-versions.ts',
     find: "verdicts[at]?.kind === 'verified'",
     replace: "verdicts[at]?.kind !== 'checking'",
     harm: 'A new version that nobody has replaces the old versions.',
@@ -194,7 +193,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-for-an-unchecked-version',
-    file: `${cluster}/release/old-versions.ts`,
+    file: 'packages/catalog/src/versions/old-versions.ts',
     find: "verdicts[at]?.kind === 'verified'",
     replace: "verdicts[at]?.kind !== 'lacking'",
     harm: 'A new version replaces the old versions before its bytes were read.',
@@ -202,7 +201,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-skips-blocks-that-lose-a-copy',
-    file: `${cluster}/release/bases.ts`,
+    file: 'packages/members/src/copies/bases.ts',
     find: '.every(keepsPart)',
     replace: '.some(keepsPart)',
     harm: 'The last sound copy of a shared block goes with the old version.',
@@ -218,7 +217,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-for-a-partial-version',
-    file: `${cluster}/release/old-versions.ts`,
+    file: 'packages/catalog/src/versions/old-versions.ts',
     find: 'if (verified.request.isPartial) return 0',
     replace: '',
     harm: 'A version that lacks unreadable files replaces a version that has them.',
@@ -226,7 +225,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-for-a-direct-pin',
-    file: `${cluster}/release/old-versions.ts`,
+    file: 'packages/catalog/src/versions/old-versions.ts',
     find: "if (verified.request.mode === 'direct' && old.request.mode === 'recursive') continue",
     replace: '',
     harm: 'A pin of one block replaces a whole version.',
@@ -234,7 +233,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-for-a-removed-version',
-    file: `${cluster}/release/old-versions.ts`,
+    file: 'packages/catalog/src/versions/old-versions.ts',
     find: 'ifRequestExists: verified.id, ',
     replace: '',
     harm: 'Somebody removes the new version during its check, and the old version goes too.',
@@ -242,7 +241,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-counts-the-leaving-peer',
-    file: `${cluster}/release/removal-check.ts`,
+    file: 'packages/placement/src/departure/removal-check.ts',
     find: 'without: this.#peerId,',
     replace: '',
     harm: 'A peer leaves because it has a verified copy itself.',
@@ -250,7 +249,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-release-of-a-peer-during-the-check',
-    file: `${cluster}/release/removal-check.ts`,
+    file: 'packages/placement/src/departure/removal-check.ts',
     find: "kind === 'checking' || ",
     replace: '',
     harm: 'A peer leaves before the other peers have read their copies.',
@@ -258,7 +257,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hand-over-unpins-a-pin-that-came-back',
-    file: `${cluster}/tracker/hand-over.ts`,
+    file: 'packages/tracker/src/workers/hand-over.ts',
     find: ' && isUnchanged',
     replace: '',
     harm: 'A peer removes a copy that was just allocated to it again.',
@@ -266,15 +265,15 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removal-trusts-a-silent-member',
-    file: `${cluster}/tracker/transitions.ts`,
+    file: 'packages/tracker/src/machine/transitions.ts',
     find: 'event.isCertain && row.absence',
     replace: 'row.absence',
     harm: 'A dead peer with the only copy looks like a peer without any.',
-    test: { file: 'packages/cluster/test/never-found.test.ts' },
+    test: { file: 'packages/tracker/test/never-found.test.ts' },
   },
   {
     id: 'content-version-needs-one-copy',
-    file: 'packages/cluster/src/release/verify-copies.ts',
+    file: 'packages/members/src/copies/verify-copies.ts',
     find: 'needsOneCopy === true ? 1 : Math.max(1, wanted)',
     replace: '1',
     harm: 'A version with one copy replaces a version with two copies.',
@@ -282,7 +281,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-version-accepts-an-old-check',
-    file: 'packages/cluster/src/release/verify-copies.ts',
+    file: 'packages/members/src/copies/verify-copies.ts',
     find: 'maxAgeMs: part.release.ageMs()',
     replace: 'maxAgeMs: 600_000',
     harm: 'A version that was damaged after its last check replaces a sound version.',
@@ -290,7 +289,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removal-ignores-the-departure-check',
-    file: 'packages/cluster/src/allocator/move-pins-away.ts',
+    file: 'packages/placement/src/departure/move-pins-away.ts',
     find: 'if (objection === undefined) return',
     replace: "if (objection !== '') return",
     harm: '`peers rm` removes the Kubo from which the first copy is still being fetched.',

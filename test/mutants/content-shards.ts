@@ -2,7 +2,6 @@
 import type { Mutant } from './mutant.ts'
 
 const machine = 'packages/consensus/src/machine'
-const pool = 'packages/cluster/src/pool'
 const test = { file: 'packages/consensus/test/machine/shard-rows.test.ts' }
 
 export const shardMutants: readonly Mutant[] = [
@@ -40,7 +39,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-silent-holder-is-replaced',
-    file: `${pool}/stored-pins.ts`,
+    file: 'packages/placement/src/pool/stored-pins.ts',
     find: 'await this.#checkSilentMembers(presences, options)',
     replace: '',
     harm: 'A pin that comes back while its holder is off deletes the files of another removed pin.',
@@ -48,7 +47,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removed-shards-are-gathered',
-    file: `${pool}/stored-pins.ts`,
+    file: 'packages/placement/src/pool/stored-pins.ts',
     find: 'if (spread === undefined) return',
     replace: 'if (spread === undefined || given.length > 0) return',
     harm: 'A pin that comes back deletes the files of another removed pin.',
@@ -56,7 +55,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-returned-pin-is-a-failed-download',
-    file: 'packages/cluster/src/tracker/wanted-roots.ts',
+    file: 'packages/tracker/src/workers/wanted-roots.ts',
     find: 'sizes?.[at] === undefined',
     replace: 'sizes?.[at] !== 0',
     harm: 'A pin that comes back and fills a peer loses its only copy.',
@@ -64,7 +63,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-kubo-reads-a-private-pin',
-    file: `${pool}/pool-content.ts`,
+    file: 'packages/placement/src/pool/pool-content.ts',
     find: 'if (ipfs.policy.hidesPrivatePins) return false',
     replace: 'return false',
     harm: 'A download at the peer of a Kubo gives the private pin of a named peer to everybody.',
@@ -72,7 +71,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-ignores-named-peers',
-    file: `${pool}/pooled-upload.ts`,
+    file: 'packages/placement/src/pool/pooled-upload.ts',
     find: 'return named.length > 0 && !named.includes(members.self)',
     replace: 'return named.length < 0 && !named.includes(members.self)',
     harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
@@ -80,7 +79,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-version-needs-no-room',
-    file: `${pool}/place-content.ts`,
+    file: 'packages/placement/src/pool/place-content.ts',
     find: 'const needsRoom = record === undefined ||',
     replace: 'const needsRoom = record !== undefined &&',
     harm: 'A version that cannot fit is accepted, fills all disks, and deletes removed content.',
@@ -96,7 +95,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-named-upload-needs-no-admission',
-    file: `${pool}/pooled-upload.ts`,
+    file: 'packages/placement/src/pool/pooled-upload.ts',
     find: 'yield { ...run, mayReclaim }',
     replace: 'yield { ...run, mayReclaim: mayReclaim || named !== undefined }',
     harm: 'A version that cannot fit deletes the removed content of its named peer.',
@@ -104,7 +103,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-repair-never-cuts',
-    file: `${pool}/pool.ts`,
+    file: 'packages/placement/src/pool/pool.ts',
     find: 'this.#oversized.request(record.pin)',
     replace: 'true',
     harm: 'A pin stays at one copy beside empty peers.',
@@ -112,7 +111,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-repeats-stored-blocks',
-    file: `${pool}/skip-stored.ts`,
+    file: 'packages/placement/src/pool/skip-stored.ts',
     find: 'found[at] === true',
     replace: 'found[at] === undefined',
     harm: 'The files of a removed pin are sent again, and take the space of another removed pin.',
@@ -120,7 +119,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-kubo-replaces-named-peer',
-    file: 'packages/cluster/src/allocator/allocate.ts',
+    file: 'packages/placement/src/allocator/allocate.ts',
     find: '? [] : kubos',
     replace: '? [] : []',
     harm: 'A private pin for a named peer moves to a Kubo, which gives it to everybody.',

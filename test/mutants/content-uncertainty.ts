@@ -1,28 +1,27 @@
 /** Mutants of what a peer keeps and hides while it is not sure: after a power cut, and during an upload. */
 import type { Mutant } from './mutant.ts'
 
-const cluster = 'packages/cluster/src'
 const connector = 'packages/ipfs-connector/src'
 const peer = 'packages/peer/src'
 const wanted = 'test/end-to-end/wanted-content.test.ts'
-const uploads = { file: 'packages/cluster/test/uploads.test.ts' }
+const uploads = { file: 'packages/tracker/test/uploads.test.ts' }
 
 export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-power-cut-ignores-the-log',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: '!isUrgent || (await this.#restoreUnapplied(signal))',
     replace: 'true',
     harm: 'A peer that starts alone deletes the acknowledged files that only its log names.',
-    test: { file: 'packages/cluster/test/reconciliation.test.ts', name: 'collects garbage if its log has' },
+    test: { file: 'packages/tracker/test/reconciliation.test.ts', name: 'collects garbage if its log has' },
   },
   {
     id: 'content-power-cut-ignores-an-unreadable-entry',
-    file: `${cluster}/tracker/reconciler.ts`,
+    file: 'packages/tracker/src/workers/reconciler.ts',
     find: 'if (all === null) return false',
     replace: 'if (all === null) return true',
     harm: 'A peer deletes the content of entries that it cannot read.',
-    test: { file: 'packages/cluster/test/reconciliation.test.ts' },
+    test: { file: 'packages/tracker/test/reconciliation.test.ts' },
   },
   {
     id: 'content-power-cut-serves-a-private-site',
@@ -42,7 +41,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-ends-before-its-job',
-    file: `${cluster}/tracker/uploads.ts`,
+    file: 'packages/tracker/src/workers/uploads.ts',
     find: 'areNew[at] === false && isSettled(record, row, ended)',
     replace: 'true',
     harm: 'Garbage collection deletes an acknowledged upload whose pin job still waits.',
@@ -50,7 +49,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-ends-with-an-unknown-outcome',
-    file: `${cluster}/tracker/uploads.ts`,
+    file: 'packages/tracker/src/workers/uploads.ts',
     find: 'count(this.#writes, root, 1)',
     replace: '',
     harm: 'A pin is committed after its uploaded content was deleted.',
@@ -74,15 +73,15 @@ export const uncertaintyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-gc-overtakes-a-queued-pin',
-    file: `${cluster}/tracker/pin-tracker.ts`,
+    file: 'packages/tracker/src/pin-tracker.ts',
     find: 'await pinWaiting(this.#parts, signal)',
     replace: '',
     harm: 'Garbage collection deletes stored content that was just pinned again.',
-    test: { file: 'packages/cluster/test/reconciliation.test.ts' },
+    test: { file: 'packages/tracker/test/reconciliation.test.ts' },
   },
   {
     id: 'content-upload-trusts-a-copy-on-its-way-out',
-    file: `${cluster}/tracker/uploads.ts`,
+    file: 'packages/tracker/src/workers/uploads.ts',
     find: '(isComplete(row) && row.mode',
     replace: '(row.mode',
     harm: 'A lease ends while the older pin of its content is being removed.',

@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 const UPLOADS = 'test/rules/uploads.test.ts'
 const FULL_STORE = 'test/rules/full-store.test.ts'
 const REMOVED = 'test/rules/removed.test.ts'
-const UNDELETE = 'packages/cluster/src/removed/undelete.ts'
+const UNDELETE = 'packages/catalog/src/removed/undelete.ts'
 
 export const uploadMutants: readonly Mutant[] = [
   {
@@ -25,7 +25,7 @@ export const uploadMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-accepts-an-empty-version',
-    file: 'packages/cluster/src/versions/empty-version.ts',
+    file: 'packages/catalog/src/versions/empty-version.ts',
     find: 'options.allowEmpty === true || cid.equals(newest)',
     replace: "name !== ''",
     harm: 'A failed build replaces a site, and retention removes the last good version.',
@@ -33,7 +33,7 @@ export const uploadMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-accepts-a-shrunken-version',
-    file: 'packages/cluster/src/versions/empty-version.ts',
+    file: 'packages/catalog/src/versions/empty-version.ts',
     find: 'after >= before / 2',
     replace: 'after >= 0',
     harm: 'A folder without its largest disk replaces the last complete version.',
@@ -113,7 +113,7 @@ export const uploadMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-publishes-a-secret-root',
-    file: 'packages/cluster/src/privacy/visibility-gate.ts',
+    file: 'packages/privacy/src/gate/visibility-gate.ts',
     find: '[request.name, ...paths]',
     replace: '[request.name]',
     harm: 'The folder .ssh becomes public under another name.',
@@ -121,7 +121,7 @@ export const uploadMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-publishes-from-a-secret-folder',
-    file: 'packages/cluster/src/privacy/secret-files.ts',
+    file: 'packages/privacy/src/gate/secret-files.ts',
     find: 'SECRET_FOLDER.test(folder)',
     replace: 'false',
     harm: 'A key from the folder .ssh becomes public.',
@@ -129,7 +129,7 @@ export const uploadMutants: readonly Mutant[] = [
   },
   {
     id: 'content-direct-pin-skips-the-secret-check',
-    file: 'packages/cluster/src/privacy/visibility-gate.ts',
+    file: 'packages/privacy/src/gate/visibility-gate.ts',
     find: '!(await this.#publishesMore(request, options))',
     replace: 'true',
     harm: 'A file .env below a public first block becomes public.',
@@ -141,11 +141,11 @@ export const uploadMutants: readonly Mutant[] = [
     find: 'isRemovalOutdated(request, this.names.settingsOf(request))',
     replace: 'false',
     harm: 'A higher keep succeeds, and old versions are still removed.',
-    test: { file: 'packages/cluster/test/old-versions.test.ts', name: 'a higher keep' },
+    test: { file: 'packages/catalog/test/old-versions.test.ts', name: 'a higher keep' },
   },
   {
     id: 'content-import-exceeds-the-retention',
-    file: 'packages/cluster/src/pins/listed-names.ts',
+    file: 'packages/catalog/src/lists/listed-names.ts',
     find: ' && !isOverfull',
     replace: '',
     harm: 'The next version removes the imported versions.',
@@ -153,7 +153,7 @@ export const uploadMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removed-versions-are-lost-to-another-folder',
-    file: 'packages/cluster/src/versions/retention.ts',
+    file: 'packages/catalog/src/versions/retention.ts',
     find: 'Boolean(given.source) && !settings?.source',
     replace: 'false',
     harm: 'The retention of another folder removes the versions that came back.',

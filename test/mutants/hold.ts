@@ -80,7 +80,7 @@ export const holdMutants: readonly Mutant[] = [
   },
   {
     id: 'content-hold-collects-garbage',
-    file: 'packages/cluster/src/tracker/pin-tracker.ts',
+    file: 'packages/tracker/src/pin-tracker.ts',
     find: 'checkNotOnHold(this.#parts.consensus)',
     replace: '',
     harm: 'The only copy of a lost pin is deleted.',

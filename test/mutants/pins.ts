@@ -3,33 +3,32 @@ import type { Mutant } from './mutant.ts'
 
 const replica = 'packages/replica/src'
 const consensus = 'packages/consensus/src'
-const cluster = 'packages/cluster/src'
 
 export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-minimum-is-ignored',
-    file: `${cluster}/allocator/allocate.ts`,
+    file: 'packages/placement/src/allocator/allocate.ts',
     find: 'if (fit.length < min) throw tooFewPeers(request, candidates)\n',
     replace: '',
     harm: 'A pin has fewer copies than its minimum, and nobody learns about it.',
   },
   {
     id: 'a-removed-peer-is-chosen',
-    file: `${cluster}/allocator/allocate.ts`,
+    file: 'packages/placement/src/allocator/allocate.ts',
     find: 'return chosen.map(({ peerId }) => peerId).sort()',
     replace: 'return [...new Set([...request.present, ...chosen.map(({ peerId }) => peerId)])].slice(0, max).sort()',
     harm: 'The pins of a peer that was removed never get another holder.',
   },
   {
     id: 'a-pins-of-a-removed-peer-stay',
-    file: `${cluster}/allocator/allocator.ts`,
+    file: 'packages/placement/src/allocator/allocator.ts',
     find: 'leaves: !members.has(peerId) || this.#isLeaving(peerId)',
     replace: 'leaves: members.has(peerId) && this.#isLeaving(peerId)',
     harm: 'After a peer was removed with `--force`, its pins have too few copies for good.',
   },
   {
     id: 'a-repinning-undoes-changes',
-    file: `${cluster}/allocator/allocator.ts`,
+    file: 'packages/placement/src/allocator/allocator.ts',
     find: '{ ifUnchangedSince: modifiedIndex, signal }',
     replace: '{ signal }',
     harm: 'A pin loses copies right after a user has asked for more.',

@@ -282,7 +282,7 @@ export const progressMutants: readonly Mutant[] = [
   },
   {
     id: 'progress-gateway-waits-for-a-dead-node',
-    file: 'packages/cluster/src/privacy/public-content.ts',
+    file: 'packages/privacy/src/serving/public-content.ts',
     find: 'typeof this.#components.watch?.error',
     replace: 'typeof (null as unknown)',
     harm: 'One hanging IPFS node delays the gateways of all peers.',

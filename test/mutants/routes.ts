@@ -105,7 +105,7 @@ const KEY: Edits = {
   'packages/api/src/access/only-adding.ts': {
     'only-adding': ['{ ...options, ...condition }', '{ ...options, ...condition, idempotencyKey: undefined }'],
   },
-  'packages/cluster/src/versions/write-version.ts': {
+  'packages/catalog/src/versions/write-version.ts': {
     'removes-again': ['if (!isRepetition(revision, read, options))', 'if (true)'],
   },
 }

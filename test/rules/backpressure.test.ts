@@ -3,9 +3,9 @@ import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { Readable } from 'node:stream'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { MemberReports } from '../../packages/cluster/src/members/member-reports.ts'
-import { THROTTLE_DEFAULTS, WriteThrottle } from '../../packages/cluster/src/pins/write-throttle.ts'
-import { TRACKER_DEFAULTS } from '../../packages/cluster/src/tracker/context.ts'
+import { THROTTLE_DEFAULTS, WriteThrottle } from '../../packages/catalog/src/writes/write-throttle.ts'
+import { MemberReports } from '../../packages/members/src/reports/member-reports.ts'
+import { TRACKER_DEFAULTS } from '../../packages/tracker/src/context.ts'
 import { blocksToCar, cidOf, startCluster, type TestCluster, type TestPeer, until } from '../peers/index.ts'
 import { override } from '../peers/overrides.ts'
 

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it, vi } from 'vitest'
 
-import { PoolMembers } from '../../packages/cluster/src/pool/pool-members.ts'
 import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
+import { PoolMembers } from '../../packages/placement/src/pool/pool-members.ts'
 import { startPeer, type TestPeer, until } from '../peers/index.ts'
 import { filesOnDisk, findShards, randomFiles, startPool } from '../peers/pool.ts'
 

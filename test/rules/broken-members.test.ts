@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { PinTracker } from '../../packages/cluster/src/tracker/pin-tracker.ts'
+import { PinTracker } from '../../packages/tracker/src/pin-tracker.ts'
 import { startCluster, type TestCluster, type TestPeer, until } from '../peers/index.ts'
 import { randomFiles } from '../peers/pool.ts'
 

@@ -5,9 +5,9 @@ import { LevelEnvironment } from '@pinset/storage'
 import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
-import { Allocator } from '../../packages/cluster/src/allocator/allocator.ts'
-import { PinTracker } from '../../packages/cluster/src/tracker/pin-tracker.ts'
 import { NodeContent } from '../../packages/ipfs-connector/src/content/node-content.ts'
+import { Allocator } from '../../packages/placement/src/allocator/allocator.ts'
+import { PinTracker } from '../../packages/tracker/src/pin-tracker.ts'
 import { cidText, multipart, send, startCluster, startPeer, until } from '../peers/index.ts'
 import { watchTimeLimits } from '../peers/time-limits.ts'
 

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
-import { VisibilityGate } from '../../packages/cluster/src/privacy/visibility-gate.ts'
+import { VisibilityGate } from '../../packages/privacy/src/gate/visibility-gate.ts'
 import { blocksToCar, cidOf, folderToCar, lines, multipart, type Ran, startPeer } from '../peers/index.ts'
 
 const peer = await startPeer()

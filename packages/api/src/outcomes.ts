@@ -1,15 +1,16 @@
 /** Turns the outcomes of writes that have changed nothing into errors. */
-import type {
-  AbortOptions,
-  Cluster,
-  PinOutcome,
-  PinRecord,
-  ReadOptions,
-  UnpinOutcome,
-  VersionOutcome,
-  Written,
+import {
+  type AbortOptions,
+  type Cluster,
+  NotFoundError,
+  type PinOutcome,
+  type PinRecord,
+  type ReadOptions,
+  RefusedError,
+  type UnpinOutcome,
+  type VersionOutcome,
+  type Written,
 } from '@pinset/interface'
-import { NotFoundError, RefusedError } from '@pinset/interface'
 import { otherVersionOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

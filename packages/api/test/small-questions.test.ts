@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { cidOf, json, startCluster, startPeer, type TestPeer, until } from '../../../test/peers/index.ts'
 import { hang, override, recordCalls } from '../../../test/peers/overrides.ts'
-import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { SnapshotView } from '../../consensus/src/snapshot-view.ts'
+import { PinTracker } from '../../tracker/src/pin-tracker.ts'
 
 const COMPLETE = 1500
 const BEGIN_MS = Date.UTC(2026)

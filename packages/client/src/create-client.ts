@@ -10,8 +10,16 @@ import {
   type RouteDefinition,
   toCid,
 } from '@pinset/endpoints'
-import type { ClusterEvent, ListedRequest, Pin, RequestResult } from '@pinset/interface'
-import { CorruptError, InvalidRequestError, MAX_CIDS_ASKED, NotFoundError } from '@pinset/interface'
+import {
+  type ClusterEvent,
+  CorruptError,
+  InvalidRequestError,
+  type ListedRequest,
+  MAX_CIDS_ASKED,
+  NotFoundError,
+  type Pin,
+  type RequestResult,
+} from '@pinset/interface'
 import { isLoopback, take } from '@pinset/model'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'

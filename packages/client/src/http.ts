@@ -5,8 +5,15 @@
  *   the last line.
  * - When the caller stops reading a stream, its connection is closed.
  */
-import type { Format, Json, Options, ParametersOf, QueryOf, RouteDefinition } from '@pinset/endpoints'
-import { PATH_PARAMETERS } from '@pinset/endpoints'
+import {
+  type Format,
+  type Json,
+  type Options,
+  type ParametersOf,
+  PATH_PARAMETERS,
+  type QueryOf,
+  type RouteDefinition,
+} from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf, type WriteOptions, type Written } from '@pinset/interface'
 import { attempt, type Line, readLineBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'

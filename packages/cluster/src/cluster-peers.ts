@@ -1,8 +1,10 @@
+import { parseGivenPeerId } from '@pinset/catalog'
 /** Shows, adds and removes the peers of the cluster. */
 import {
   type AbortOptions,
   type ClusterPeers,
   type Consensus,
+  type GlobalPinInfo,
   type Member,
   messageOf,
   NoLeaderError,
@@ -10,18 +12,16 @@ import {
   type PeerInfo,
   RefusedError,
 } from '@pinset/interface'
+import { askMembers, LOG_POSITION, type PeerResponse, REBALANCE, TRANSFER } from '@pinset/members'
 import { absenceText } from '@pinset/model'
+import { type DepartureCheck, movePinsAway } from '@pinset/placement'
 import { CONSENSUS_METHODS } from '@pinset/replica/internal'
 import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { movePinsAway } from './allocator/move-pins-away.ts'
-import { parseGivenPeerId } from './checks/given-peer-id.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
-import { askMembers } from './rpc/ask-members.ts'
-import { LOG_POSITION, type PeerResponse, REBALANCE, TRANSFER } from './rpc/methods.ts'
-import type { DepartureCheck } from './status/departure-check.ts'
+import { listStoredStatuses } from './status/pin-status.ts'
 
 const NEWCOMER_WAIT_MS = 5_000
 const NEWCOMER_PAUSE_MS = 100
@@ -33,6 +33,8 @@ export function clusterPeers(
 ): ClusterPeers {
   const { consensus, reports, rpc, watch } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
+  const listFailedPins = ({ signal }: AbortOptions): AsyncIterable<GlobalPinInfo> =>
+    listStoredStatuses(components, { statuses: ['pin_error'], signal })
 
   return {
     async id(options) {
@@ -76,7 +78,8 @@ export function clusterPeers(
     },
     async *rmPeer(peerId, options = {}) {
       const id = parseGivenPeerId(peerId)
-      if (options.force !== true) yield* movePinsAway({ ...components, departures }, id, options)
+      if (options.force !== true)
+        yield* movePinsAway({ consensus, departures, listFailedPins, reports, rpc }, id, options)
       await consensus.rmPeer(id, options)
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parseGivenPeerId(peerId), settings, options),

@@ -1,3 +1,21 @@
+import {
+  Adoption,
+  checkCid,
+  checkListNotEmpty,
+  checkPinOptions,
+  checkReplication,
+  checkReservedOwners,
+  clusterVersions,
+  type ListConsensus,
+  LogReserve,
+  pinByCid,
+  pinMany,
+  undelete,
+  unpinAfter,
+  validatePinRequest,
+  type VersionComponents,
+  WriteThrottle,
+} from '@pinset/catalog'
 /** Checks requests for pins and content, and passes them on. */
 import { IDENTITY, RAW } from '@pinset/dag'
 import {
@@ -18,31 +36,24 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
+import {
+  askMembers,
+  askStat,
+  COLLECT_GARBAGE,
+  explainNoLeader,
+  type MemberResponse,
+  RECOVER,
+  VERIFY_STORE,
+} from '@pinset/members'
 import { bytesText, countText, isReservedOwner, nameOf, parseCid, usageText } from '@pinset/model'
+import { withMissingPaths } from '@pinset/placement'
 
-import { explainNoLeader } from './catch-up.ts'
-import { checkReservedOwners } from './checks/reserved-owners.ts'
-import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './checks/validate-pin.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
-import { askStat } from './members/member-copies.ts'
-import { compareMembers } from './monitor/agreement.ts'
-import { Adoption } from './pins/adoption.ts'
-import type { ListConsensus } from './pins/list-writer.ts'
-import { LogReserve } from './pins/log-reserve.ts'
-import { pinMany } from './pins/pin-many.ts'
 import { retryPins } from './pins/retry-pins.ts'
 import { withoutShards } from './pins/visible-pins.ts'
-import { WriteThrottle } from './pins/write-throttle.ts'
-import { withMissingPaths } from './pool/missing-paths.ts'
-import { undelete } from './removed/undelete.ts'
-import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
-import { COLLECT_GARBAGE, RECOVER, VERIFY_STORE } from './rpc/methods.ts'
+import { compareMembers } from './status/agreement.ts'
 import { summarizeCopies } from './status/count-copies.ts'
 import { listStatuses } from './status/pin-status.ts'
-import { clusterVersions, unpinAfter } from './versions/cluster-versions.ts'
-import { checkListNotEmpty } from './versions/empty-version.ts'
-import type { VersionComponents } from './versions/request-store.ts'
-import { pinByCid } from './versions/write-version.ts'
 
 type Versions = ClusterVersions & Pick<Cluster, 'undelete'>
 type Selection = AbortOptions & { readonly local?: boolean | undefined }

@@ -16,19 +16,11 @@ import type {
   Rpc,
   Users,
 } from '@pinset/interface'
+import type { AwayCopies, IpfsConnections, IpfsWatch, MemberReports } from '@pinset/members'
+import type { Allocator, Pool, PoolContent } from '@pinset/placement'
+import type { PrivateContent, PublicContent, VisibilityGate } from '@pinset/privacy'
+import type { PinTracker } from '@pinset/tracker'
 import type { Transport } from '@pinset/transport'
-
-import type { Allocator } from './allocator/allocator.ts'
-import type { AwayCopies } from './members/away-copies.ts'
-import type { MemberReports } from './members/member-reports.ts'
-import type { IpfsConnections } from './monitor/ipfs-connections.ts'
-import type { IpfsWatch } from './monitor/ipfs-watch.ts'
-import type { PoolContent } from './pool/pool-content.ts'
-import type { Pool } from './pool/pool.ts'
-import type { PublicContent } from './privacy/public-content.ts'
-import type { VisibilityGate } from './privacy/visibility-gate.ts'
-import type { PrivateContent } from './provenance/private-content.ts'
-import type { PinTracker } from './tracker/pin-tracker.ts'
 
 export interface ClusterComponents {
   readonly consensus: Consensus & ExtensionHost

@@ -1,14 +1,16 @@
+import { listRemoved } from '@pinset/catalog'
 /**
  * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin
  * tracker and the IPFS node. While it runs, it also answers the requests of other members.
  */
 import type { Cluster, Startable } from '@pinset/interface'
+import { catchUp, withConnections } from '@pinset/members'
+import { DepartureCheck } from '@pinset/placement'
+import { changeDenyRules, clusterVisibility, readDenylist } from '@pinset/privacy'
 
-import { catchUp } from './catch-up.ts'
 import { clusterPeers } from './cluster-peers.ts'
 import { clusterPins } from './cluster-pins.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
-import { changeDenyRules, readDenylist } from './deny/deny-table.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { handleMemberRequests } from './member-requests.ts'
 import {
@@ -18,11 +20,7 @@ import {
   findRoutingProblems,
   findStuckMembers,
   type Problem,
-} from './monitor/alerts.ts'
-import { withConnections } from './monitor/connections.ts'
-import { clusterVisibility } from './privacy/content-visibility.ts'
-import { listRemoved } from './removed/removed-list.ts'
-import { DepartureCheck } from './status/departure-check.ts'
+} from './status/alerts.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other

@@ -1,34 +1,7 @@
 /**
- * Keeps the pinned content: tracks pins on the IPFS node, allocates them to peers, and reports their status.
+ * Joins the tracker, the catalog, the placement and the privacy to the `Cluster` of a peer; reports status and events.
  *
  * @module `@pinset/cluster`
  */
-export { Allocator } from './allocator/allocator.ts'
 export { createCluster } from './create-cluster.ts'
-export { ANY_DENY_RULE, DENY_EXTENSION, readDenylist } from './deny/deny-table.ts'
-export { AwayCopies } from './members/away-copies.ts'
-export { watchMembers } from './members/watch-members.ts'
-export { MemberReports } from './members/member-reports.ts'
-export { IpfsConnections } from './monitor/ipfs-connections.ts'
-export { watchSiblings } from './monitor/ipfs-siblings.ts'
-export { KUBO_EXTENSION } from './monitor/kubo-table.ts'
-export { IpfsWatch } from './monitor/ipfs-watch.ts'
-export { watchLastSeen } from './monitor/last-seen.ts'
-export { checkExpiry, checkText, isOrigin } from './checks/validate-pin.ts'
-export { releaseOldVersions } from './release/old-versions.ts'
-export { findRemovedSizes, forgetOldRemovals } from './removed/removed-list.ts'
-export { REMOVED_EXTENSION } from './removed/removed-table.ts'
 export { countPins } from './status/count-pins.ts'
-export { PinTracker } from './tracker/pin-tracker.ts'
-export { type ConnectionSource, withConnections } from './monitor/connections.ts'
-export { PrivateContent } from './provenance/private-content.ts'
-export { PublicContent } from './privacy/public-content.ts'
-export { NodeAccess } from './privacy/node-access.ts'
-export { CopyReporter } from './provenance/copy-reporter.ts'
-export { permitSearches } from './provenance/search-permits.ts'
-export { VisibilityGate } from './privacy/visibility-gate.ts'
-export { askOverlap, askStatus } from './members/member-copies.ts'
-export { MAX_CIDS_PER_REQUEST } from './rpc/methods.ts'
-export { noVersion } from './versions/retention.ts'
-export { Pool } from './pool/pool.ts'
-export { PoolContent } from './pool/pool-content.ts'

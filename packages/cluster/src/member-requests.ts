@@ -1,12 +1,6 @@
+import { handleAdoption } from '@pinset/catalog'
 /** Answers the requests of other members. */
 import { type AbortOptions, IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
-import { FETCHING_STATUSES } from '@pinset/model'
-import { waitBriefly } from '@pinset/resources'
-import type { CID } from 'multiformats/cid'
-
-import type { ClusterComponents, ClusterInit } from './components.ts'
-import { handleAdoption } from './pins/adoption.ts'
-import { findStoredCids } from './pins/visible-pins.ts'
 import {
   VERIFY_COPIES,
   CHECK_BLOCKS,
@@ -33,9 +27,15 @@ import {
   TRANSFER,
   UNFINISHED,
   VERIFY_STORE,
-} from './rpc/methods.ts'
+} from '@pinset/members'
+import { FETCHING_STATUSES } from '@pinset/model'
+import { waitBriefly } from '@pinset/resources'
+import { keptByKubo } from '@pinset/tracker'
+import type { CID } from 'multiformats/cid'
+
+import type { ClusterComponents, ClusterInit } from './components.ts'
+import { findStoredCids } from './pins/visible-pins.ts'
 import { countPins } from './status/count-pins.ts'
-import { keptByKubo } from './tracker/node-writer.ts'
 
 const KUBO_WAIT_MS = 2_000
 /** A member that needs longer to reach a revision responds that it is behind. */

@@ -1,7 +1,7 @@
 import type { ClusterStatus, PeerId } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { Alerts } from '../src/monitor/alerts.ts'
+import { Alerts } from '../src/status/alerts.ts'
 
 const [SELF, BOB] = ['self', 'bob'] as unknown as readonly [PeerId, PeerId]
 

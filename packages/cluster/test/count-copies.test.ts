@@ -2,12 +2,12 @@ import type { PinStatus } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { byBytes, INFO, OPEN_COPIES, type OpenCopy, STATUS } from '../src/rpc/methods.ts'
+import { byBytes, INFO, OPEN_COPIES, type OpenCopy, STATUS } from '../../members/src/calls/methods.ts'
+import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
+import { memberOf, pinOf, toResponse, withReports } from '../../members/test/support/samples.ts'
+import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { summarizeCopies } from '../src/status/count-copies.ts'
 import { listStatuses } from '../src/status/pin-status.ts'
-import { FakeRpc } from './fakes/fake-rpc.ts'
-import { memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
-import { startConsensus } from './solo-consensus.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']
 const worlds = fc.record({

@@ -1,8 +1,8 @@
 import { RevisionGoneError } from '@pinset/interface'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import { cidOf } from '../../members/test/support/samples.ts'
 import { EventBuffer } from '../src/events/event-buffer.ts'
-import { cidOf } from './fakes/samples.ts'
 
 describe('EventBuffer', () => {
   it('keeps all events of five minutes, and only the newest MiB of older ones', () => {

@@ -9,12 +9,12 @@ import {
 import { requestIdOf } from '@pinset/model'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { CHANGES, type ChangesResponse } from '../../members/src/calls/methods.ts'
+import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
+import { cidOf, memberOf, pinOf, requestOf } from '../../members/test/support/samples.ts'
+import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
+import { eventually } from '../../tracker/test/tracker-fixture.ts'
 import { EventFeed, type EventFeedInit } from '../src/events/event-feed.ts'
-import { CHANGES, type ChangesResponse } from '../src/rpc/methods.ts'
-import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
-import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
-import { eventually } from './tracker-fixture.ts'
 
 const alice = memberOf('alice')
 const bob = memberOf('bob')

@@ -9,11 +9,11 @@ import {
   type PinInfoResponse,
   STATUS,
   UNFINISHED,
-} from '../src/rpc/methods.ts'
+} from '../../members/src/calls/methods.ts'
+import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
+import { cidOf, memberOf, pinOf, toResponse as infoOf, withReports } from '../../members/test/support/samples.ts'
+import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { listStatuses, type StatusComponents } from '../src/status/pin-status.ts'
-import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf, pinOf, toResponse as infoOf, withReports } from './fakes/samples.ts'
-import { type SoloConsensus, startConsensus } from './solo-consensus.ts'
 
 type UnfinishedRequest = ReturnType<typeof UNFINISHED.request.decode>
 

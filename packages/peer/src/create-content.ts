@@ -1,25 +1,16 @@
-/** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
-import {
-  CopyReporter,
-  findRemovedSizes,
-  IpfsConnections,
-  IpfsWatch,
-  type MemberReports,
-  permitSearches,
-  PinTracker,
-  PoolContent,
-  PrivateContent,
-  PublicContent,
-  NodeAccess,
-  watchSiblings,
-} from '@pinset/cluster'
+import { findRemovedSizes } from '@pinset/catalog'
 import { OFF } from '@pinset/config'
 import type { PinsetConsensus } from '@pinset/consensus/internal'
 import type { Rpc, Startable } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
+import { IpfsConnections, IpfsWatch, type MemberReports, watchSiblings } from '@pinset/members'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
+import { PoolContent } from '@pinset/placement'
+/** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
+import { CopyReporter, permitSearches, PrivateContent, PublicContent, NodeAccess } from '@pinset/privacy'
 import type { Owned } from '@pinset/replica/internal'
 import type { LevelEnvironment } from '@pinset/storage'
+import { PinTracker } from '@pinset/tracker'
 import type { Transport } from '@pinset/transport'
 import { join } from 'node:path'
 

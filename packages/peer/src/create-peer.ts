@@ -1,21 +1,13 @@
-/** Starts a peer in three steps: its core, the parts that keep content, and the `Cluster` that the API calls. */
-import {
-  Allocator,
-  AwayCopies,
-  createCluster,
-  forgetOldRemovals,
-  MemberReports,
-  Pool,
-  type PublicContent,
-  releaseOldVersions,
-  VisibilityGate,
-  watchLastSeen,
-  watchMembers,
-} from '@pinset/cluster'
+import { forgetOldRemovals, releaseOldVersions } from '@pinset/catalog'
+import { createCluster } from '@pinset/cluster'
 import { advise } from '@pinset/endpoints'
 import type { Cluster, IpfsRpc, LeaderTask, PeerId, Startable } from '@pinset/interface'
 import { KuboConnector } from '@pinset/ipfs-connector'
+import { AwayCopies, MemberReports, watchLastSeen, watchMembers } from '@pinset/members'
 import { parseDuration } from '@pinset/model'
+/** Starts a peer in three steps: its core, the parts that keep content, and the `Cluster` that the API calls. */
+import { Allocator, Pool } from '@pinset/placement'
+import { type PublicContent, VisibilityGate } from '@pinset/privacy'
 import type { Owned } from '@pinset/replica/internal'
 import { SYSTEM_CLOCK } from '@pinset/resources'
 import { Features } from '@pinset/sharing'

@@ -1,5 +1,7 @@
-import { DENY_EXTENSION, KUBO_EXTENSION, REMOVED_EXTENSION } from '@pinset/cluster'
+import { REMOVED_EXTENSION } from '@pinset/catalog'
 import type { Extension } from '@pinset/consensus/internal'
+import { KUBO_EXTENSION } from '@pinset/members'
+import { DENY_EXTENSION } from '@pinset/privacy'
 import { FEATURE_EXTENSIONS } from '@pinset/sharing'
 
 import { USER_EXTENSION } from './auth/user-table.ts'

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidOf } from '../../cluster/test/fakes/samples.ts'
+import { cidOf } from '../../members/test/support/samples.ts'
 import { readBackupPins } from '../src/backups/backup-pins.ts'
 import { type Backups, type BackupsInit, startBackups } from '../src/backups/backups.ts'
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
-import { startConsensus } from '../../cluster/test/solo-consensus.ts'
+import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { ClusterSecret } from '../src/repo/cluster-secret.ts'
 import { dataDirectory } from '../src/repo/data-directory.ts'
 import { readClusterKey, writeClusterKey } from '../src/repo/keys.ts'

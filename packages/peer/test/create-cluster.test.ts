@@ -1,4 +1,3 @@
-import { PrivateContent } from '@pinset/cluster'
 import {
   type BulkRpc,
   type Cluster,
@@ -12,23 +11,24 @@ import {
   type RpcMethod,
   silentLogger,
 } from '@pinset/interface'
+import { PrivateContent } from '@pinset/privacy'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
-import { Allocator } from '../../cluster/src/allocator/allocator.ts'
 import type { ClusterComponents } from '../../cluster/src/components.ts'
 import { createCluster } from '../../cluster/src/create-cluster.ts'
-import { IpfsConnections } from '../../cluster/src/monitor/ipfs-connections.ts'
-import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
-import { PoolContent } from '../../cluster/src/pool/pool-content.ts'
-import { Pool } from '../../cluster/src/pool/pool.ts'
-import { VisibilityGate } from '../../cluster/src/privacy/visibility-gate.ts'
-import { CopyReporter } from '../../cluster/src/provenance/copy-reporter.ts'
-import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
-import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
-import { cidOf, memberOf, toResponse, withReports } from '../../cluster/test/fakes/samples.ts'
-import { startConsensus } from '../../cluster/test/solo-consensus.ts'
+import { IpfsConnections } from '../../members/src/ipfs/ipfs-connections.ts'
+import { IpfsWatch } from '../../members/src/ipfs/ipfs-watch.ts'
+import { FakeIpfs } from '../../members/test/support/fake-ipfs.ts'
+import { cidOf, memberOf, toResponse, withReports } from '../../members/test/support/samples.ts'
+import { startConsensus } from '../../members/test/support/solo-consensus.ts'
+import { Allocator } from '../../placement/src/allocator/allocator.ts'
+import { PoolContent } from '../../placement/src/pool/pool-content.ts'
+import { Pool } from '../../placement/src/pool/pool.ts'
+import { VisibilityGate } from '../../privacy/src/gate/visibility-gate.ts'
+import { CopyReporter } from '../../privacy/src/provenance/copy-reporter.ts'
 import { VirtualClock } from '../../replica/test/support/virtual-clock.ts'
+import { PinTracker } from '../../tracker/src/pin-tracker.ts'
 import { createInvitations } from '../src/auth/invitations.ts'
 import { createToken } from '../src/auth/tokens.ts'
 import { USER_EXTENSION } from '../src/auth/user-table.ts'

@@ -1,7 +1,7 @@
 import { type ClusterStatus, type PeerId, silentLogger } from '@pinset/interface'
 import { describe, expect, it, vi } from 'vitest'
 
-import { startConsensus } from '../../cluster/test/solo-consensus.ts'
+import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { journalLeaders, journalRemoval } from '../src/journal.ts'
 
 describe('journal.ts', () => {

@@ -13,8 +13,8 @@ import {
 import { tmpdir } from 'node:os'
 import { describe, expect, it } from 'vitest'
 
-import { memberOf, pinOf } from '../../cluster/test/fakes/samples.ts'
-import { type SoloConsensus, startConsensus } from '../../cluster/test/solo-consensus.ts'
+import { memberOf, pinOf } from '../../members/test/support/samples.ts'
+import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { Counters } from '../src/metrics/counters.ts'
 import { metricsText } from '../src/metrics/metrics-text.ts'
 import { RecentDepartures } from '../src/metrics/recent-departures.ts'

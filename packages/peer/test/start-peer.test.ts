@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { createClient } from '../../client/src/index.ts'
-import { cidOf } from '../../cluster/test/fakes/samples.ts'
+import { cidOf } from '../../members/test/support/samples.ts'
 import { type Admit, initPeer, startPeer } from '../src/index.ts'
 
 describe('startPeer()', () => {

@@ -1,6 +1,5 @@
 /** What a feature gets from a peer, and what it adds. "Add a feature" in ARCHITECTURE.md has an example. */
 import type { FeatureRoutes, Website } from '@pinset/api'
-import type { MemberReports, PinTracker, PrivateContent, VisibilityGate } from '@pinset/cluster'
 import type { Extension, ExtensionHost } from '@pinset/consensus/internal'
 import type {
   Cluster,
@@ -13,6 +12,9 @@ import type {
   Rpc,
   Startable,
 } from '@pinset/interface'
+import type { MemberReports } from '@pinset/members'
+import type { PrivateContent, VisibilityGate } from '@pinset/privacy'
+import type { PinTracker } from '@pinset/tracker'
 
 import type { ServedVersions } from './versions/served-versions.ts'
 

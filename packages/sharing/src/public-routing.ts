@@ -1,6 +1,6 @@
 /** What the public gateway serves under `/ipns/`. Features find names and records, and this file checks them. */
 import type { PublicRouting } from '@pinset/api'
-import { readDenylist } from '@pinset/cluster'
+import { readDenylist } from '@pinset/privacy'
 import { raceSignal } from 'race-signal'
 
 import type { PeerParts, FeatureParts } from './feature.ts'

@@ -1,6 +1,6 @@
 /** Requests that change the settings, users and domains of the cluster, or the allocated peers of many pins. */
 
-import { REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
+import { REBALANCE } from '../../../packages/members/src/calls/methods.ts'
 import { USER_EXTENSION } from '../../../packages/peer/src/auth/user-table.ts'
 import { DOMAIN_EXTENSION, type DomainChange } from '../../../packages/sharing/src/domains/domain-table.ts'
 import type { Random } from '../random.ts'

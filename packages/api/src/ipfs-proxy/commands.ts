@@ -5,8 +5,19 @@
  * An option that is not in this table is refused. So are all commands that are not here, because they control the node
  * or its machine.
  */
-import type { Options, Policy, RouteDefinition } from '@pinset/endpoints'
-import { bytes, DURATION, FLAG, number, post, TEXT, UNIXFS_OPTIONS, word } from '@pinset/endpoints'
+import {
+  bytes,
+  DURATION,
+  FLAG,
+  number,
+  type Options,
+  type Policy,
+  post,
+  type RouteDefinition,
+  TEXT,
+  UNIXFS_OPTIONS,
+  word,
+} from '@pinset/endpoints'
 
 export const API_PATH = '/api/v0/'
 

@@ -1,7 +1,15 @@
 /** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
 import { type AddedRoot, chosenUnixfsOptions, type CONTENT, type QueryOf } from '@pinset/endpoints'
-import type { AddedEntry, AddEntry, AddOptions, ImportOptions, ImportStats } from '@pinset/interface'
-import { CAR_TYPE, DEFAULT_PIN_OPTIONS, InvalidRequestError } from '@pinset/interface'
+import {
+  type AddedEntry,
+  type AddEntry,
+  type AddOptions,
+  CAR_TYPE,
+  DEFAULT_PIN_OPTIONS,
+  type ImportOptions,
+  type ImportStats,
+  InvalidRequestError,
+} from '@pinset/interface'
 import { freeAfterUse } from '@pinset/resources'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
 

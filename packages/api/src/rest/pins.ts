@@ -1,7 +1,16 @@
 /** Handlers that pin, unpin and list the pinset. */
 import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
-import type { Pin, PinRequest, PinWriteOptions, WriteOptions } from '@pinset/interface'
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError, PIN_LIMITS } from '@pinset/interface'
+import {
+  DEFAULT_PIN_OPTIONS,
+  InvalidRequestError,
+  IpfsError,
+  NotFoundError,
+  type Pin,
+  PIN_LIMITS,
+  type PinRequest,
+  type PinWriteOptions,
+  type WriteOptions,
+} from '@pinset/interface'
 import { awaitsProvenance, findSettings, requestIdOf, visibilityOf } from '@pinset/model'
 import { parseGateway } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'

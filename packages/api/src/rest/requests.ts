@@ -1,6 +1,13 @@
 /** Handlers for pin requests, names and versions. */
-import type { PIN_OPTIONS, QueryOf, REQUESTS, VERSION_OPTIONS } from '@pinset/endpoints'
-import { chosenPinOptions, cidFromText, pickVersionOptions } from '@pinset/endpoints'
+import {
+  chosenPinOptions,
+  cidFromText,
+  pickVersionOptions,
+  type PIN_OPTIONS,
+  type QueryOf,
+  type REQUESTS,
+  type VERSION_OPTIONS,
+} from '@pinset/endpoints'
 import { InvalidRequestError, type VersionRequest } from '@pinset/interface'
 import { listNames, listRequests, type NameFilter, namesOf, take, toListedRequest } from '@pinset/model'
 

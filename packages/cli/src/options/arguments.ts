@@ -2,8 +2,7 @@
  * Parses arguments and options. For a wrong text, a parser throws an `InvalidArgumentError`, and commander adds the
  * name of the option.
  */
-import { splitPath } from '@pinset/client'
-import type { PinsetClient } from '@pinset/client'
+import { type PinsetClient, splitPath } from '@pinset/client'
 import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
 import { nameToOwner, parseContentAddress, parseDuration } from '@pinset/model'
 import { InvalidArgumentError } from 'commander'

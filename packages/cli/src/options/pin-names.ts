@@ -2,8 +2,16 @@
  * Finds the pin for a text that a person has typed. `findPin` of the client has the rules; this module adds notes and
  * advice for the command line.
  */
-import type { FoundPin, IpfsPath, ListedRequest, NameSource, RequestFilters } from '@pinset/client'
-import { findPin, splitPath, UnknownNameError } from '@pinset/client'
+import {
+  findPin,
+  type FoundPin,
+  type IpfsPath,
+  type ListedRequest,
+  type NameSource,
+  type RequestFilters,
+  splitPath,
+  UnknownNameError,
+} from '@pinset/client'
 import { attempt, otherVersionOf, ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { posix } from 'node:path'

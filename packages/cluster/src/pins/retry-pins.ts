@@ -1,9 +1,7 @@
 import type { ClusterPins, Consensus, Member, Rpc } from '@pinset/interface'
+import { askMembers, RETRY, splitList } from '@pinset/members'
 import { cidKey, shardsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-
-import { askMembers } from '../rpc/ask-members.ts'
-import { RETRY, splitList } from '../rpc/methods.ts'
 
 /** See `ClusterPins.retry`. A sharded pin has a copy if each of its shards has one. */
 export async function retryPins(

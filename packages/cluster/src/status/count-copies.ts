@@ -1,5 +1,6 @@
 /** Counts the pins that lack copies, for summaries. */
 import type { AbortOptions, CopyCounts, Member, PeerId, PinRecord, PinsetView } from '@pinset/interface'
+import { canKeepCopies, type PeerResponse } from '@pinset/members'
 import {
   allocationsOf,
   cidKey,
@@ -11,9 +12,8 @@ import {
   shardsOf,
   visibleCidsOf,
 } from '@pinset/model'
+import { type CopyGroup, CopySurvey, lacksCopy } from '@pinset/placement'
 
-import { canKeepCopies, type PeerResponse } from '../rpc/methods.ts'
-import { type CopyGroup, CopySurvey, lacksCopy } from './copy-survey.ts'
 import type { StatusComponents } from './pin-status.ts'
 
 /**

@@ -1,7 +1,6 @@
 /** Counts the pins of the whole pinset, and those with each status on this peer. */
 import type { AbortOptions, Consensus, PeerId, PinCounts } from '@pinset/interface'
-
-import type { PinTracker } from '../tracker/pin-tracker.ts'
+import type { PinTracker } from '@pinset/tracker'
 
 /**
  * Counts all pins (`total`), and the pins with each status on this peer (`here`). Only `here` counts

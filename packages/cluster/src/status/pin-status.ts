@@ -23,6 +23,20 @@ import type {
   StatusFilter,
 } from '@pinset/interface'
 import {
+  askMember,
+  askStatus,
+  type AwayCopies,
+  failureText,
+  MAX_CIDS_PER_REQUEST,
+  type MemberReports,
+  mergeUnfinished,
+  type PeerResponse,
+  type PinInfoResponse,
+  splitList,
+  UNFINISHED,
+  UnfinishedPins,
+} from '@pinset/members'
+import {
   allocationsOf,
   cidKey,
   countStatuses,
@@ -35,12 +49,6 @@ import {
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { AwayCopies } from '../members/away-copies.ts'
-import { askStatus } from '../members/member-copies.ts'
-import type { MemberReports } from '../members/member-reports.ts'
-import { askMember, failureText } from '../rpc/ask-members.ts'
-import { MAX_CIDS_PER_REQUEST, type PeerResponse, type PinInfoResponse, splitList, UNFINISHED } from '../rpc/methods.ts'
-import { mergeUnfinished, UnfinishedPins } from '../rpc/unfinished-pins.ts'
 import { withAdvice } from './pin-advice.ts'
 import { withWeakestShard } from './shard-status.ts'
 

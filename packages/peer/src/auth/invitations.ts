@@ -1,5 +1,5 @@
 /** Creates, lists and takes back invitations. `invitation-text.ts` has the text that a new peer gets. */
-import { checkExpiry, checkText } from '@pinset/cluster'
+import { checkExpiry, checkText } from '@pinset/catalog'
 import {
   type Consensus,
   INVITATION_LIMITS,

@@ -1,8 +1,4 @@
-/**
- * The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can
- * read.
- */
-import { ANY_DENY_RULE, checkExpiry, checkText } from '@pinset/cluster'
+import { checkExpiry, checkText } from '@pinset/catalog'
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { decryptSignedUrl } from '@pinset/endpoints'
 import {
@@ -26,6 +22,11 @@ import {
   type Users,
 } from '@pinset/interface'
 import { cidOfRequestId, countText, isReservedOwner, ownerOfNewUser } from '@pinset/model'
+/**
+ * The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can
+ * read.
+ */
+import { ANY_DENY_RULE } from '@pinset/privacy'
 import { timingSafeEqual } from 'node:crypto'
 
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'

@@ -1,20 +1,15 @@
+import { countPins } from '@pinset/cluster'
+import type { Cluster, ClusterStatus, Consensus, Departures, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import { type ConnectionSource, type IpfsConnections, type IpfsWatch, withConnections } from '@pinset/members'
+import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
 /**
  * All metrics of a peer, in the text format of Prometheus.
  *
  * Most of them are read when Prometheus asks. If a part of the peer does not respond, only its metrics are missing.
  */
-import {
-  type Allocator,
-  countPins,
-  type IpfsConnections,
-  type IpfsWatch,
-  type ConnectionSource,
-  type PinTracker,
-  withConnections,
-} from '@pinset/cluster'
-import type { Cluster, ClusterStatus, Consensus, Departures, PeerId, PinCounts, PinStatus } from '@pinset/interface'
-import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
+import type { Allocator } from '@pinset/placement'
 import type { Features } from '@pinset/sharing'
+import type { PinTracker } from '@pinset/tracker'
 import type { StatsFs } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'

@@ -1,6 +1,5 @@
 /** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `Consensus.logPin`. */
 import type { Website } from '@pinset/api'
-import { ANY_DENY_RULE, readDenylist } from '@pinset/cluster'
 import {
   type Domain,
   domainInUseText,
@@ -19,6 +18,7 @@ import {
   type WriteOptions,
 } from '@pinset/interface'
 import { checkNotOnHold, countText } from '@pinset/model'
+import { ANY_DENY_RULE, readDenylist } from '@pinset/privacy'
 import { raceSignal } from 'race-signal'
 
 import type { PeerParts } from '../feature.ts'

@@ -1,5 +1,5 @@
 /** Keeps the follows. The leader polls each source in a job of its own. */
-import { checkText } from '@pinset/cluster'
+import { checkText } from '@pinset/catalog'
 import {
   type Follow,
   followOwner,

@@ -3,7 +3,7 @@
  *
  * A source chooses no option that could cost content: no expiry, retention, successor or number of copies.
  */
-import { isOrigin, readDenylist } from '@pinset/cluster'
+import { isOrigin } from '@pinset/catalog'
 import { type ListedPath, listedPinReader } from '@pinset/endpoints'
 import {
   DEFAULT_PIN_OPTIONS,
@@ -16,6 +16,7 @@ import {
   SourceError,
 } from '@pinset/interface'
 import { cidKey, countText, inBatches, isReservedOwner, listRequests, requestIdOf } from '@pinset/model'
+import { readDenylist } from '@pinset/privacy'
 import { isSliceOver, pause } from '@pinset/resources'
 import { isPrivateHost, openSource, originToMultiaddr, publicOrigins, readList, type Source } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'

@@ -10,8 +10,16 @@ import { CidSet, DAG_PB, type GetBlock, hasherOf, RAW } from '@pinset/dag'
 import { PIN_LIMITS, SourceError } from '@pinset/interface'
 import { bytesText, cidText, countText, parseCid } from '@pinset/model'
 import { isSliceOver, pause } from '@pinset/resources'
-import { type Built, createShard, decodeNode, type DirectoryNode, encodeNode, hashName } from '@pinset/unixfs'
-import type { NewNode, PutBlock } from '@pinset/unixfs'
+import {
+  type Built,
+  createShard,
+  decodeNode,
+  type DirectoryNode,
+  encodeNode,
+  hashName,
+  type NewNode,
+  type PutBlock,
+} from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 
 /** The record of a list points to `/ipfs/ROOT/pinset-list-v1`. A volunteer recognizes a list by this path. */

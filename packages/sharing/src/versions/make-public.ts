@@ -1,5 +1,5 @@
 /** Makes the versions of a name public, for every way to publish it. */
-import { noVersion, type VisibilityGate } from '@pinset/cluster'
+import { noVersion } from '@pinset/catalog'
 import {
   type AbortOptions,
   type Cluster,
@@ -11,6 +11,7 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { listRequests } from '@pinset/model'
+import type { VisibilityGate } from '@pinset/privacy'
 
 import { isWhole } from './served-versions.ts'
 

@@ -3,9 +3,9 @@ import { NO_SETTINGS, type PeerId, type Pin, type Rpc, silentLogger, type Stored
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { FakeIpfs } from '../../../cluster/test/fakes/fake-ipfs.ts'
-import { cidOf, memberOf, publicPinOf as pinOf, withReports } from '../../../cluster/test/fakes/samples.ts'
-import { type SoloConsensus, startConsensus } from '../../../cluster/test/solo-consensus.ts'
+import { FakeIpfs } from '../../../members/test/support/fake-ipfs.ts'
+import { cidOf, memberOf, publicPinOf as pinOf, withReports } from '../../../members/test/support/samples.ts'
+import { type SoloConsensus, startConsensus } from '../../../members/test/support/solo-consensus.ts'
 import { createKey } from '../ipns/keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATIONS } from '../ipns/publication-table.ts'
 import { Publisher } from '../ipns/publisher.ts'

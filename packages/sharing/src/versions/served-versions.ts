@@ -1,12 +1,12 @@
+import { followChanges } from '@pinset/consensus/internal'
+import type { DomainStatus } from '@pinset/endpoints'
+import type { Consensus, ListedRequest, OwnedName, PeerId, PinChange, Rpc, Startable } from '@pinset/interface'
 /**
  * Chooses the version of a published name that this peer serves. `docs/decisions/gateway.md` explains the rule.
  *
  * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
  */
-import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports, type PinTracker } from '@pinset/cluster'
-import { followChanges } from '@pinset/consensus/internal'
-import type { DomainStatus } from '@pinset/endpoints'
-import type { Consensus, ListedRequest, OwnedName, PeerId, PinChange, Rpc, Startable } from '@pinset/interface'
+import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports } from '@pinset/members'
 import {
   allocationsOf,
   awaitsProvenance,
@@ -18,6 +18,7 @@ import {
   shardsOf,
   visibilityOf,
 } from '@pinset/model'
+import type { PinTracker } from '@pinset/tracker'
 import { LRUCache } from 'lru-cache'
 
 import { nameCommand } from './name-command.ts'

@@ -1,0 +1,134 @@
+/** The disks of all members as one store. See docs/decisions/shards.md. */
+import type {
+  AbortOptions,
+  AddedEntry,
+  AddSource,
+  ImportOptions,
+  PeerId,
+  PinRequest,
+  PinWriteOptions,
+  Startable,
+  StoredContent,
+} from '@pinset/interface'
+import { CUT } from '@pinset/members'
+import { allocationsOf, canBeSharded } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
+
+import { findVersions, type PoolContext } from './context.ts'
+import { importEntries } from './import-entries.ts'
+import { OversizedPins } from './oversized-pins.ts'
+import { placeContent } from './place-content.ts'
+import { hasAllBlocks } from './place-stored.ts'
+import { type PoolComponents, PoolMembers } from './pool-members.ts'
+import { PooledUpload } from './pooled-upload.ts'
+import { sumParts } from './shared-bytes.ts'
+import { StoredPins } from './stored-pins.ts'
+import { Survey } from './survey.ts'
+
+/** Passes uploads on to their holders, and shards pins. Start it after the pin tracker, and stop it before. */
+export class Pool implements Startable {
+  /** Places the pins of stored content. */
+  readonly storedPins: StoredPins
+  readonly parts: PoolMembers['parts']
+  readonly #context: PoolContext
+  readonly #oversized: OversizedPins
+  readonly #ends: (() => void)[] = []
+
+  constructor(components: PoolComponents, self: PeerId) {
+    this.#context = { ...components, members: new PoolMembers(components, self), survey: new Survey(components) }
+    this.parts = this.#context.members.parts
+    this.storedPins = new StoredPins(this.#context)
+    this.#oversized = new OversizedPins(this.#context)
+  }
+
+  async start(): Promise<void> {
+    await this.#context.members.start()
+    await this.#oversized.start()
+    await this.storedPins.removals.start()
+
+    const { consensus, rpc, tracker } = this.#context
+    this.#ends.push(
+      tracker.onNoSpace((pin) => this.#oversized.add(pin)),
+      rpc.handle(CUT, async (cid, { signal }) => {
+        const [record] = (await consensus.find([cid], { signal })).records
+        return record === undefined || this.#oversized.request(record.pin)
+      }),
+    )
+  }
+
+  async stop(): Promise<void> {
+    for (const end of this.#ends.splice(0)) end()
+    await this.storedPins.removals.stop()
+    await this.#oversized.stop()
+    await this.#context.members.stop()
+  }
+
+  /** See `Cluster.createImportStream`. */
+  importEntries(entries: AddSource, options: ImportOptions = {}): AsyncGenerator<AddedEntry> {
+    const route = options.pin && new PooledUpload(this.#context, options)
+    return this.#context.members.parts.during(options.uploadId, (onPartLease) =>
+      importEntries(this.#context, entries, { onPartLease, ...options }, route),
+    )
+  }
+
+  /** Whether the running members together have the whole DAG. */
+  hasAllBlocks(root: CID, options: AbortOptions): Promise<boolean> {
+    return hasAllBlocks(this.#context, root, options)
+  }
+
+  /**
+   * A write decides by stored reports, and never cuts. After its refusal, this plans the stored content of an upload or
+   * of an owner with new measurements.
+   *
+   * @returns undefined if the refusal stands.
+   */
+  async planAgain(request: PinRequest, { isUpload, signal }: PinWriteOptions): Promise<'placed' | 'cut' | undefined> {
+    const { consensus, members } = this.#context
+    const { cid, owner = '', userAllocations } = request
+    const copies = this.storedPins.countCopies(request)
+    const [record] = (await consensus.find([cid], { signal })).records
+    const present = allocationsOf(record?.pin)
+    const isOwner = isUpload === true || record?.requests.some((each) => each.owner === owner) === true
+    if (!isOwner || copies <= present.length) return undefined
+
+    const [whole] = await members.locate([cid], { signal })
+    if (whole === undefined) return undefined
+
+    const isDivisible =
+      userAllocations.length === 0 && (record ? canBeSharded(record.pin) : request.mode === 'recursive')
+    const units = [{ cid, bytes: whole.bytes, present, related: whole.holders, parts: sumParts([whole]) }]
+    const { kind } = await members.plans.ask(
+      { kind: isDivisible ? 'any' : 'whole', units, copies, userAllocations },
+      { signal },
+    )
+    return kind === 'placed' || kind === 'cut' ? kind : undefined
+  }
+
+  /**
+   * Protects content that the members have together, while `pin` writes its pin.
+   *
+   * @throws {IncompleteDagError} when no running member has one of its blocks.
+   */
+  async withPlacement<Result>(
+    request: PinRequest,
+    pin: (placement: StoredContent) => Promise<Result>,
+    { signal }: AbortOptions,
+  ): Promise<Result> {
+    const { cid: root, userAllocations } = request
+    const [newest] = await findVersions(this.#context.consensus, request, 1, { signal })
+    const policy = {
+      copies: Math.max(1, this.storedPins.countCopies(request)),
+      maxCopies: request.replicationFactorMax,
+      userAllocations,
+      previous: newest?.record.pin,
+    }
+    const uploadId = randomUUID()
+
+    try {
+      return await pin(await placeContent(this.#context, root, policy, { uploadId, signal }))
+    } finally {
+      await this.#context.members.endUpload(uploadId)
+    }
+  }
+}

@@ -1,0 +1,13 @@
+/**
+ * Decides which content is public, and what outsiders may get.
+ *
+ * @module `@pinset/privacy`
+ */
+export { ANY_DENY_RULE, changeDenyRules, DENY_EXTENSION, readDenylist } from './deny/deny-table.ts'
+export { clusterVisibility } from './gate/content-visibility.ts'
+export { type PinPlacer, type PlacedWrite, type PlaceOptions, VisibilityGate } from './gate/visibility-gate.ts'
+export { CopyReporter } from './provenance/copy-reporter.ts'
+export { PrivateContent } from './provenance/private-content.ts'
+export { permitSearches } from './provenance/search-permits.ts'
+export { NodeAccess } from './serving/node-access.ts'
+export { PublicContent } from './serving/public-content.ts'

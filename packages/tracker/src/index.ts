@@ -1,0 +1,7 @@
+/**
+ * Makes the IPFS node of a peer follow the pinset, and verifies and repairs its copies.
+ *
+ * @module `@pinset/tracker`
+ */
+export { PinTracker } from './pin-tracker.ts'
+export { keptByKubo } from './workers/node-writer.ts'
