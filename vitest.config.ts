@@ -3,7 +3,7 @@
  *
  * - `quick` is `npm test`.
  * - `long` is what `.ci/run` adds before a change lands.
- * - `rest` is what `npm run verify:full` adds to that.
+ * - `full` is what `npm run verify:full` adds to that.
  */
 import { globSync, readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -13,50 +13,16 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 const root = import.meta.dirname
 
-/** The files that `npm test` leaves to the modes `long` and `rest`. */
-const LONG = [
-  // Simulations and random cases.
-  'test/simulator/{campaign,shrink}.test.ts',
-  'test/simulator/*/{seeds-to-*,crash-points,fleet,simulate}.test.ts',
-  'test/simulator/peers/{calm,clients,sabotage}.test.ts',
-  'test/linearizability/{checker,random}.test.ts',
-  'packages/api/test/mutated-requests.test.ts',
-  'packages/consensus/test/machine/machine-properties.test.ts',
-  'packages/ipfs-node/test/{chaos,dag-oracles}.test.ts',
-  'packages/ipfs-connector/test/generated-trees.test.ts',
-  'packages/raft/test/fuzz.test.ts',
-  'packages/storage/test/log/log-model.test.ts',
-  'packages/unixfs/test/diff-trees.test.ts',
-  // Many processes or libp2p nodes, or much content.
-  'test/end-to-end/**/!(clients).test.ts',
-  'test/machines/*.test.ts',
-  'test/rules/follows.test.ts',
-  'packages/api/test/{browser,car,contract,gateway-like-kubo,pinning-service}.test.ts',
-  'packages/cli/test/{add-again,closed-output,completion,terminal,verify}.test.ts',
-  'packages/ipfs-node/test/{dag-transfer,gateways,process,providers,requests}.test.ts',
-  'packages/ipfs-connector/test/conformance/kubo.test.ts',
-  'packages/peer/test/{block-cache,client-names,owners,routes,signed-urls,start-peer}.test.ts',
-  'packages/transport/test/{libp2p-transport,relay}.test.ts',
-  'packages/unixfs/test/streams.test.ts',
-]
-
-/** The long files that only the mode `rest` runs. `!(…)` names the files that stay in the mode `long`. */
-const REST = [
-  'test/simulator/**/*.test.ts',
-  'test/end-to-end/**/!(dashboard|faults|incomplete-pins|lasting-faults|local-accounts|lost-data|membership|pages|parsers|privacy|restore|snapshots|sound-log).test.ts',
-  'test/machines/!(three-machines).test.ts',
-]
-
 /** In a quick file, the tests and suites with this word in their name belong to the mode `long`. */
 const LONG_TEST = '@long'
 
 /** The longest files of their projects. After all others, they would leave a core without work. */
 const FIRST = [
-  'test/model/model.test.ts',
-  'test/simulator/peers/{seeds-to-*,crash-points}.test.ts',
-  'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.test.ts',
-  'test/scenarios/peer/peers.test.ts',
-  'packages/consensus/test/{lost-database,recovery}.test.ts',
+  'test/simulation/model/model.test.ts',
+  'test/simulation/simulator/peers/{seeds-to-*,crash-points}.*test.ts',
+  'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.*test.ts',
+  'test/simulation/scenarios/peer/peers.test.ts',
+  'packages/consensus/test/{lost-database,recovery}.*test.ts',
   'packages/placement/test/move-pins-away.test.ts',
   'packages/ipfs-connector/test/conformance/*.test.ts',
 ]
@@ -80,30 +46,23 @@ const IN_PROCESS = [
     folder: `packages/${name}/{src,test}`,
     timeoutMs: 20_000,
   })),
-  ...['peers', 'rules', 'releases', 'library', 'scenarios', 'linearizability', 'mutants'].map((name) => ({
-    name,
-    folder: `test/${name}`,
-    timeoutMs: 60_000,
-  })),
-  { name: 'all-features', folder: 'test/model', timeoutMs: 300_000 },
-  { name: 'simulator', folder: 'test/simulator', timeoutMs: 300_000 },
+  { name: 'integration', folder: 'test/{integration,support,compatibility,campaigns/mutants}', timeoutMs: 60_000 },
+  { name: 'scenarios', folder: 'test/simulation/{scenarios,linearizability}', timeoutMs: 60_000 },
+  { name: 'all-features', folder: 'test/simulation/model', timeoutMs: 300_000 },
+  { name: 'simulator', folder: 'test/simulation/simulator', timeoutMs: 300_000 },
 ]
 
 /** Each worker and each process of a peer loads many modules. They start faster when they find compiled code. */
 const env = { NODE_COMPILE_CACHE: join(root, 'node_modules', '.cache', 'pinset-tests') }
 
-const longFiles = new Set(findFiles(LONG))
-const restFiles = new Set(findFiles(REST))
-
 function modeOf(file: string): string {
-  if (!longFiles.has(file)) return 'quick'
-  return restFiles.has(file) ? 'rest' : 'long'
+  return /\.(long|full)\.test\.ts$/u.exec(file)?.[1] ?? 'quick'
 }
 
 /** The test files of a mode in a folder. */
 function filesIn(folder: string, mode: string): string[] {
   const files = findFiles([`${folder}/**/*.test.ts`])
-  return ['quick', 'long', 'rest'].includes(mode) ? files.filter((file) => modeOf(file) === mode) : files
+  return ['quick', 'long', 'full'].includes(mode) ? files.filter((file) => modeOf(file) === mode) : files
 }
 
 /**
@@ -126,7 +85,7 @@ function inProcess(
       include,
       env,
       maxWorkers,
-      setupFiles: ['test/property-seed.ts'],
+      setupFiles: ['test/support/property-seed.ts'],
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
       isolate: false,
@@ -135,14 +94,21 @@ function inProcess(
   }
 }
 
+const PROCESS_FOLDERS = {
+  'end-to-end': ['test/end-to-end', 'test/campaigns/processes'],
+  machines: ['test/end-to-end/machines'],
+}
+
 /** Real processes of the built packages. */
 function withProcesses(
-  name: string,
+  name: keyof typeof PROCESS_FOLDERS,
   mode: string,
   maxWorkers: number,
   groupOrder: number,
 ): TestProjectInlineConfiguration {
-  const include = filesIn(`test/${name}`, mode)
+  const include = PROCESS_FOLDERS[name]
+    .flatMap((folder) => filesIn(folder, mode))
+    .filter((file) => name === 'machines' || !/\/(?:machines|installation)\//u.test(file))
   return {
     test: { name, include, env, maxWorkers, testTimeout: 180_000, hookTimeout: 120_000, sequence: { groupOrder } },
   }

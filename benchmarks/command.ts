@@ -12,7 +12,7 @@
 import { execFileSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster } from '../test/end-to-end/harness.ts'
+import { PINSET, TestCluster } from '../test/support/processes/harness.ts'
 import { findBaseline } from './support/baseline.ts'
 import { printTable } from './support/script.ts'
 import { cpuSecondsOfProcess } from './support/usage.ts'

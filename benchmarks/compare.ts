@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster, type TestPeer } from '../test/end-to-end/harness.ts'
+import { PINSET, TestCluster, type TestPeer } from '../test/support/processes/harness.ts'
 import { findBaseline } from './support/baseline.ts'
 import { count, figureText, median, spreadText } from './support/comparison.ts'
 import { LoadProcess } from './support/load-process.ts'

@@ -20,7 +20,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { hasKubo } from '../test/kubo/test-kubo.ts'
+import { hasKubo } from '../test/support/kubo/test-kubo.ts'
 import { count, figureText, median, record, takeTurns } from './support/comparison.ts'
 import { type ContentSystem, inParallel, startKubos, startPinset } from './support/content-systems.ts'
 import { compareWithFile, download } from './support/http-content.ts'
@@ -71,7 +71,7 @@ type Run = Map<Row, { readonly figure: number; readonly seconds?: number }>
 const allRows = TABLE.flatMap(([, targets]) => Object.keys(targets))
 const rows = new Set(values.rows?.split(',') ?? allRows)
 if ([...rows].some((row) => !allRows.includes(row))) throw new Error(`--rows takes some of these: ${allRows.join(',')}`)
-if (!hasKubo) throw new Error('Kubo is missing; run test/kubo/build.sh once')
+if (!hasKubo) throw new Error('Kubo is missing; run test/support/kubo/build.sh once')
 
 const programs = findPrograms(values.baseline)
 const results = await takeTurns([...programs.keys(), 'Kubo'], runs, (side) =>

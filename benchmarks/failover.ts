@@ -15,8 +15,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { inlineCidOf, ipfsNodeOf, TestCluster } from '../test/end-to-end/harness.ts'
-import { delaySyncs, HANGING_MS } from '../test/end-to-end/slow-syncs.ts'
+import { inlineCidOf, ipfsNodeOf, TestCluster } from '../test/support/processes/harness.ts'
+import { delaySyncs, HANGING_MS } from '../test/support/processes/slow-syncs.ts'
 import { alternate, count, record } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
 import { measureEtcdReturn, measurePinsetReturn } from './support/slow-return.ts'

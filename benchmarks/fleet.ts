@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
 import { at } from './support/callers.ts'
 import { cpuSeconds, LoadProcess, type Measured } from './support/load-process.ts'
 import { say } from './support/watched-cluster.ts'

@@ -15,7 +15,7 @@ import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, login, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { ipfsNodeOf, login, TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
 import { count } from './support/comparison.ts'
 import { storeBlocks } from './support/http-content.ts'
 import { countPinned } from './support/pin-systems.ts'

@@ -17,7 +17,7 @@ import { cpus, loadavg } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { cidOf, TestCluster, type TestPeer } from '../test/end-to-end/harness.ts'
+import { cidOf, TestCluster, type TestPeer } from '../test/support/processes/harness.ts'
 import { at } from './support/callers.ts'
 import { cidOfNumber } from './support/pins.ts'
 

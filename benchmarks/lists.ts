@@ -19,7 +19,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster } from '../test/end-to-end/harness.ts'
+import { PINSET, TestCluster } from '../test/support/processes/harness.ts'
 import { runCallers } from './support/callers.ts'
 import { alternate, count, figureText, record } from './support/comparison.ts'
 import { GrpcConnection } from './support/connections.ts'

@@ -16,8 +16,8 @@ import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { inlineCidOf, until } from '../test/end-to-end/harness.ts'
-import { canMakeMachines, MachineCluster } from '../test/machines/machines.ts'
+import { canMakeMachines, MachineCluster } from '../test/end-to-end/machines/machines.ts'
+import { inlineCidOf, until } from '../test/support/processes/harness.ts'
 import { count } from './support/comparison.ts'
 
 const { values } = parseArgs({

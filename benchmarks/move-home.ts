@@ -12,8 +12,8 @@
 import { randomBytes } from 'node:crypto'
 import { parseArgs } from 'node:util'
 
-import { TestCluster } from '../test/end-to-end/harness.ts'
-import { TestKubo } from '../test/kubo/test-kubo.ts'
+import { TestKubo } from '../test/support/kubo/test-kubo.ts'
+import { TestCluster } from '../test/support/processes/harness.ts'
 import { alternate, count, figureText, record } from './support/comparison.ts'
 import { inParallel } from './support/content-systems.ts'
 import { upload } from './support/http-content.ts'

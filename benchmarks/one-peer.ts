@@ -15,7 +15,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { PINSET, TestCluster, until } from '../test/end-to-end/harness.ts'
+import { PINSET, TestCluster, until } from '../test/support/processes/harness.ts'
 import { writeList } from './support/pin-list.ts'
 import { cidOfNumber } from './support/pins.ts'
 import { cpuSecondsOf, memoryText, runCommand } from './support/usage.ts'

@@ -13,7 +13,7 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, login, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { ipfsNodeOf, login, TestCluster, type TestPeer, until } from '../test/support/processes/harness.ts'
 import { findBaseline } from './support/baseline.ts'
 import { count } from './support/comparison.ts'
 import { say, withCleanUp } from './support/script.ts'

@@ -19,7 +19,7 @@ import { availableParallelism, cpus, tmpdir, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { BINARY as KUBO } from '../test/kubo/test-kubo.ts'
+import { BINARY as KUBO } from '../test/support/kubo/test-kubo.ts'
 import { type Comparison, RESULTS_VARIABLE } from './support/comparison.ts'
 import { etcdVersion } from './support/etcd.ts'
 import { ipfsClusterVersion } from './support/ipfs-cluster.ts'

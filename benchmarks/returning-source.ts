@@ -14,8 +14,8 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { cidOf, type TestPeer, until } from '../test/end-to-end/harness.ts'
-import { hasKubo, TestKubo } from '../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../test/support/kubo/test-kubo.ts'
+import { cidOf, type TestPeer, until } from '../test/support/processes/harness.ts'
 import { count } from './support/comparison.ts'
 import { inParallel, startCluster } from './support/content-systems.ts'
 import { freePorts } from './support/free-ports.ts'
@@ -34,7 +34,7 @@ const { values } = parseArgs({
 const absent = count('--absent', values.absent ?? (values.quick ? '100' : '2000'), 100_000)
 const awaySeconds = count('--away-seconds', values['away-seconds'] ?? (values.quick ? '1' : '60'), 3600)
 const maxSeconds = count('--max-seconds', values['max-seconds'] ?? (values.quick ? '10' : '180'), 3600)
-if (!hasKubo) throw new Error('Kubo is missing; run test/kubo/build.sh once')
+if (!hasKubo) throw new Error('Kubo is missing; run test/support/kubo/build.sh once')
 
 const lines = [['seconds after the return of', 'an origin', 'a member']]
 for (const [side, program] of findPrograms(values.baseline)) {

@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, PINSET, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { ipfsNodeOf, PINSET, type TestPeer, until } from '../test/support/processes/harness.ts'
 import { findBaseline } from './support/baseline.ts'
 import { count, median } from './support/comparison.ts'
 import { startCluster } from './support/content-systems.ts'

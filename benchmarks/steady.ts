@@ -16,7 +16,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { TestCluster, until } from '../test/end-to-end/harness.ts'
+import { TestCluster, until } from '../test/support/processes/harness.ts'
 import { findBaseline } from './support/baseline.ts'
 import { type Comparison, count, figureText, record, spreadText } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'

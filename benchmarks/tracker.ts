@@ -15,9 +15,9 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import { parseArgs } from 'node:util'
 
-import { cidOf, inlineCidOf, ipfsNodeOf, TestCluster, type TestPeer } from '../test/end-to-end/harness.ts'
-import { type CountedKubo, startCountedKubo } from '../test/kubo/counted-kubo.ts'
-import { TestKubo } from '../test/kubo/test-kubo.ts'
+import { type CountedKubo, startCountedKubo } from '../test/support/kubo/counted-kubo.ts'
+import { TestKubo } from '../test/support/kubo/test-kubo.ts'
+import { cidOf, inlineCidOf, ipfsNodeOf, TestCluster, type TestPeer } from '../test/support/processes/harness.ts'
 import { count, figureText, median, select, spreadText, takeTurns } from './support/comparison.ts'
 import { inParallel } from './support/content-systems.ts'
 import { pin, pinList, storeBlocks, storeFolders, upload } from './support/http-content.ts'

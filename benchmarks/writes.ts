@@ -16,7 +16,7 @@
  */
 import { parseArgs } from 'node:util'
 
-import { TestCluster } from '../test/end-to-end/harness.ts'
+import { TestCluster } from '../test/support/processes/harness.ts'
 import { type Comparison, count, figureText, record, spreadText, takeTurns } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
 import { ipfsClusterVersion, startIpfsCluster } from './support/ipfs-cluster.ts'

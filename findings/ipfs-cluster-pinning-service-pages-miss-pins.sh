@@ -13,7 +13,7 @@ set -eu
 folder=$(mktemp -d)
 pids=
 trap 'kill $pids || true; wait; rm -rf "$folder"' EXIT
-(cd "$(dirname "$0")/../test/kubo" && go build -o "$folder/ipfs" github.com/ipfs/kubo/cmd/ipfs)
+(cd "$(dirname "$0")/../test/support/kubo" && go build -o "$folder/ipfs" github.com/ipfs/kubo/cmd/ipfs)
 script=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
 cd "$folder"
 source=$(go mod download -json github.com/ipfs-cluster/ipfs-cluster@v1.1.6 | sed -n 's/.*"Dir": "\(.*\)",/\1/p')

@@ -11,7 +11,7 @@ set -eu
 folder=$(mktemp -d)
 server='' daemon=''
 trap 'kill $server $daemon 2>/dev/null || true; rm -rf "$folder"' EXIT
-module=$(cd "$(dirname "$0")/../test/kubo" && pwd)
+module=$(cd "$(dirname "$0")/../test/support/kubo" && pwd)
 (cd "$module" && go build -o "$folder/ipfs" github.com/ipfs/kubo/cmd/ipfs)
 cd "$folder"
 export IPFS_TELEMETRY=off

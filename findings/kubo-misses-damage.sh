@@ -12,7 +12,7 @@
 set -eu
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-module=$(cd "$(dirname "$0")/../test/kubo" && pwd)
+module=$(cd "$(dirname "$0")/../test/support/kubo" && pwd)
 (cd "$module" && go build -o "$folder/ipfs" github.com/ipfs/kubo/cmd/ipfs)
 cd "$folder"
 export IPFS_PATH="$folder/repo" IPFS_TELEMETRY=off

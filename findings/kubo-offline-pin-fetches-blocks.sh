@@ -13,7 +13,7 @@ set -eu
 folder=$(mktemp -d)
 daemons=
 trap 'kill $daemons; wait; rm -rf "$folder"' EXIT
-module=$(cd "$(dirname "$0")/../test/kubo" && pwd)
+module=$(cd "$(dirname "$0")/../test/support/kubo" && pwd)
 (cd "$module" && go build -o "$folder/ipfs" github.com/ipfs/kubo/cmd/ipfs)
 cd "$folder"
 export IPFS_TELEMETRY=off

@@ -3,7 +3,7 @@
 #
 # The suite takes the CIDs of its pins from `getInlineCid`. Despite the name, these are SHA-256 CIDs, which do not contain their content.
 # So a service cannot finish these pins. If it lists only finished pins by default, it fails the suite's search by name.
-# Pinset runs the suite with identity CIDs (test/conformance/pinning-service.ts).
+# Pinset runs the suite with identity CIDs (test/compatibility/conformance/pinning-service.ts).
 #
 # Output seen:
 #   hash function: 0x12; contains its content: false

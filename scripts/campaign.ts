@@ -7,7 +7,7 @@
  */
 import { parseArgs } from 'node:util'
 
-import { runCampaign } from '../test/end-to-end/campaign/campaign.ts'
+import { runCampaign } from '../test/campaigns/processes/campaign.ts'
 
 const { values } = parseArgs({
   options: {

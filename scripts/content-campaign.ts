@@ -9,7 +9,7 @@
  */
 import { parseArgs } from 'node:util'
 
-import { runContentCampaign } from '../test/end-to-end/campaign/content-campaign.ts'
+import { runContentCampaign } from '../test/campaigns/processes/content-campaign.ts'
 
 const { values } = parseArgs({
   allowNegative: true,

@@ -1,4 +1,4 @@
-/** Makes the fixtures of this release with a real peer: `npm run fixtures`. See test/releases/README.md. */
+/** Makes the fixtures of this release with a real peer: `npm run fixtures`. See test/compatibility/releases/README.md. */
 import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus/internal'
 import { salvageBackup, VERSION } from '@pinset/peer'
 import { initDirectoryVersion, restoreBackup } from '@pinset/replica/internal'
@@ -12,9 +12,7 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 
 import { EXTENSIONS } from '../packages/peer/src/extensions.ts'
-import { startPeer, type TestPeer } from '../test/peers/index.ts'
-import { LOOPBACK_SETTINGS } from '../test/peers/start.ts'
-import { fillPeer } from '../test/releases/fill-peer.ts'
+import { fillPeer } from '../test/compatibility/releases/fill-peer.ts'
 import {
   countByTable,
   createEmptyPeer,
@@ -23,8 +21,10 @@ import {
   pathsOf,
   readRows,
   writeArchive,
-} from '../test/releases/fixture.ts'
-import { CLUSTER_SECRET, PEER_ID, writeKeyFiles } from '../test/releases/keys.ts'
+} from '../test/compatibility/releases/fixture.ts'
+import { CLUSTER_SECRET, PEER_ID, writeKeyFiles } from '../test/compatibility/releases/keys.ts'
+import { startPeer, type TestPeer } from '../test/support/peers/index.ts'
+import { LOOPBACK_SETTINGS } from '../test/support/peers/start.ts'
 
 /** The fixtures are years old from their first day. So a test that passes today does not fail when they age. */
 const CREATED_MS = Date.UTC(2020, 0)

@@ -1,8 +1,8 @@
-/** Sends random steps to real peers, and compares them with a model. See test/model/README.md. */
+/** Sends random steps to real peers, and compares them with a model. See test/simulation/model/README.md. */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 
-import { describeFailure, findUntestedKinds, runCampaign } from '../test/model/campaign.ts'
+import { describeFailure, findUntestedKinds, runCampaign } from '../test/simulation/model/campaign.ts'
 
 /** In a campaign of this length, each kind of step must succeed. */
 const STEPS_FOR_ALL_KINDS = 5_000

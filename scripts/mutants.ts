@@ -14,21 +14,21 @@ import {
   type Catcher,
   type CatcherOptions,
   type Verdict,
-} from '../test/mutants/catchers.ts'
-import { LastCatches } from '../test/mutants/last-catches.ts'
-import { mutants } from '../test/mutants/list.ts'
-import { MODEL_SEEDS } from '../test/mutants/model-seeds.ts'
-import { packageOf, type Mutant } from '../test/mutants/mutant.ts'
-import { GreenSeeds, selfCheck } from '../test/mutants/self-check.ts'
-import { markdownTable, rowText, type Row } from '../test/mutants/table.ts'
-import { WorkingCopy } from '../test/mutants/working-copy.ts'
+} from '../test/campaigns/mutants/catchers.ts'
+import { LastCatches } from '../test/campaigns/mutants/last-catches.ts'
+import { mutants } from '../test/campaigns/mutants/list.ts'
+import { MODEL_SEEDS } from '../test/campaigns/mutants/model-seeds.ts'
+import { packageOf, type Mutant } from '../test/campaigns/mutants/mutant.ts'
+import { GreenSeeds, selfCheck } from '../test/campaigns/mutants/self-check.ts'
+import { markdownTable, rowText, type Row } from '../test/campaigns/mutants/table.ts'
+import { WorkingCopy } from '../test/campaigns/mutants/working-copy.ts'
 
 const usage = `mutants [--only ID,…] [--catcher NAME] [--every] [--out FILE] …
 
   --list            list the mutants, what each one breaks and what harm it does
   --only ID,…       only these; the beginning of an id selects all ids that begin with it, such as content-
   --catcher NAME    only this catcher: ${catchers.map(({ name }) => name).join(', ')}
-  --model           only the model of test/model; without --only, the mutants that have a seed for it
+  --model           only the model of test/simulation/model; without --only, the mutants that have a seed for it
   --every           run all catchers, also after one has caught the mutant
   --also-unit       also run the unit tests of the package; their result does not count
   --seeds N         seeds of a simulator or the model (default 200)

@@ -10,9 +10,9 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { runPowerCampaign } from '../test/end-to-end/campaign/power-campaign.ts'
-import { canCutPower } from '../test/end-to-end/campaign/power-faults.ts'
-import { MOMENTS, planOf } from '../test/end-to-end/campaign/power-plan.ts'
+import { runPowerCampaign } from '../test/campaigns/processes/power-campaign.ts'
+import { canCutPower } from '../test/campaigns/processes/power-faults.ts'
+import { MOMENTS, planOf } from '../test/campaigns/processes/power-plan.ts'
 
 const { values } = parseArgs({
   options: {

@@ -38,13 +38,18 @@ function parse() {
 
 /** The names of the tests for the selected scenarios. */
 function titles(asked: readonly string[]): readonly string[] {
-  const paths = readdirSync(new URL('../test/scenarios', import.meta.url), { recursive: true, encoding: 'utf8' })
+  const paths = readdirSync(new URL('../test/simulation/scenarios', import.meta.url), {
+    recursive: true,
+    encoding: 'utf8',
+  })
     .filter((path) => path.endsWith('.txt'))
     .map((path) => path.replaceAll('\\', '/').slice(0, -'.txt'.length))
   const found = asked.flatMap((name) => {
     const part = name.replace(/^(\.\/)?test\/scenarios\//, '').replace(/\.txt$/, '')
     const matching = paths.filter((path) => path.includes(part))
-    return matching.length > 0 ? matching : fail(`no scenario has "${name}" in its name; see test/scenarios/README.md`)
+    return matching.length > 0
+      ? matching
+      : fail(`no scenario has "${name}" in its name; see test/simulation/scenarios/README.md`)
   })
   return found.map((path) => path.slice(path.lastIndexOf('/') + 1))
 }

@@ -9,8 +9,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { chromium } from 'playwright-core'
 
-import { TestCluster } from '../test/end-to-end/harness.ts'
-import { findBrowser } from '../test/tools.ts'
+import { TestCluster } from '../test/support/processes/harness.ts'
+import { findBrowser } from '../test/support/tools.ts'
 
 const TARGET = join(import.meta.dirname, '..', 'docs', 'images')
 const MAX_BYTES = 100_000

@@ -34,7 +34,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/pinset
-          key: kubo-${{ hashFiles('test/kubo/go.sum') }}
+          key: kubo-${{ hashFiles('test/support/kubo/go.sum') }}
       - name: Let root use the clone
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: github.event_name == 'push' || github.event_name == 'pull_request'

@@ -1,8 +1,8 @@
 /** Three machines that keep content: Pinset and plain Kubo nodes behind one interface. */
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { ipfsNodeOf, TestCluster } from '../../test/end-to-end/harness.ts'
-import { TestKubo } from '../../test/kubo/test-kubo.ts'
+import { TestKubo } from '../../test/support/kubo/test-kubo.ts'
+import { ipfsNodeOf, TestCluster } from '../../test/support/processes/harness.ts'
 import { upload } from './http-content.ts'
 import { countPinned, untilPinned } from './pin-systems.ts'
 

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { type Host, until } from '../../test/end-to-end/harness.ts'
-import type { MachineCluster } from '../../test/machines/machines.ts'
+import type { MachineCluster } from '../../test/end-to-end/machines/machines.ts'
+import { type Host, until } from '../../test/support/processes/harness.ts'
 import { freePorts } from './free-ports.ts'
 
 const MEMBERS = 3

@@ -8,7 +8,7 @@ import { open } from 'node:fs/promises'
 import { type IncomingMessage, request, type RequestOptions } from 'node:http'
 
 import { type Block, carHeader, carSection, DAG_PB, RAW } from '../../packages/dag/src/index.ts'
-import type { TestPeer } from '../../test/end-to-end/harness.ts'
+import type { TestPeer } from '../../test/support/processes/harness.ts'
 
 const BLOCKS_IN_UPLOAD = 10_000
 const UNIXFS_DIRECTORY = Uint8Array.of(8, 1)

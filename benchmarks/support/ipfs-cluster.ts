@@ -14,8 +14,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 
-import { until } from '../../test/end-to-end/harness.ts'
-import { TestKubo } from '../../test/kubo/test-kubo.ts'
+import { TestKubo } from '../../test/support/kubo/test-kubo.ts'
+import { until } from '../../test/support/processes/harness.ts'
 import { freePorts } from './free-ports.ts'
 
 const PROGRAM = 'ipfs-cluster-service'

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 /** Sends single requests for new pins to a system, and remembers the acknowledged pins, so that it can check them. */
 import { carHeader, carSection } from '../../packages/dag/src/index.ts'
-import { until } from '../../test/end-to-end/harness.ts'
+import { until } from '../../test/support/processes/harness.ts'
 import type { LoadProcess, Measured, Run, Work } from './load-process.ts'
 import type { PinSystem } from './pin-systems.ts'
 import { bytesOfNumber, cidOfNumber, type Content } from './pins.ts'

@@ -1,5 +1,5 @@
 /** Three machines that replicate pins: Pinset, etcd and IPFS Cluster behind one interface. */
-import { ipfsNodeOf, type TestCluster, type TestPeer, until } from '../../test/end-to-end/harness.ts'
+import { ipfsNodeOf, type TestCluster, type TestPeer, until } from '../../test/support/processes/harness.ts'
 import type { EtcdCluster } from './etcd.ts'
 import type { IpfsClusterPeer } from './ipfs-cluster.ts'
 

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 
-import { ipfsNodeOf, PINSET, type TestCluster, type TestPeer } from '../../test/end-to-end/harness.ts'
+import { ipfsNodeOf, PINSET, type TestCluster, type TestPeer } from '../../test/support/processes/harness.ts'
 import { figureText } from './comparison.ts'
 import { startCluster } from './content-systems.ts'
 import { storeBlocks } from './http-content.ts'

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { PINSET } from '../../test/end-to-end/harness.ts'
+import { PINSET } from '../../test/support/processes/harness.ts'
 import { findBaseline } from './baseline.ts'
 
 /**

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto'
 
-import { MachineCluster } from '../../test/machines/machines.ts'
+import { MachineCluster } from '../../test/end-to-end/machines/machines.ts'
 import {
   addPeersWithShortLog,
   countTransfers,
@@ -13,7 +13,7 @@ import {
   limitAllUplinks,
   pin,
   writeOnce,
-} from '../../test/machines/returning-voter.ts'
+} from '../../test/end-to-end/machines/returning-voter.ts'
 import { EtcdCluster, type EtcdMember } from './etcd.ts'
 
 const STATE_BYTES = 2_300_000

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 
-import { inlineCidOf, ipfsNodeOf, type TestPeer } from '../../test/end-to-end/harness.ts'
+import { inlineCidOf, ipfsNodeOf, type TestPeer } from '../../test/support/processes/harness.ts'
 import { machineMebibytes } from './usage.ts'
 
 const PIN_PAUSE_MS = 500

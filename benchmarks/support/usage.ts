@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { ipfsNodeOf, type TestPeer } from '../../test/end-to-end/harness.ts'
+import { ipfsNodeOf, type TestPeer } from '../../test/support/processes/harness.ts'
 import { say } from './script.ts'
 
 /** Linux counts CPU time in hundredths of a second. */

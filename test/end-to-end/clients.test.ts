@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import type { Block } from '../../packages/dag/src/index.ts'
 import { carOf } from '../../packages/ipfs-connector/test/samples.ts'
-import { hasKubo, ipfs, TestKubo } from '../kubo/test-kubo.ts'
-import { bytesOf, cidOf, TestCluster, until } from './harness.ts'
+import { hasKubo, ipfs, TestKubo } from '../support/kubo/test-kubo.ts'
+import { bytesOf, cidOf, TestCluster, until } from '../support/processes/harness.ts'
 
 let cluster: TestCluster
 

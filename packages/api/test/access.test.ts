@@ -4,9 +4,9 @@ import { type LogFields, PIN_MANY_LIMITS, SCOPES, silentLogger } from '@pinset/i
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { AS_ADMIN, cidText, json, send, until } from '../../../test/peers/index.ts'
-import { hang, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { AS_ADMIN, cidText, json, send, until } from '../../../test/support/peers/index.ts'
+import { hang, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { createApi } from '../src/create-api.ts'
 import type { Endpoint, ApiDefinition } from '../src/endpoint.ts'
 import { createServer } from '../src/server/create-server.ts'

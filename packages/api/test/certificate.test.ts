@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import type { PeerCertificate, TLSSocket } from 'node:tls'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { until } from '../../../test/peers/index.ts'
-import { hang } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
-import { hasTools } from '../../../test/tools.ts'
+import { until } from '../../../test/support/peers/index.ts'
+import { hang } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { hasTools } from '../../../test/support/tools.ts'
 import { createApi } from '../src/index.ts'
 
 const { cluster } = await shareCluster()

@@ -4,10 +4,10 @@ import type { Socket } from 'node:net'
 import { connect } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidText, json, multipart, send, until } from '../../../test/peers/index.ts'
-import { hang, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
-import { isWindows } from '../../../test/tools.ts'
+import { cidText, json, multipart, send, until } from '../../../test/support/peers/index.ts'
+import { hang, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 
 const shared = await shareCluster()
 const { cluster, records, startApi } = shared

@@ -7,10 +7,10 @@ import { request as httpRequest } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it, vi } from 'vitest'
 
-import { cidText, json, lines, multipart, send } from '../../../test/peers/index.ts'
-import { fail, override, recordAllCalls, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
-import { isWindows } from '../../../test/tools.ts'
+import { cidText, json, lines, multipart, send } from '../../../test/support/peers/index.ts'
+import { fail, override, recordAllCalls, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 
 const shared = await shareCluster()
 const { cluster, url, records, startApi, tokenOf, peerIds: PEERS } = shared

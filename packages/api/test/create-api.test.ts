@@ -5,9 +5,9 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, cidText, json, lines, multipart, send, until } from '../../../test/peers/index.ts'
-import { failAfter, hang, override, recordAllCalls, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { AS_ADMIN, cidText, json, lines, multipart, send, until } from '../../../test/support/peers/index.ts'
+import { failAfter, hang, override, recordAllCalls, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { type FinishedRequest, createApi } from '../src/index.ts'
 
 const shared = await shareCluster()

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, cidText, json, lines, send, startPeer } from '../../../test/peers/index.ts'
-import { fail, recordAllCalls } from '../../../test/peers/overrides.ts'
-import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { AS_ADMIN, cidText, json, lines, send, startPeer } from '../../../test/support/peers/index.ts'
+import { fail, recordAllCalls } from '../../../test/support/peers/overrides.ts'
+import { asVoters, shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const shared = await shareCluster(3, { tags: { site: 'berlin' } })
 const { cluster, url, get, post, remove, peerIds: PEERS } = shared

@@ -2,9 +2,9 @@ import { DEFAULT_PIN_OPTIONS, RevisionGoneError, RevisionTimeoutError } from '@p
 import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, json, send, until } from '../../../test/peers/index.ts'
-import { fail, override } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, json, send, until } from '../../../test/support/peers/index.ts'
+import { fail, override } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const shared = await shareCluster()
 const { cluster, startApi, tokenOf, peerIds: PEERS } = shared

@@ -16,9 +16,9 @@ import {
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 
-import { cidText, json, send } from '../../../test/peers/index.ts'
-import { fail, hang } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidText, json, send } from '../../../test/support/peers/index.ts'
+import { fail, hang } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { toFailure } from '../src/failure.ts'
 import { ERROR_STATUS } from '../src/index.ts'
 

@@ -4,9 +4,9 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { cidText, json, send } from '../../../test/peers/index.ts'
-import { recordAllCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidText, json, send } from '../../../test/support/peers/index.ts'
+import { recordAllCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const shared = await shareCluster()
 const { cluster, records, startApi, tokenOf } = shared

@@ -9,8 +9,8 @@ import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { type RawResponse, send } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { type RawResponse, send } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { bytesOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { createGateway } from '../src/index.ts'
 

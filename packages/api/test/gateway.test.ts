@@ -1,9 +1,9 @@
 import { CID } from 'multiformats/cid'
 import { beforeAll, describe, expect, it } from 'vitest'
 
-import { json, lines, type RawResponse, send } from '../../../test/peers/index.ts'
-import { override } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { json, lines, type RawResponse, send } from '../../../test/support/peers/index.ts'
+import { override } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { siteTarget, uriHeader } from '../src/gateway/addresses.ts'
 

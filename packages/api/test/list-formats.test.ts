@@ -134,7 +134,10 @@ describe('the formats of lists', () => {
   })
 
   it('reads the indented pins of ipfs-cluster-ctl like an export', async () => {
-    const text = readFileSync(new URL('../../../test/ipfs-cluster/export.ndjson', import.meta.url), 'utf8')
+    const text = readFileSync(
+      new URL('../../../test/compatibility/ipfs-cluster/export.ndjson', import.meta.url),
+      'utf8',
+    )
     const indented = text.replaceAll(/.+/gu, (line) => JSON.stringify(JSON.parse(line), null, 4))
     expect(await read(indented)).toEqual(await read(text))
   })

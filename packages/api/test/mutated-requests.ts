@@ -22,7 +22,7 @@ import {
   type TestPeer,
   trackViews,
   until,
-} from '../../../test/peers/index.ts'
+} from '../../../test/support/peers/index.ts'
 import { createApi } from '../src/index.ts'
 import { isolate, prepareForSamples, type SampleRequest, sampleRequest } from './sample-request.ts'
 

@@ -1,8 +1,8 @@
 import { CORE_REST, type RouteDefinition } from '@pinset/endpoints'
 import { describe, expect, it } from 'vitest'
 
-import { send } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { send } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { responseValidator, type SeenResponse } from './open-api-validator.ts'
 import { isolate, prepareForSamples, sampleRequest, type SampleTarget } from './sample-request.ts'
 

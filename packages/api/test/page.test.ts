@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { send } from '../../../test/peers/index.ts'
-import { type ExtraApi, shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { send } from '../../../test/support/peers/index.ts'
+import { type ExtraApi, shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const { startApi } = await shareCluster()
 const BROWSER = { accept: 'text/html,application/xhtml+xml' }

@@ -1,9 +1,9 @@
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { cidText, json, lines, OTHER_PEER_IDS, type RawResponse, send } from '../../../test/peers/index.ts'
-import { failAfter } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidText, json, lines, OTHER_PEER_IDS, type RawResponse, send } from '../../../test/support/peers/index.ts'
+import { failAfter } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const shared = await shareCluster()
 const { cluster, url, records, tokenOf } = shared

@@ -1,9 +1,9 @@
 import { RevisionTimeoutError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, cidOf, cidText, folderToCar, json, lines, send } from '../../../test/peers/index.ts'
-import { fail, failAfter, override, recordAllCalls, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { AS_ADMIN, cidOf, cidText, folderToCar, json, lines, send } from '../../../test/support/peers/index.ts'
+import { fail, failAfter, override, recordAllCalls, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const shared = await shareCluster(3)
 const { cluster, url, get, post, remove, records, startApi, peerIds: PEERS } = shared

@@ -1,4 +1,4 @@
-/** The HTTP side of the public gateway. `test/end-to-end/public-gateway.test.ts` shows which content is public. */
+/** The HTTP side of the public gateway. `test/end-to-end/public-gateway.full.test.ts` shows which content is public. */
 import * as dagPb from '@ipld/dag-pb'
 import { IpfsError, NoLeaderError, NotFoundError, silentLogger } from '@pinset/interface'
 import type { RateLimit } from '@pinset/resources'
@@ -14,9 +14,9 @@ import { text as readText } from 'node:stream/consumers'
 import { setImmediate, setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { send, until } from '../../../test/peers/index.ts'
-import { fail, hang, override, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { send, until } from '../../../test/support/peers/index.ts'
+import { fail, hang, override, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { createGateway } from '../src/index.ts'
 
 const shared = await shareCluster()

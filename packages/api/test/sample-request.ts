@@ -12,7 +12,7 @@ import {
   OTHER_PEER_IDS,
   type RawRequest,
   type TestPeer,
-} from '../../../test/peers/index.ts'
+} from '../../../test/support/peers/index.ts'
 
 /** The content of the only file. */
 const CONTENT = 'A'

@@ -6,9 +6,9 @@ import { connect } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 
-import { send, until } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
-import { isWindows } from '../../../test/tools.ts'
+import { send, until } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 import type { ApiResponse } from '../src/endpoint.ts'
 import { createServer } from '../src/server/create-server.ts'
 

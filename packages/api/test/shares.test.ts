@@ -11,9 +11,9 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { cidOf, LOCAL_TOKEN, send, until } from '../../../test/peers/index.ts'
-import { hang, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, LOCAL_TOKEN, send, until } from '../../../test/support/peers/index.ts'
+import { hang, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { type ApiInit, createGateway } from '../src/index.ts'
 import { clientAddress } from '../src/limits/callers.ts'
 

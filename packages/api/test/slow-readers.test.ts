@@ -5,8 +5,8 @@ import { get, type IncomingMessage } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { send, until } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { send, until } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { type ApiInit, createApi, createGateway } from '../src/index.ts'
 
 const FILE_BYTES = 16 << 20

@@ -7,8 +7,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { cidOf, json, startCluster, startPeer, type TestPeer, until } from '../../../test/peers/index.ts'
-import { hang, override, recordCalls } from '../../../test/peers/overrides.ts'
+import { cidOf, json, startCluster, startPeer, type TestPeer, until } from '../../../test/support/peers/index.ts'
+import { hang, override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { SnapshotView } from '../../consensus/src/snapshot-view.ts'
 import { PinTracker } from '../../tracker/src/pin-tracker.ts'
 

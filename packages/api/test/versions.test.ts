@@ -1,9 +1,18 @@
-/** Names and versions. `test/end-to-end/versions.test.ts` has the leader that removes old versions. */
+/** Names and versions. `test/end-to-end/versions.full.test.ts` has the leader that removes old versions. */
 import { DEFAULT_PIN_OPTIONS, type PinRequest } from '@pinset/interface'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { cidOf, cidText, json, lines, multipart, type RawResponse, send, startPeer } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import {
+  cidOf,
+  cidText,
+  json,
+  lines,
+  multipart,
+  type RawResponse,
+  send,
+  startPeer,
+} from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const shared = await shareCluster(3)
 const { cluster, url, get, post, remove } = shared

@@ -1,4 +1,4 @@
-/** When the leader removes old versions. `test/end-to-end/versions.test.ts` shows the same with real peers. */
+/** When the leader removes old versions. `test/end-to-end/versions.full.test.ts` shows the same with real peers. */
 import { NO_SETTINGS, type PinStatus, silentLogger, type StoredRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'

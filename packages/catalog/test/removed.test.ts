@@ -1,4 +1,4 @@
-/** The limits of the list of removed requests. `test/rules/removed.test.ts` has its rules. */
+/** The limits of the list of removed requests. `test/integration/removed.test.ts` has its rules. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { pinOf } from '../../members/test/support/samples.ts'

@@ -5,7 +5,7 @@ import { listRequests, parseCid } from '@pinset/model'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { override, recordCalls } from '../../../test/peers/overrides.ts'
+import { override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { clusterVersions } from '../src/versions/cluster-versions.ts'
 import type { VersionComponents } from '../src/versions/request-store.ts'

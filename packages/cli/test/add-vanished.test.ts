@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { type Ran } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
-import { checkAbility, isWindows } from '../../../test/tools.ts'
+import { type Ran } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { checkAbility, isWindows } from '../../../test/support/tools.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster()

@@ -13,11 +13,11 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { cidOf, jsonLines, type Ran, startPeer } from '../../../test/peers/index.ts'
-import { fail, override, recordAllCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
-import { isRoot, isWindows } from '../../../test/tools.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
+import { cidOf, jsonLines, type Ran, startPeer } from '../../../test/support/peers/index.ts'
+import { fail, override, recordAllCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { isRoot, isWindows } from '../../../test/support/tools.ts'
 import { against, withoutRoot } from './cli-fixture.ts'
 
 // See `withoutRoot`.

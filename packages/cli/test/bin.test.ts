@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
-import { isWindows } from '../../../test/tools.ts'
+import { cidOf } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 
 const shared = await shareCluster()
 const { cluster, url } = shared

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
 
-import { LOCAL_TOKEN, type Ran, runCommand, type RunOptions } from '../../../test/peers/index.ts'
-import { isRoot } from '../../../test/tools.ts'
+import { LOCAL_TOKEN, type Ran, runCommand, type RunOptions } from '../../../test/support/peers/index.ts'
+import { isRoot } from '../../../test/support/tools.ts'
 import { lockDirectory } from '../../storage/src/lock.ts'
 
 const NOBODY = 65_534

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { asVoters, shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 import { TestWindow } from './terminal.ts'
 

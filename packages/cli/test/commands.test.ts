@@ -1,9 +1,9 @@
 import type { RecoverClusterOptions, RecoveryPlan } from '@pinset/peer'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, cidText, jsonLines, runCommand, startPeer, until } from '../../../test/peers/index.ts'
-import { recordCalls } from '../../../test/peers/overrides.ts'
-import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, cidText, jsonLines, runCommand, startPeer, until } from '../../../test/support/peers/index.ts'
+import { recordCalls } from '../../../test/support/peers/overrides.ts'
+import { asVoters, shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster(3, { tags: { site: 'berlin' } })

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { jsonLines, type Ran, runCommand, type RunOptions } from '../../../test/peers/index.ts'
-import { isWindows } from '../../../test/tools.ts'
+import { jsonLines, type Ran, runCommand, type RunOptions } from '../../../test/support/peers/index.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 import { withoutRoot } from './cli-fixture.ts'
 
 let directory: string

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { describe, expect, it } from 'vitest'
 
-import { runCommand } from '../../../test/peers/index.ts'
+import { runCommand } from '../../../test/support/peers/index.ts'
 import { Context } from '../src/context.ts'
 import type { Io } from '../src/io.ts'
 import { createProgram } from '../src/program.ts'

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { runCommand } from '../../../test/peers/index.ts'
+import { runCommand } from '../../../test/support/peers/index.ts'
 import { Context } from '../src/context.ts'
 import type { Io } from '../src/io.ts'
 import { createProgram } from '../src/program.ts'

@@ -3,7 +3,7 @@ import { CID } from 'multiformats/cid'
 import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import {
   cidText,
   jsonLines,
@@ -13,7 +13,7 @@ import {
   type RunOptions,
   startPeer,
   type TestPeer,
-} from '../../../test/peers/index.ts'
+} from '../../../test/support/peers/index.ts'
 import { Context } from '../src/context.ts'
 import { waitForList } from '../src/wait-for-list.ts'
 

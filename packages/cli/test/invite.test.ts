@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 
-import { jsonLines, startCluster } from '../../../test/peers/index.ts'
-import { asVoters, shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { jsonLines, startCluster } from '../../../test/support/peers/index.ts'
+import { asVoters, shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster()

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { cidOf, jsonLines, type Ran, until } from '../../../test/peers/index.ts'
-import { recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, jsonLines, type Ran, until } from '../../../test/support/peers/index.ts'
+import { recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against, withoutTimes } from './cli-fixture.ts'
 import { TestWindow } from './terminal.ts'
 

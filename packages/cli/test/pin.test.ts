@@ -2,9 +2,9 @@ import { ROUTING_IS_OFF } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it } from 'vitest'
 
-import { cidOf, jsonLines } from '../../../test/peers/index.ts'
-import { override, recordAllCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, jsonLines } from '../../../test/support/peers/index.ts'
+import { override, recordAllCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against, withoutTimes } from './cli-fixture.ts'
 
 const shared = await shareCluster(3)

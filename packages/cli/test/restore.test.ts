@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { startStranger } from '../../../test/model/stranger.ts'
+import { startStranger } from '../../../test/simulation/model/stranger.ts'
 import {
   cidOf,
   cidText,
@@ -19,10 +19,10 @@ import {
   startPeer,
   type TestPeer,
   until,
-} from '../../../test/peers/index.ts'
-import { KUBO_EXTENSION } from '../../cluster/src/index.ts'
+} from '../../../test/support/peers/index.ts'
 import { createPinsetMachine, readStoredPinset } from '../../consensus/src/internal.ts'
 import { PinsetConsensus } from '../../consensus/src/pinset-consensus.ts'
+import { KUBO_EXTENSION } from '../../members/src/index.ts'
 import { EXTENSIONS } from '../../peer/src/extensions.ts'
 import { openStoppedPeer } from '../../peer/src/offline/stopped-peer.ts'
 import { writeBackupFile } from '../../replica/src/internal.ts'

@@ -4,9 +4,9 @@ import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, jsonLines, startPeer, until } from '../../../test/peers/index.ts'
-import { fail, hang, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, jsonLines, startPeer, until } from '../../../test/support/peers/index.ts'
+import { fail, hang, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster(3)

@@ -1,11 +1,11 @@
-/** Independent programs read the files of the services. `test/installation` runs the services of systemd. */
+/** Independent programs read the files of the services. `test/end-to-end/installation` runs the services of systemd. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 
-import { hasTools } from '../../../test/tools.ts'
+import { hasTools } from '../../../test/support/tools.ts'
 import { launchdService } from '../src/service/launchd.ts'
 import { systemdServices } from '../src/service/systemd.ts'
 import { toStablePath } from '../src/service/this-machine.ts'

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidText } from '../../../test/peers/index.ts'
-import { fail, override } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidText } from '../../../test/support/peers/index.ts'
+import { fail, override } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster()
@@ -198,7 +198,7 @@ describe('state import', () => {
   })
 
   it('imports an export of IPFS Cluster with all options, and whole files instead of their shards', async () => {
-    const path = fileURLToPath(new URL('../../../test/ipfs-cluster/export.ndjson', import.meta.url))
+    const path = fileURLToPath(new URL('../../../test/compatibility/ipfs-cluster/export.ndjson', import.meta.url))
     await shared.clear()
     shared.stallPins() // One pin has an origin on another machine.
     expect(await pinset(['state', 'import', path])).toMatchObject({

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { isWindows } from '../../../test/tools.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 import { lockDirectory } from '../../storage/src/lock.ts'
 import { stopPeer } from '../src/connection/stop-peer.ts'
 

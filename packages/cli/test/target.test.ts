@@ -4,7 +4,7 @@ import process from 'node:process'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
-import { checkAbility, isRoot } from '../../../test/tools.ts'
+import { checkAbility, isRoot } from '../../../test/support/tools.ts'
 
 const TARGET = join(import.meta.dirname, '..', 'src', 'connection', 'target.ts')
 

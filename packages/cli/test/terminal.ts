@@ -14,7 +14,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { PassThrough, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 
-import { checkTool } from '../../../test/tools.ts'
+import { checkTool } from '../../../test/support/tools.ts'
 import { run } from '../src/index.ts'
 
 const PROMPT = '$ '

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 
-import { jsonLines, runCommand } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { jsonLines, runCommand } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster(1, { 'api.requireLogin': true })

@@ -1,9 +1,9 @@
 import { type ClusterEvent, DEFAULT_PIN_OPTIONS, RevisionGoneError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, jsonLines, OTHER_PEER_IDS, type Ran, runCommand } from '../../../test/peers/index.ts'
-import { override } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, jsonLines, OTHER_PEER_IDS, type Ran, runCommand } from '../../../test/support/peers/index.ts'
+import { override } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { against } from './cli-fixture.ts'
 
 const shared = await shareCluster()

@@ -10,9 +10,9 @@ import type { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
 
-import { cidOf, OTHER_PEER_IDS, startPeer, until } from '../../../test/peers/index.ts'
-import { fail, override, recordCalls } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf, OTHER_PEER_IDS, startPeer, until } from '../../../test/support/peers/index.ts'
+import { fail, override, recordCalls } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import { ApiUnreachableError, createClient } from '../src/index.ts'
 import { all, toFailure, withServer } from './client-fixture.ts'
 

@@ -2,9 +2,9 @@ import { PIN } from '@pinset/endpoints'
 import type { RequestListener } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf } from '../../../test/peers/index.ts'
-import { fail, failAfter, hang } from '../../../test/peers/overrides.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { cidOf } from '../../../test/support/peers/index.ts'
+import { fail, failAfter, hang } from '../../../test/support/peers/overrides.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 import {
   ApiError,
   ApiUnreachableError,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { isWindows, isWine } from '../../../test/tools.ts'
+import { isWindows, isWine } from '../../../test/support/tools.ts'
 import { renamePath, restrictToOwner, writeFileAtomic } from '../src/index.ts'
 
 async function temporaryDirectory(parent = tmpdir()): Promise<string> {

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { LevelEnvironment } from '../../storage/src/index.ts'
 import { KuboConnector } from '../src/index.ts'
 import { leaf, pinOf, store } from './conformance/blocks.ts'

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { KuboConnector } from '../src/index.ts'
 
 const SECRETS = ['bearer:first-token', 'second-token', 'basic:anna:her password', `basic:${btoa('ben:his-password')}`]

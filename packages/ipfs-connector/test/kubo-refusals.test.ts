@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFil
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { KuboConnector } from '../src/index.ts'
 import { blockOf, fetchPin, leaf, parent, pinOf, store, storeAndPin } from './conformance/blocks.ts'
 import { flipBit } from './conformance/kinds.ts'

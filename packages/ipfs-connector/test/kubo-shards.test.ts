@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { hasKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { KuboBlocks } from '../src/kubo/kubo-blocks.ts'
 import { fetchPin, leaf, parent, readable, store } from './conformance/blocks.ts'
 import { kubo } from './conformance/kinds.ts'

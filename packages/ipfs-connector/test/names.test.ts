@@ -6,7 +6,7 @@ import { CID } from 'multiformats/cid'
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { connectTo, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { createNameKey, type DnsServer, startDnsServer, startRecordServer } from '../../sources/test/name-servers.ts'
 import { type BuiltInConnector, KuboConnector } from '../src/index.ts'

@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { leaf } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { must } from '../../ipfs-connector/test/samples.ts'
 import { KuboNode, type TestNode, TestNodes, until } from './test-nodes.ts'

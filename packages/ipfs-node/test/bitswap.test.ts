@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { KuboNode, TestNodes, until } from './test-nodes.ts'
 

@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { connect, createServer, Socket } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { socketIn } from '../../../test/tools.ts'
+import { socketIn } from '../../../test/support/tools.ts'
 import { leaf, pinOf, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
 import { bytesOf, carOf, collect, file, MISSING, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { connectTo, type TestNode, TestNodes, until } from './test-nodes.ts'

@@ -3,7 +3,7 @@ import { closeSync, mkdirSync, openSync, rmdirSync, statSync, utimesSync } from 
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { isWindows } from '../../../test/tools.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 import { DiskCheck } from '../src/blockstore/disk-check.ts'
 import { TestNodes } from './test-nodes.ts'
 

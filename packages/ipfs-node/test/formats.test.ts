@@ -7,7 +7,7 @@ import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { carOf } from '../../ipfs-connector/test/samples.ts'
 import { KuboNode, type TestNode, TestNodes } from './test-nodes.ts'
 

@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
-import { packedBlocks } from '../../../test/pack-files.ts'
+import { packedBlocks } from '../../../test/support/pack-files.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import type { Bitswap } from '../src/bitswap/bitswap.ts'
 import { BlockStore, type BlockStoreInit } from '../src/blockstore/block-store.ts'

@@ -1,5 +1,5 @@
 /** A real Kubo that offers its content in one way at a time. */
-import { TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { TestKubo } from '../../../test/support/kubo/test-kubo.ts'
 import { startTlsProxy } from './test-servers.ts'
 
 export const PROVIDER_KINDS = ['a gateway', 'QUIC', 'ws', 'wss', 'TLS'] as const

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { packedBlocks, rot } from '../../../test/pack-files.ts'
+import { packedBlocks, rot } from '../../../test/support/pack-files.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { createBlockHandlers, Leases } from '../src/calls/block-calls.ts'
 import type { Call } from '../src/calls/call-server.ts'

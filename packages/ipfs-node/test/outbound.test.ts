@@ -14,7 +14,7 @@ import { pipeline } from 'node:stream'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createWebSocketStream, WebSocketServer } from 'ws'
 
-import { isWine } from '../../../test/tools.ts'
+import { isWine } from '../../../test/support/tools.ts'
 import { outboundTls, outboundTransports } from '../src/outbound/outbound.ts'
 
 const PROTOCOL = '/test/1.0.0'

@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { describe, expect, it, vi } from 'vitest'
 
-import { packedBlocks, rot } from '../../../test/pack-files.ts'
+import { packedBlocks, rot } from '../../../test/support/pack-files.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { joinNodes, nodeAddress, nodeId, openTestNode, parentBlock, putBlocks, rawBlock, toPin } from './open-nodes.ts'
 

@@ -9,7 +9,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { socketIn } from '../../../test/tools.ts'
+import { socketIn } from '../../../test/support/tools.ts'
 import { carOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import type { IpfsNode } from '../src/node.ts'
 import { parsePeerAddress } from '../src/routing/peering.ts'

@@ -4,8 +4,8 @@ import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, truncateSync, writ
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { packedBlocks, packFiles, rot } from '../../../test/pack-files.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
+import { packedBlocks, packFiles, rot } from '../../../test/support/pack-files.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { ReadOnlyStore } from '../src/blockstore/read-only-store.ts'
 import { KuboNode, type TestNode, TestNodes } from './test-nodes.ts'

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { reportedMode } from '../../../test/tools.ts'
+import { reportedMode } from '../../../test/support/tools.ts'
 import { newSettings, readConfig } from '../src/repo/config.ts'
 import { dataDirectory, type DataDirectory, writeFileAtomic } from '../src/repo/data-directory.ts'
 import { createIdentity, readClusterKey, readIdentity, writeClusterKey } from '../src/repo/keys.ts'

@@ -8,7 +8,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { cidOf, json, lines, send, startPeer } from '../../../test/peers/index.ts'
+import { cidOf, json, lines, send, startPeer } from '../../../test/support/peers/index.ts'
 import { bytesOf, exchange, mutate, randomFrom } from '../../api/test/mutated-requests.ts'
 import { responseValidator } from '../../api/test/open-api-validator.ts'
 import { sampleRequest, type SampleRequest } from '../../api/test/sample-request.ts'

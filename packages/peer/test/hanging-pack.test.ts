@@ -5,8 +5,8 @@ import { closeSync, constants, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 
-import { cidOf, startPeer, until } from '../../../test/peers/index.ts'
-import { isWindows } from '../../../test/tools.ts'
+import { cidOf, startPeer, until } from '../../../test/support/peers/index.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 
 describe.skipIf(isWindows)('a read of a pack that hangs in the peer', () => {
   it('stops neither a restart nor a write @long', async () => {

@@ -1,8 +1,8 @@
 /** An idle peer wakes up for Raft, and for little else. */
 import { expect, it, onTestFinished, vi } from 'vitest'
 
-import { startPeer, until } from '../../../test/peers/index.ts'
-import { override } from '../../../test/peers/overrides.ts'
+import { startPeer, until } from '../../../test/support/peers/index.ts'
+import { override } from '../../../test/support/peers/overrides.ts'
 import { MemberProgress } from '../../replica/src/membership/member-progress.ts'
 import { SYSTEM_CLOCK } from '../../resources/src/worker.ts'
 import { DEFAULT_LIMITS } from '../../transport/src/limits.ts'

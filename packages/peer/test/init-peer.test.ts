@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { reportedMode } from '../../../test/tools.ts'
+import { reportedMode } from '../../../test/support/tools.ts'
 import { invitationToToken } from '../src/auth/invitation-text.ts'
 import { initPeer } from '../src/offline/init-peer.ts'
 import { ipfsHint } from '../src/offline/ipfs-hint.ts'

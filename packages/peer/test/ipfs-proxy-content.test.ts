@@ -7,9 +7,9 @@ import { CID } from 'multiformats/cid'
 import { spawnSync } from 'node:child_process'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { startPeer } from '../../../test/peers/index.ts'
-import { isLinux } from '../../../test/tools.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
+import { startPeer } from '../../../test/support/peers/index.ts'
+import { isLinux } from '../../../test/support/tools.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { type FormFile, KuboClient } from './kubo-client.ts'
 

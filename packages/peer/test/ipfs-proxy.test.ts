@@ -12,8 +12,8 @@ import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { AS_ADMIN, cidOf, until } from '../../../test/peers/index.ts'
-import { shareCluster } from '../../../test/peers/shared-cluster.ts'
+import { AS_ADMIN, cidOf, until } from '../../../test/support/peers/index.ts'
+import { shareCluster } from '../../../test/support/peers/shared-cluster.ts'
 
 const { cluster } = await shareCluster()
 

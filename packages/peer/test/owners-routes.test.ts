@@ -9,8 +9,8 @@ import { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { type ApiName, cidText, multipart, type RawRequest, startPeer } from '../../../test/peers/index.ts'
-import { override, recordCalls } from '../../../test/peers/overrides.ts'
+import { type ApiName, cidText, multipart, type RawRequest, startPeer } from '../../../test/support/peers/index.ts'
+import { override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { createOwnerCluster } from '../../api/src/access/owner-cluster.ts'
 import { ALL_ROUTES, type Decisions, fillPath, findDecision } from './route-table.ts'
 

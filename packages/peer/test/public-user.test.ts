@@ -1,7 +1,7 @@
 import { CID } from 'multiformats/cid'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { lines, multipart, startPeer } from '../../../test/peers/index.ts'
+import { lines, multipart, startPeer } from '../../../test/support/peers/index.ts'
 
 describe('a user with public uploads @long', { timeout: 120_000 }, () => {
   it('publishes new content in each API, but nothing that somebody has chosen to keep private', async () => {

@@ -4,8 +4,8 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { type Settings, startPeer } from '../../../test/peers/index.ts'
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
+import { type Settings, startPeer } from '../../../test/support/peers/index.ts'
 import { signRecord } from '../../sharing/src/ipns/keys.ts'
 
 const WAIT = { timeout: 40_000, interval: 200 }

@@ -1,7 +1,7 @@
 /** Every route of the three APIs, for the tests of promises that all routes must keep. */
 import { PINNING_SERVICE, REST, type RouteDefinition } from '@pinset/endpoints'
 
-import type { ApiName } from '../../../test/peers/index.ts'
+import type { ApiName } from '../../../test/support/peers/index.ts'
 import { COMMANDS, KUBO_ROUTES, toRoute } from '../../api/src/ipfs-proxy/commands.ts'
 
 export interface NamedRoute {

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { isWindows } from '../../../test/tools.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 import { chooseSocket } from '../src/start-ipfs.ts'
 
 describe('chooseSocket()', () => {

@@ -2,7 +2,7 @@
 import { parseCid } from '@pinset/model'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { blocksToCar, lines, multipart, type RawResponse, startPeer } from '../../../test/peers/index.ts'
+import { blocksToCar, lines, multipart, type RawResponse, startPeer } from '../../../test/support/peers/index.ts'
 import { CallClient } from '../../ipfs-connector/src/built-in/call-client.ts'
 import { leaf, parent } from '../../ipfs-connector/test/conformance/blocks.ts'
 

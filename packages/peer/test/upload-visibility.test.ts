@@ -2,7 +2,7 @@ import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { parseCid, visibilityOf } from '@pinset/model'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { startPeer } from '../../../test/peers/index.ts'
+import { startPeer } from '../../../test/support/peers/index.ts'
 
 const peer = await startPeer()
 afterAll(() => peer.stop())

@@ -3,7 +3,7 @@ import { allocationsOf } from '@pinset/model'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { override, recordCalls } from '../../../test/peers/overrides.ts'
+import { override, recordCalls } from '../../../test/support/peers/overrides.ts'
 import { CUT, INFO, OVERLAP, STATUS, UNFINISHED } from '../../members/src/calls/methods.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from '../../members/test/support/samples.ts'

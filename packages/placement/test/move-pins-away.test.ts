@@ -1,4 +1,5 @@
 import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset/interface'
+import { Readable } from 'node:stream'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import {
@@ -34,7 +35,9 @@ describe('movePinsAway', () => {
 
   async function move(): Promise<readonly Partial<RemovalProgress>[]> {
     const progress: RemovalProgress[] = []
-    const components = { ...withReports({ consensus, rpc }), departures: { checkRemoval: async () => undefined } }
+    const departures = { checkRemoval: async () => undefined }
+    const listFailedPins = (): AsyncIterable<never> => Readable.from([])
+    const components = { consensus, departures, listFailedPins, reports: withReports({ consensus, rpc }).reports, rpc }
     for await (const left of movePinsAway(components, leaving.peerId, {})) progress.push(left)
     return progress.map(({ checkedBytes: _checked, queuedBytes: _queued, ...counts }) => counts)
   }

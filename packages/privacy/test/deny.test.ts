@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { recordCalls } from '../../../test/peers/overrides.ts'
+import { recordCalls } from '../../../test/support/peers/overrides.ts'
 import { toCommand } from '../../consensus/src/codec/command-codec.ts'
 import { toExtensionRequest } from '../../consensus/src/machine/extension.ts'
 import { REFUSALS } from '../../consensus/src/machine/refusals.ts'

@@ -1,6 +1,6 @@
 /**
- * Servers with faults that the real programs do not show on demand. `test/end-to-end/move-home.test.ts` has the real
- * ones.
+ * Servers with faults that the real programs do not show on demand. `test/end-to-end/move-home.full.test.ts` has the
+ * real ones.
  */
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'

@@ -2,7 +2,7 @@ import { IpfsError, OVER_QUOTA, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { hang, override } from '../../../test/peers/overrides.ts'
+import { hang, override } from '../../../test/support/peers/overrides.ts'
 import { STAT } from '../../members/src/calls/methods.ts'
 import { memberOf, pinOf } from '../../members/test/support/samples.ts'
 import { stepOf } from '../src/machine/copy-row.ts'

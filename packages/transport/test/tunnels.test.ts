@@ -6,7 +6,7 @@ import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { isWindows } from '../../../test/tools.ts'
+import { isWindows } from '../../../test/support/tools.ts'
 import { generateSecret } from '../src/index.ts'
 import { createLine } from '../src/network/send-window.ts'
 import { createTicket, TUNNEL_PREFIX } from '../src/network/tickets.ts'

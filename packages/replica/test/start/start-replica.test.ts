@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-import { reportedMode } from '../../../../test/tools.ts'
+import { reportedMode } from '../../../../test/support/tools.ts'
 import { type StartNetwork, startReplica, type StartSettings, type StateMachine, type Table } from '../../src/index.ts'
 import { Replica, startNode } from '../../src/internal.ts'
 

@@ -1,4 +1,4 @@
-/** `test/end-to-end/domains.test.ts` has real peers. */
+/** `test/end-to-end/domains.full.test.ts` has real peers. */
 import { NO_SETTINGS, type PeerId, type Pin, type Rpc, silentLogger, type StoredRequest } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { checkAbility, hasTools } from '../../../../test/tools.ts'
+import { checkAbility, hasTools } from '../../../../test/support/tools.ts'
 import { temporaryDirectory } from '../support/storages.ts'
 
 const ENVIRONMENT = new URL('../../src/level/level-environment.ts', import.meta.url)
