@@ -36,7 +36,7 @@ describe('movePinsAway', () => {
   async function move(): Promise<readonly Partial<RemovalProgress>[]> {
     const progress: RemovalProgress[] = []
     const departures = { checkRemoval: async () => undefined }
-    const listFailedPins = (): AsyncIterable<never> => Readable.from([])
+    const listFailedPins = (): Readable => Readable.from([])
     const components = { consensus, departures, listFailedPins, reports: withReports({ consensus, rpc }).reports, rpc }
     for await (const left of movePinsAway(components, leaving.peerId, {})) progress.push(left)
     return progress.map(({ checkedBytes: _checked, queuedBytes: _queued, ...counts }) => counts)
