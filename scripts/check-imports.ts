@@ -18,8 +18,8 @@ const MAX_LOOSE_FILES = 15
  * These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic.
  */
 const WITHOUT_NODE = new Set(['interface', 'model', 'raft', 'endpoints', 'client', 'dashboard'])
-const RAFT_LIBRARY = ['raft', 'disk', 'libp2p', 'storage', 'transport', 'replica']
-/** Words that some packages must not have, not even in comments. */
+const RAFT_LIBRARY = ['raft', 'resources/src/files', 'libp2p', 'storage', 'transport', 'replica']
+/** Words that some packages or folders must not have, not even in comments. */
 const FOREIGN_WORDS = [
   {
     packages: [...RAFT_LIBRARY, 'consensus'],
@@ -147,15 +147,16 @@ process.stdout.write(
   `imports: ${packages.length} packages, all imports point down, no cycles, no feature in the core\n`,
 )
 
-function checkWords(name: string, file: string): void {
-  for (const { words, remedy } of FOREIGN_WORDS.filter((rule) => rule.packages.includes(name))) {
+function checkWords(file: string): void {
+  const rules = FOREIGN_WORDS.filter((rule) => rule.packages.some((path) => file.startsWith(`packages/${path}/`)))
+  for (const { words, remedy } of rules) {
     const found = words.exec(readFileSync(file, 'utf8'))?.[0]
     if (found !== undefined) problems.push(`${file}: names ${found.trim()}; ${remedy}`)
   }
 }
 
 function checkFile(name: string, file: string): void {
-  checkWords(name, file)
+  checkWords(file)
 
   const code = readFileSync(file, 'utf8').replaceAll(/^\s*\/\*[^]*?\*\/|^\s*\/\/.*/gmu, '')
   const targets = Array.from(code.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/gu), ([, target = '']) => target)

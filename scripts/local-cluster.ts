@@ -22,7 +22,7 @@ import { parseArgs } from 'node:util'
 import { stopPeer } from '../packages/cli/src/connection/stop-peer.ts'
 import { signInUrl } from '../packages/cli/src/connection/target.ts'
 import { quoted } from '../packages/cli/src/output/format.ts'
-import { isLockedBy } from '../packages/disk/src/lock-file.ts'
+import { isLockedBy } from '../packages/resources/src/files/lock-file.ts'
 
 const FIRST_API_PORT = 9094
 const FIRST_CLUSTER_PORT = 9096

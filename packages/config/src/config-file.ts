@@ -1,6 +1,6 @@
 /** `config.json`: the settings that differ from their defaults. It may contain comments. It holds no secret. */
-import { writeFileAtomic } from '@pinset/disk'
 import { InvalidRequestError } from '@pinset/interface'
+import { writeFileAtomic } from '@pinset/resources'
 import {
   applyEdits,
   findNodeAtLocation,

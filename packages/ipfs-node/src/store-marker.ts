@@ -2,8 +2,8 @@
  * A marker file on another disk says that the directory of the node has had a store. Without it, a disk that is not
  * mounted would look like a first start, and the node would fill the disk under the mount point.
  */
-import { syncDirectory } from '@pinset/disk'
 import type { Logger } from '@pinset/interface'
+import { syncDirectory } from '@pinset/resources'
 import { existsSync } from 'node:fs'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

@@ -1,6 +1,6 @@
 /** Lets only one process use a data directory. Node.js has no file locks, but its SQLite has them on every system. */
-import { isBusy, openLockFile } from '@pinset/disk'
 import { LockedError } from '@pinset/interface'
+import { isBusy, openLockFile } from '@pinset/resources'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'

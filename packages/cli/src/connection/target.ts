@@ -10,11 +10,11 @@
  */
 import type { ClientInit, Fetch, PinsetClient } from '@pinset/client'
 import { type Environment, tryReadFileSync } from '@pinset/config'
-import { isLockedBy, isUnlocked } from '@pinset/disk'
 import { advise } from '@pinset/endpoints'
 import type { ClusterStatus } from '@pinset/interface'
 import { absenceText, attempt } from '@pinset/model'
 import type { RunFile } from '@pinset/peer'
+import { isLockedBy, isUnlocked } from '@pinset/resources'
 import { existsSync, readFileSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'

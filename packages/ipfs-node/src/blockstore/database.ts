@@ -5,7 +5,7 @@
  * and a damaged database is deleted. Hashes are random keys, so each new block changes another page. Work on many
  * blocks therefore uses `batch`, which writes each page once a second.
  */
-import { syncFile } from '@pinset/disk'
+import { syncFile } from '@pinset/resources'
 import { randomBytes } from 'node:crypto'
 import { existsSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

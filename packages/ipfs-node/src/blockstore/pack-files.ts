@@ -4,9 +4,9 @@
  * Only the newest pack of this process grows. Call the methods that write one at a time.
  */
 import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, NO_ROOT } from '@pinset/dag'
-import { syncDirectory, syncFile } from '@pinset/disk'
 import { type FileRange, RangeReader } from '@pinset/ipfs-connector'
 import { splitCid } from '@pinset/model'
+import { syncDirectory, syncFile } from '@pinset/resources'
 import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { resolve, sep } from 'node:path'
 

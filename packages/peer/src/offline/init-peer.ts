@@ -18,7 +18,6 @@ import {
   writeConfigFile,
 } from '@pinset/config'
 import { createPinsetMachine, OPERATION_VERSION } from '@pinset/consensus/internal'
-import { renamePath, restrictToOwner } from '@pinset/disk'
 import { advise } from '@pinset/endpoints'
 import { InvalidRequestError, isErrno, type PeerId } from '@pinset/interface'
 import {
@@ -31,6 +30,7 @@ import {
   VERSION_FILE,
   restoreBackup,
 } from '@pinset/replica/internal'
+import { renamePath, restrictToOwner } from '@pinset/resources'
 import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'

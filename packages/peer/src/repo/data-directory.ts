@@ -5,7 +5,7 @@ import { mkdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 
 export { tryReadFile } from '@pinset/config'
-export { syncDirectory, writeFileAtomic } from '@pinset/disk'
+export { syncDirectory, writeFileAtomic } from '@pinset/resources'
 
 const FILES = {
   config: 'config.json',

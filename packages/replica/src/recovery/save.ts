@@ -1,6 +1,6 @@
 /** Writes backup files into a folder that may share its disk with the log. */
-import { renamePath, syncDirectory } from '@pinset/disk'
 import { type AbortOptions, CorruptError, type Logger, NoSpaceError, type StateSnapshot } from '@pinset/interface'
+import { renamePath, syncDirectory } from '@pinset/resources'
 import { mkdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 

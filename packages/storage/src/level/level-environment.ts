@@ -4,8 +4,8 @@
  * LevelDB trusts its files: it has lost writes without an error, and it has crashed. So the files are checked before
  * LevelDB opens them.
  */
-import { renamePath, syncDirectory, writeFileAtomic } from '@pinset/disk'
 import { CorruptError, isErrno, LockedError, type Logger, messageOf, silentLogger } from '@pinset/interface'
+import { renamePath, syncDirectory, writeFileAtomic } from '@pinset/resources'
 import type { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
 import { mkdir, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises'

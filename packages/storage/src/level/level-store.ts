@@ -1,6 +1,6 @@
 /** An open LevelDB database. */
-import { syncDirectory } from '@pinset/disk'
 import { CorruptError, StoppedError } from '@pinset/interface'
+import { syncDirectory } from '@pinset/resources'
 import type { ClassicLevel, Iterator, Snapshot } from 'classic-level'
 import { readdir } from 'node:fs/promises'
 

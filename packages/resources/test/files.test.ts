@@ -8,12 +8,12 @@ import { isWindows, isWine } from '../../../test/support/tools.ts'
 import { renamePath, restrictToOwner, writeFileAtomic } from '../src/index.ts'
 
 async function temporaryDirectory(parent = tmpdir()): Promise<string> {
-  const directory = await mkdtemp(join(parent, 'pinset-disk-'))
+  const directory = await mkdtemp(join(parent, 'pinset-files-'))
   onTestFinished(() => rm(directory, { recursive: true }))
   return directory
 }
 
-describe('@pinset/disk', () => {
+describe('files', () => {
   it('replaces a file, also after an interrupted write', async () => {
     const directory = await temporaryDirectory()
     for (const name of ['file', 'file.new']) await writeFile(join(directory, name), 'old')
