@@ -18,7 +18,7 @@ const LONG_TEST = '@long'
 
 /** The longest files of their projects. After all others, they would leave a core without work. */
 const FIRST = [
-  'test/simulation/model/model.test.ts',
+  'test/simulation/model/model.long.test.ts',
   'test/simulation/simulator/peers/{seeds-to-*,crash-points}.*test.ts',
   'test/end-to-end/{pages,windows,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,restore,allocations,copies,clients}.*test.ts',
   'test/simulation/scenarios/peer/peers.test.ts',

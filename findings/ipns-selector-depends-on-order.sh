@@ -2,7 +2,7 @@
 # ipns 10.1.6, with @libp2p/crypto 5.2.1
 #
 # `ipnsSelector` takes the first of two records with the same sequence number, if they expire in the same millisecond. So two readers of the same records
-# can get different content. Kubo 0.43.0 compares nanoseconds, and then the bytes (packages/ipfs-connector/test/names.test.ts). Pinset does the same.
+# can get different content. Kubo 0.43.0 compares nanoseconds, and then the bytes (packages/ipfs-connector/test/names.long.test.ts). Pinset does the same.
 #
 # Needs Node.js 22. Output seen:
 #   same expiry: a of a,b; b of b,a

@@ -63,7 +63,7 @@ const cidsOf = async (name: string): Promise<string[]> => (await versions(name))
 
 let importedYear = 2000
 /**
- * Pins the CID of this text, with no other option than the name. `test/integration/name-settings.test.ts` has more
+ * Pins the CID of this text, with no other option than the name. `test/integration/name-settings.long.test.ts` has more
  * APIs.
  */
 const BY_CID: Record<string, (text: string, name: string) => Promise<unknown>> = {

@@ -1,4 +1,4 @@
-/** Users and quotas after a crash. `test/integration/users.test.ts` has their rules. */
+/** Users and quotas after a crash. `test/integration/users.long.test.ts` has their rules. */
 import { createClient } from '@pinset/client'
 import { describe, expect, it } from 'vitest'
 

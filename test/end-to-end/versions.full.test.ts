@@ -1,4 +1,4 @@
-/** Versions and the Pinning Service API on three peers. `packages/api/test/versions.test.ts` has the rules. */
+/** Versions and the Pinning Service API on three peers. `packages/api/test/versions.long.test.ts` has the rules. */
 import { createClient, type ListedRequest, type PinsetClient } from '@pinset/client'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

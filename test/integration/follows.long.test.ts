@@ -265,7 +265,7 @@ describe('a followed list', () => {
   it.each([
     ['its quota', { name: 'quota', maxBytes: 100_000 }, '--max-bytes'],
     ['the store', { name: 'store' }, 'ipfs.storageMax'],
-  ])('copies the other pins if one is too large for %s @long', async (_, options, reason) => {
+  ])('copies the other pins if one is too large for %s', async (_, options, reason) => {
     await using home = await startPeer()
     const { '': film } = await home.add('root', 'name=film', { film: randomBytes(4 << 20) })
     const notes = await Promise.all([1, 2, 3].map((n) => home.add('root', `name=${n}`, { 'a/b/c': randomBytes(100) })))
@@ -281,7 +281,7 @@ describe('a followed list', () => {
     await box.admin.rmFollow(options.name, { removePins: true })
   })
 
-  it('copies the other pins if one without a declared size fills the store @long', async () => {
+  it('copies the other pins if one without a declared size fills the store', async () => {
     await using home = await startPeer()
     const toBlock = async (codec: number, bytes: Uint8Array) => ({
       cid: CID.createV1(codec, await sha256.digest(bytes)),
@@ -665,7 +665,7 @@ describe('after the restore of their source', () => {
     await until(async () => (await readRecord()).includes('pinset-list-v1'))
   })
 
-  it('all followers keep the last copies, until a person accepts the loss @long', async () => {
+  it('all followers keep the last copies, until a person accepts the loss', async () => {
     await using lost = await startPeer()
     let home = lost
     using proxy = await serve(

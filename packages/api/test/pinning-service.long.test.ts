@@ -180,7 +180,7 @@ function recordReadRequests(): unknown[] {
 }
 
 describe('Pinning Service API: lists', () => {
-  it('come in pages, the newest first, as the client of Kubo reads them @long', async () => {
+  it('come in pages, the newest first, as the client of Kubo reads them', async () => {
     for (let at = 0; at < 25; at += 1) await add({ cid: await cidText(`${at % 20}`), name: `${at}` })
     const seen: string[] = []
     let before: string | undefined
@@ -215,7 +215,7 @@ describe('Pinning Service API: lists', () => {
     expect(new Set(seen).size).toBe(times.length)
   })
 
-  it('fail if a client would miss requests, because too many have one time @long', { timeout: 120_000 }, async () => {
+  it('fail if a client would miss requests, because too many have one time', { timeout: 120_000 }, async () => {
     await using peer = await startPeer()
     const cids = await Promise.all(Array.from({ length: 10_001 }, (_, at) => cidOf(`${at}`)))
     const requests = cids.map((cid) => ({ ...DEFAULT_PIN_OPTIONS, cid, createdMs: 5, visibility: 'private' }))

@@ -1,4 +1,4 @@
-/** The limits of the list of removed requests. `test/integration/removed.test.ts` has its rules. */
+/** The limits of the list of removed requests. `test/integration/removed.long.test.ts` has its rules. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { pinOf } from '../../members/test/support/samples.ts'
@@ -45,7 +45,7 @@ describe('removed requests', () => {
     expect([(await consensus.range(BATCHES)).rows, (await consensus.range(QUEUES)).rows]).toEqual([[], []])
   })
 
-  it('push out only the oldest requests of the same owner @long', async () => {
+  it('push out only the oldest requests of the same owner', async () => {
     const consensus = await start()
     const metadata = Object.fromEntries(createNames(12).map((key) => [key, 'x'.repeat(1000)]))
     for (const owner of ['alice', 'bob']) await pinAndRemove(consensus, owner, ['first'])

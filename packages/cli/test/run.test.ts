@@ -153,7 +153,7 @@ describe('names.ts', () => {
     expect((await records()).size).toBe(0)
   })
 
-  it('a peer is removed by its name @long', async () => {
+  it('a peer is removed by its name', async () => {
     await using leaving = await startPeer({ joins: shared.peers[0] })
     expect((await pinset(['peers', 'rm', 'p3'])).stdout).toBe(`removed p3 (${leaving.peerId})\n`)
   })

@@ -109,7 +109,7 @@ describe('adding and reading content', () => {
     expect(added[0]?.cid).toEqual(added[1]?.cid)
   })
 
-  it('add() of many small files does not need the response to be read before the upload ends @long', async () => {
+  it('add() of many small files does not need the response to be read before the upload ends', async () => {
     const files = async function* (): AsyncGenerator<AddEntry> {
       for (let index = 0; index < 5000; index += 1) {
         yield { path: `d/${index}`, content: content(Buffer.from(`${index}`)) }

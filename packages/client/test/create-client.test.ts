@@ -227,7 +227,7 @@ describe('create-client.ts', () => {
     await expect(client.ready()).rejects.toThrow(/fsync failed/)
   })
 
-  it('addPeer(), changeMember(), rebalance() and rmPeer() change the peers @long', async () => {
+  it('addPeer(), changeMember(), rebalance() and rmPeer() change the peers', async () => {
     await using other = await startPeer({ joins: shared.peers[0] })
     const findMember = () => cluster.clusterStatus().members.find(({ peerId }) => peerId === other.peerId)
 

@@ -147,7 +147,7 @@ describe('calls', () => {
     await expect(ipfs.id()).rejects.toThrow(StoppedError)
   })
 
-  it('let an upload wait for a long garbage collection @long', async () => {
+  it('let an upload wait for a long garbage collection', async () => {
     const node = await nodes.start({ maxBytes: 1_000_000 })
     const { garbage } = must(node.running)
     const upload = (stallMs: number): Promise<unknown> => {

@@ -45,7 +45,7 @@ describe('the IPFS node process', () => {
     expect(await new TestNode(directory).id()).toMatch(/^12D3/u)
   })
 
-  it('asks the upload limit of its parent for the blocks that it sends to an outsider @long', async () => {
+  it('asks the upload limit of its parent for the blocks that it sends to an outsider', async () => {
     const directory = await nodes.directory()
     let countedBytes = 0
     const uploadLimit = {

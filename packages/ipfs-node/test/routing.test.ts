@@ -125,7 +125,7 @@ describe('the health of routing', () => {
     expect([one.requests, other.requests]).toEqual([2, 3])
   })
 
-  it.skipIf(!hasKubo)('follows the nodes of the DHT @long', { timeout: 90_000 }, async () => {
+  it.skipIf(!hasKubo)('follows the nodes of the DHT', { timeout: 90_000 }, async () => {
     await using first = await TestKubo.start({ dht: '' })
     await using giver = await TestKubo.start({ dht: await first.address() })
     const form = new FormData()

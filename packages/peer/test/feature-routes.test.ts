@@ -101,7 +101,7 @@ describe.each(NAMES)('the route %s', (name) => {
     expect(await readRows()).toBe(before)
   })
 
-  it('changes nothing for a damaged request that it refuses @long', async () => {
+  it('changes nothing for a damaged request that it refuses', async () => {
     const random = randomFrom(NAMES.indexOf(name))
     for (let count = 0; count < 20; count++) {
       // A damaged URL could name another machine.

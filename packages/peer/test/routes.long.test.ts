@@ -1,7 +1,7 @@
 /**
  * Sends every route of every API to real peers: with an `Idempotency-Key`, with an unknown field, and while the peer is
- * behind. A new route gets the strictest expectation, unless a table below names it. `owners-routes.test.ts` does the
- * same for the pins of another owner.
+ * behind. A new route gets the strictest expectation, unless a table below names it. `owners-routes.long.test.ts` does
+ * the same for the pins of another owner.
  */
 import { REST, signedPath } from '@pinset/endpoints'
 import { CID } from 'multiformats/cid'

@@ -67,7 +67,7 @@ describe('startPeer()', () => {
     server.close()
   })
 
-  it('refuses pins by the rule of the program, with its reason in the response of the leader and of a follower @long', async () => {
+  it('refuses pins by the rule of the program, with its reason in the response of the leader and of a follower', async () => {
     const admit: Admit = ({ name }) => (name.endsWith('.exe') ? `${name} is a program` : undefined)
     await using running = new AsyncDisposableStack()
     await init(join(parent, 'leader'))

@@ -350,9 +350,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     expect(history.slice(2)).toEqual([first.peerId])
   })
 
-  it('is replaced at once if the pin does not fit, and each peer tries once an hour @long', async ({
-    onTestFinished,
-  }) => {
+  it('is replaced at once if the pin does not fit, and each peer tries once an hour', async ({ onTestFinished }) => {
     const { history, pass } = await clusterWith(
       on(first),
       () => ({ ...failed, errorCode: 'ERR_NO_SPACE' }),

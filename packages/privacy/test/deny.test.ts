@@ -114,7 +114,7 @@ describe('deny rules', () => {
     await expect(add(Array.from({ length: 2000 }, (_, at) => `${RULE}/${at}`))).rejects.toThrow('too many deny rules')
   })
 
-  it('come with a snapshot, and are there after a crash without a quorum @long', async () => {
+  it('come with a snapshot, and are there after a crash without a quorum', async () => {
     const cluster = await TestCluster.start(3, {
       extensions: [DENY_EXTENSION],
       limits: { compactAfterEntries: 30, trailingEntries: 5 },

@@ -142,7 +142,7 @@ describe('PublicContent with other members', () => {
     await expect(content.open(FAR)).rejects.toMatchObject(REFUSED)
   })
 
-  it('sends a member one call at a time, with a limited queue, and serves without waiting for it @long', async () => {
+  it('sends a member one call at a time, with a limited queue, and serves without waiting for it', async () => {
     const { consensus, content, rpc, frozen } = await startWithMembers()
     const thawed = Promise.withResolvers<[]>()
     rpc.respond(frozen, PUBLIC_PINS, () => thawed.promise)

@@ -15,7 +15,7 @@ async function listKeys({ replica }: TestReplica, fromRevision: number): Promise
 }
 
 describe('watch', () => {
-  it('gives a request once although the log has it twice, also after a crash @long', { timeout: 60_000 }, async () => {
+  it('gives a request once although the log has it twice, also after a crash', { timeout: 60_000 }, async () => {
     const a = await TestReplica.found()
     const b = await a.invite('b')
     await expect.poll(() => b.replica.status().quorum.size, POLL).toBe(2)

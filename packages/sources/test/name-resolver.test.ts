@@ -1,4 +1,4 @@
-/** Sources that fail or disagree. packages/ipfs-connector/test/names.test.ts compares the results with Kubo. */
+/** Sources that fail or disagree. packages/ipfs-connector/test/names.long.test.ts compares the results with Kubo. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { startServer } from '../../ipfs-node/test/test-servers.ts'

@@ -115,7 +115,7 @@ describe('CopyStore', () => {
     expect(store.notes.cursor).toEqual({ revision: 7 })
   })
 
-  it('lets only the first pages of a listing wait for work that does not advance @long', async () => {
+  it('lets only the first pages of a listing wait for work that does not advance', async () => {
     const waits: number[] = []
     for (let page = 0; page < 6; page += 1) {
       for (let n = 0; n < 4096; n += 1) await feed(`${page} ${n}`)

@@ -183,7 +183,7 @@ describe.each(CODECS)('$name', ({ value, encode, decode }) => {
     )
   })
 
-  it('decode() of mutated bytes gives a CorruptError, or a value that survives the way there and back @long', () => {
+  it('decode() of mutated bytes gives a CorruptError, or a value that survives the way there and back', () => {
     const mutation = fc.record({
       at: fc.nat(),
       byte: fc.integer({ min: 0, max: 255 }),

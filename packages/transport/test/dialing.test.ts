@@ -55,7 +55,7 @@ describe('dialing', () => {
     expect(await joiner.transport.callAddress(`${placeOf(a)}/p2p/${b.id}`, ping, null)).toBe(b.id)
   })
 
-  it('does not wait for the time limit of a silent address @long', async () => {
+  it('does not wait for the time limit of a silent address', async () => {
     const [a, b] = [await startPeer(), await startPeer()]
     const silent = await createFirewall(addressOf(b), 'silent')
 

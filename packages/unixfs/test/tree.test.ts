@@ -49,7 +49,7 @@ describe('buildTree', () => {
 })
 
 describe('a path', () => {
-  it('keeps any bytes, and is a usual string if they are UTF-8 @long', () => {
+  it('keeps any bytes, and is a usual string if they are UTF-8', () => {
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 3 }),
       fc.string({ unit: 'binary', maxLength: 2 }).map((text) => Buffer.from(text)),

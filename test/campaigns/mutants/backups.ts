@@ -1,7 +1,7 @@
 /** Mutants of "a backup restores a cluster, or changes nothing". */
 import type { Mutant } from './mutant.ts'
 
-const file = 'packages/cli/test/restore.test.ts'
+const file = 'packages/cli/test/restore.long.test.ts'
 const allLost = { file: 'test/end-to-end/restore.long.test.ts', name: 'old tokens work' }
 
 export const backupMutants: readonly Mutant[] = [
@@ -42,7 +42,7 @@ export const backupMutants: readonly Mutant[] = [
     find: 'if (clusterId !== storage.identity.clusterId)',
     replace: 'if (false)',
     harm: 'The backup of another cluster replaces all rows.',
-    test: { file: 'test/integration/library/recovery.test.ts', name: 'of another cluster' },
+    test: { file: 'test/integration/library/recovery.long.test.ts', name: 'of another cluster' },
   },
   {
     id: 'c-recovery-prefers-the-longer-log',
@@ -50,6 +50,6 @@ export const backupMutants: readonly Mutant[] = [
     find: 'compareLogs(lastId, ownLastId) > 0',
     replace: 'lastId.index > ownLastId.index',
     harm: 'A recovery loses acknowledged writes without a warning.',
-    test: { file: 'test/integration/library/recovery.test.ts', name: 'the longer log' },
+    test: { file: 'test/integration/library/recovery.long.test.ts', name: 'the longer log' },
   },
 ]

@@ -251,7 +251,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     find: 'runtime.meta.appliedTerm >= term',
     replace: 'runtime.term >= term',
     harm: 'A leader task decides on a state that lacks acknowledged writes.',
-    test: { file: 'test/integration/library/leader-tasks.test.ts', name: 'sees the last write' },
+    test: { file: 'test/integration/library/leader-tasks.long.test.ts', name: 'sees the last write' },
   },
   {
     id: 'c-newcomer-without-a-vote-gets-one',
@@ -259,6 +259,6 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     find: 'change.vote ?? admission.settings.vote',
     replace: 'admission.settings.vote',
     harm: 'A node that has joined without a vote is promoted, and writes wait for it.',
-    test: { file: 'test/integration/library/joining.test.ts', name: 'gets none until it is asked' },
+    test: { file: 'test/integration/library/joining.long.test.ts', name: 'gets none until it is asked' },
   },
 ]

@@ -26,7 +26,7 @@ export const denialMutants: readonly Mutant[] = [
     find: "hasRules ? 'AND NOT isShard' : ''",
     replace: "''",
     harm: 'Bitswap serves the files of a denied folder of a sharded pin.',
-    test: { file: 'test/integration/shard-sharing.test.ts', name: 'hides the files of a denied inner folder' },
+    test: { file: 'test/integration/shard-sharing.long.test.ts', name: 'hides the files of a denied inner folder' },
   },
   {
     id: 'content-deny-gateway-trusts-shards',
@@ -34,6 +34,6 @@ export const denialMutants: readonly Mutant[] = [
     find: "return 'direct'",
     replace: "return 'recursive'",
     harm: 'The CAR file of a shard has the files of a denied folder.',
-    test: { file: 'test/integration/shard-sharing.test.ts', name: 'hides the files of a denied inner folder' },
+    test: { file: 'test/integration/shard-sharing.long.test.ts', name: 'hides the files of a denied inner folder' },
   },
 ]

@@ -20,7 +20,7 @@ export const followMutants: readonly Mutant[] = [
     find: 'poll.unmeasured !== undefined',
     replace: 'false',
     harm: 'A volunteer removes versions that fit, while their holder is off.',
-    test: { file: 'test/integration/shared-blocks.test.ts', name: 'finds no blocks' },
+    test: { file: 'test/integration/shared-blocks.long.test.ts', name: 'finds no blocks' },
   },
   {
     id: 'content-follow-ignores-missing-content',
@@ -204,7 +204,7 @@ export const followMutants: readonly Mutant[] = [
     find: 'isOpen(each) ? each : closeToOwners(each)',
     replace: 'isOpen(each) ? closeToOwners(each) : each',
     harm: 'A user sees the follows and the IPNS names of all owners.',
-    test: { file: 'packages/peer/test/owners-routes.test.ts', name: 'follows tells nothing' },
+    test: { file: 'packages/peer/test/owners-routes.long.test.ts', name: 'follows tells nothing' },
   },
   {
     id: 'content-follow-keeps-shared-bytes-of-removed-pins',
@@ -212,6 +212,6 @@ export const followMutants: readonly Mutant[] = [
     find: 'Math.min(0, more.bytes)',
     replace: '0',
     harm: 'A source removes its versions, and then fills the disk beyond its quota.',
-    test: { file: 'test/integration/shared-blocks.test.ts', name: 'a box' },
+    test: { file: 'test/integration/shared-blocks.long.test.ts', name: 'a box' },
   },
 ]

@@ -8,8 +8,8 @@ const kubo = 'packages/ipfs-connector/test/conformance/kubo.long.test.ts'
 const leases = { file: 'packages/ipfs-node/test/leases.test.ts' }
 const wantedRoots = 'packages/tracker/src/workers/wanted-roots.ts'
 const collections = 'packages/tracker/test/collections.test.ts'
-const packReads = 'packages/ipfs-node/test/pack-reads.test.ts'
-const soundCopies = 'test/integration/sound-copies.test.ts'
+const packReads = 'packages/ipfs-node/test/pack-reads.long.test.ts'
+const soundCopies = 'test/integration/sound-copies.long.test.ts'
 const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
 
 export const garbageMutants: readonly Mutant[] = [

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 
 const machine = 'packages/consensus/src/machine'
 const lists = 'packages/catalog/src/lists/listed-names.ts'
-const file = 'test/integration/name-settings.test.ts'
+const file = 'test/integration/name-settings.long.test.ts'
 const writers = 'packages/catalog/test/write-version.test.ts'
 
 export const nameMutants: readonly Mutant[] = [

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 
 const sources = 'packages/sources/src'
 const gateways = { file: 'packages/sources/test/gateways.test.ts' }
-const peers = 'packages/peer/test/gateway-origins.test.ts'
+const peers = 'packages/peer/test/gateway-origins.long.test.ts'
 
 export const originMutants: readonly Mutant[] = [
   {

@@ -2,9 +2,9 @@
 import type { Mutant } from './mutant.ts'
 
 const node = 'packages/ipfs-node/src'
-const access = { file: 'packages/ipfs-node/test/access.test.ts' }
-const restart = { file: 'packages/privacy/test/node-access-restart.test.ts' }
-const rules = 'test/integration/provenance.test.ts'
+const access = { file: 'packages/ipfs-node/test/access.long.test.ts' }
+const restart = { file: 'packages/privacy/test/node-access-restart.long.test.ts' }
+const rules = 'test/integration/provenance.long.test.ts'
 const machine = { file: 'packages/consensus/test/machine/provenance.test.ts' }
 const gateway = { file: 'packages/privacy/test/public-content.test.ts' }
 
@@ -95,7 +95,7 @@ export const privacyMutants: readonly Mutant[] = [
     find: '{ kubos, signal }',
     replace: '{ signal }',
     harm: 'The removal of a member with a Kubo publishes the uploads that it has.',
-    test: { file: 'test/integration/provenance.test.ts', name: 'through the Kubo of a member' },
+    test: { file: 'test/integration/provenance.long.test.ts', name: 'through the Kubo of a member' },
   },
   {
     id: 'content-privacy-missed-removal-is-foreign',
@@ -288,7 +288,7 @@ export const privacyMutants: readonly Mutant[] = [
     find: 'this.instance = store.instance',
     replace: 'this.instance = state.readError === undefined ? store.instance : undefined',
     harm: 'A node with one hanging pack keeps serving a pin that has become private.',
-    test: { file: 'test/integration/broken-members.test.ts', name: 'still learns that a pin is private' },
+    test: { file: 'test/integration/broken-members.long.test.ts', name: 'still learns that a pin is private' },
   },
   {
     id: 'content-privacy-gateway-serves-private-pins',
@@ -336,7 +336,7 @@ export const privacyMutants: readonly Mutant[] = [
     find: "if (applied !== 'public') return applied",
     replace: 'return applied',
     harm: 'A peer that is behind publishes uploads after the default has become private.',
-    test: { file: 'packages/consensus/test/defaults.test.ts' },
+    test: { file: 'packages/consensus/test/defaults.long.test.ts' },
   },
   {
     id: 'content-privacy-gateway-continues-a-read',

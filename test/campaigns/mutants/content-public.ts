@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const gate = 'packages/privacy/src/gate/visibility-gate.ts'
-const file = 'test/integration/public.test.ts'
+const file = 'test/integration/public.long.test.ts'
 
 export const publicMutants: readonly Mutant[] = [
   {
@@ -139,7 +139,7 @@ export const publicMutants: readonly Mutant[] = [
     find: 'await this.#checkPublicAlready(request, options)',
     replace: 'void 0',
     harm: 'A stolen token pins a new folder that links to a private file, and reads the file at the gateway.',
-    test: { file: 'test/integration/adding-token.test.ts', name: 'arrives after its pin' },
+    test: { file: 'test/integration/adding-token.long.test.ts', name: 'arrives after its pin' },
   },
   {
     id: 'content-public-adding-token-publishes-path',
@@ -147,7 +147,7 @@ export const publicMutants: readonly Mutant[] = [
     find: 'options.onlyAdds === true && options.isUpload !== true',
     replace: 'false',
     harm: 'A stolen token publishes a file of a private folder.',
-    test: { file: 'test/integration/adding-token.test.ts', name: 'by its address' },
+    test: { file: 'test/integration/adding-token.long.test.ts', name: 'by its address' },
   },
   {
     id: 'content-public-import-from-proxy',
@@ -155,7 +155,7 @@ export const publicMutants: readonly Mutant[] = [
     find: "'x-pinset-omits-visibility' in response.headers",
     replace: 'false',
     harm: 'An import from the IPFS proxy of another Pinset publishes its private pins.',
-    test: { file: 'test/integration/wrong-port.test.ts', name: 'names the right port' },
+    test: { file: 'test/integration/wrong-port.long.test.ts', name: 'names the right port' },
   },
   {
     id: 'content-public-adding-token-prepares-name',
@@ -179,7 +179,7 @@ export const publicMutants: readonly Mutant[] = [
     find: 'ofName === undefined ? ofRecord',
     replace: "ofName === undefined || ofRecord !== '' ? ofRecord",
     harm: 'After a restore, the advice for an IPNS name publishes a hidden version.',
-    test: { file: 'test/integration/hints.test.ts', name: 'nor a hidden version' },
+    test: { file: 'test/integration/hints.long.test.ts', name: 'nor a hidden version' },
   },
   {
     id: 'content-public-restored-name-is-not-reported',
@@ -187,6 +187,6 @@ export const publicMutants: readonly Mutant[] = [
     find: 'noteSettings(context, title, oldPins, ofPeople)',
     replace: '',
     harm: 'A name that was hidden after the backup publishes its next version without a warning.',
-    test: { file: 'test/integration/hints.test.ts', name: 'as private as on the old disk' },
+    test: { file: 'test/integration/hints.long.test.ts', name: 'as private as on the old disk' },
   },
 ]

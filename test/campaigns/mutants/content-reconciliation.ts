@@ -80,7 +80,7 @@ export const reconciliationMutants: readonly Mutant[] = [
     find: 'checkPeerStart(store.db, lastIndexAtStart)',
     replace: 'void checkPeerStart',
     harm: 'After an old copy of the databases was put back, private content is public, and removed pins count as complete.',
-    test: { file: 'test/integration/old-copy.test.ts' },
+    test: { file: 'test/integration/old-copy.long.test.ts' },
   },
   {
     id: 'content-reconcile-restores-no-pins',

@@ -61,7 +61,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'void this.#components.verified.forget([pin])',
     replace: '',
     harm: 'After a restart, a damaged copy counts as complete.',
-    test: { file: 'packages/ipfs-connector/test/kubo-calls.test.ts', name: 'a damaged copy' },
+    test: { file: 'packages/ipfs-connector/test/kubo-calls.long.test.ts', name: 'a damaged copy' },
   },
   {
     id: 'content-kubo-trusts-a-check-from-before-the-damage',
@@ -69,7 +69,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'isDamaged === true ? cid',
     replace: 'false ? cid',
     harm: 'After a failed write and a restart, a damaged copy counts as complete.',
-    test: { file: 'packages/ipfs-connector/test/kubo-calls.test.ts', name: 'only the tracker' },
+    test: { file: 'packages/ipfs-connector/test/kubo-calls.long.test.ts', name: 'only the tracker' },
   },
   {
     id: 'content-kubo-unpin-removes-a-plain-pin',
@@ -77,7 +77,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'plain[at]?.isOwn === true',
     replace: 'plain[at] !== undefined',
     harm: "An unpin removes a pin of Kubo's owner.",
-    test: { file: 'test/integration/shared-kubo.test.ts', name: 'has got' },
+    test: { file: 'test/integration/shared-kubo.long.test.ts', name: 'has got' },
   },
   {
     id: 'content-kubo-clusters-share-an-anchor',
@@ -85,7 +85,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'cluster: this.#cluster',
     replace: "cluster: 'pinset-'",
     harm: 'One cluster removes the copy of another cluster.',
-    test: { file: 'test/integration/shared-kubo.test.ts', name: 'another cluster removes' },
+    test: { file: 'test/integration/shared-kubo.long.test.ts', name: 'another cluster removes' },
   },
   {
     id: 'content-kubo-collects-passed-on-parts',
@@ -93,7 +93,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'this.parts.keep(uploadId, lease)',
     replace: 'void lease.release()',
     harm: 'A collection deletes the parts of a running upload.',
-    test: { file: 'test/integration/shared-kubo.test.ts', name: 'has passed on' },
+    test: { file: 'test/integration/shared-kubo.long.test.ts', name: 'has passed on' },
   },
   {
     id: 'content-release-rests-on-a-doubted-check',
@@ -205,7 +205,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: '.every(keepsPart)',
     replace: '.some(keepsPart)',
     harm: 'The last sound copy of a shared block goes with the old version.',
-    test: { file: 'test/integration/release.test.ts', name: 'before another peer loses its copy' },
+    test: { file: 'test/integration/release.long.test.ts', name: 'before another peer loses its copy' },
   },
   {
     id: 'content-release-skips-new-blocks',
@@ -213,7 +213,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'return inBases',
     replace: 'return inRoot',
     harm: 'A damaged new version replaces a sound old version.',
-    test: { file: 'test/integration/release.test.ts', name: 'only the new version has' },
+    test: { file: 'test/integration/release.long.test.ts', name: 'only the new version has' },
   },
   {
     id: 'content-release-for-a-partial-version',
@@ -293,6 +293,6 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'if (objection === undefined) return',
     replace: "if (objection !== '') return",
     harm: '`peers rm` removes the Kubo from which the first copy is still being fetched.',
-    test: { file: 'test/integration/departures.test.ts', name: 'until another peer has the content' },
+    test: { file: 'test/integration/departures.long.test.ts', name: 'until another peer has the content' },
   },
 ]

@@ -43,7 +43,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'await this.#checkSilentMembers(presences, options)',
     replace: '',
     harm: 'A pin that comes back while its holder is off deletes the files of another removed pin.',
-    test: { file: 'test/integration/bring-back.test.ts', name: 'silent holder' },
+    test: { file: 'test/integration/bring-back.long.test.ts', name: 'silent holder' },
   },
   {
     id: 'content-removed-shards-are-gathered',
@@ -51,7 +51,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'if (spread === undefined) return',
     replace: 'if (spread === undefined || given.length > 0) return',
     harm: 'A pin that comes back deletes the files of another removed pin.',
-    test: { file: 'test/integration/bring-back.test.ts' },
+    test: { file: 'test/integration/bring-back.long.test.ts' },
   },
   {
     id: 'content-returned-pin-is-a-failed-download',
@@ -59,7 +59,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'sizes?.[at] === undefined',
     replace: 'sizes?.[at] !== 0',
     harm: 'A pin that comes back and fills a peer loses its only copy.',
-    test: { file: 'test/integration/space.test.ts', name: 'before its removal' },
+    test: { file: 'test/integration/space.long.test.ts', name: 'before its removal' },
   },
   {
     id: 'content-kubo-reads-a-private-pin',
@@ -67,7 +67,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'if (ipfs.policy.hidesPrivatePins) return false',
     replace: 'return false',
     harm: 'A download at the peer of a Kubo gives the private pin of a named peer to everybody.',
-    test: { file: 'test/integration/named-peers.test.ts', name: 'is read past the Kubo' },
+    test: { file: 'test/integration/named-peers.long.test.ts', name: 'is read past the Kubo' },
   },
   {
     id: 'content-upload-ignores-named-peers',
@@ -75,7 +75,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'return named.length > 0 && !named.includes(members.self)',
     replace: 'return named.length < 0 && !named.includes(members.self)',
     harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
-    test: { file: 'test/integration/named-peers.test.ts', name: 'goes past the Kubo' },
+    test: { file: 'test/integration/named-peers.long.test.ts', name: 'goes past the Kubo' },
   },
   {
     id: 'content-version-needs-no-room',
@@ -83,7 +83,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'const needsRoom = record === undefined ||',
     replace: 'const needsRoom = record !== undefined &&',
     harm: 'A version that cannot fit is accepted, fills all disks, and deletes removed content.',
-    test: { file: 'test/integration/planner.test.ts', name: 'deletes nothing' },
+    test: { file: 'test/integration/planner.long.test.ts', name: 'deletes nothing' },
   },
   {
     id: 'content-unpinned-blocks-need-no-room',
@@ -91,7 +91,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'SELECT 1 FROM above CROSS JOIN pins ON block = id WHERE isRecursive LIMIT 1',
     replace: 'SELECT 1 FROM above LIMIT 1',
     harm: 'An upload that continues deletes removed content, and is refused afterwards.',
-    test: { file: 'test/integration/planner.test.ts', name: 'if it continues' },
+    test: { file: 'test/integration/planner.long.test.ts', name: 'if it continues' },
   },
   {
     id: 'content-named-upload-needs-no-admission',
@@ -99,7 +99,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'yield { ...run, mayReclaim }',
     replace: 'yield { ...run, mayReclaim: mayReclaim || named !== undefined }',
     harm: 'A version that cannot fit deletes the removed content of its named peer.',
-    test: { file: 'test/integration/planner.test.ts', name: 'only if it fits' },
+    test: { file: 'test/integration/planner.long.test.ts', name: 'only if it fits' },
   },
   {
     id: 'content-repair-never-cuts',
@@ -107,7 +107,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'this.#oversized.request(record.pin)',
     replace: 'true',
     harm: 'A pin stays at one copy beside empty peers.',
-    test: { file: 'test/integration/planner.test.ts', name: 'return as shards' },
+    test: { file: 'test/integration/planner.long.test.ts', name: 'return as shards' },
   },
   {
     id: 'content-upload-repeats-stored-blocks',
@@ -115,7 +115,7 @@ export const shardMutants: readonly Mutant[] = [
     find: 'found[at] === true',
     replace: 'found[at] === undefined',
     harm: 'The files of a removed pin are sent again, and take the space of another removed pin.',
-    test: { file: 'test/integration/bring-back.test.ts', name: 'in each way' },
+    test: { file: 'test/integration/bring-back.long.test.ts', name: 'in each way' },
   },
   {
     id: 'content-privacy-kubo-replaces-named-peer',
@@ -123,6 +123,6 @@ export const shardMutants: readonly Mutant[] = [
     find: '? [] : kubos',
     replace: '? [] : []',
     harm: 'A private pin for a named peer moves to a Kubo, which gives it to everybody.',
-    test: { file: 'test/integration/named-peers.test.ts', name: 'no further copy' },
+    test: { file: 'test/integration/named-peers.long.test.ts', name: 'no further copy' },
   },
 ]

@@ -2,8 +2,8 @@
 import type { Mutant } from './mutant.ts'
 
 const UPLOADS = 'test/integration/uploads.test.ts'
-const FULL_STORE = 'test/integration/full-store.test.ts'
-const REMOVED = 'test/integration/removed.test.ts'
+const FULL_STORE = 'test/integration/full-store.long.test.ts'
+const REMOVED = 'test/integration/removed.long.test.ts'
 const UNDELETE = 'packages/catalog/src/removed/undelete.ts'
 
 export const uploadMutants: readonly Mutant[] = [
@@ -37,7 +37,7 @@ export const uploadMutants: readonly Mutant[] = [
     find: 'after >= before / 2',
     replace: 'after >= 0',
     harm: 'A folder without its largest disk replaces the last complete version.',
-    test: { file: 'test/integration/symlinks.test.ts', name: 'replaces nothing' },
+    test: { file: 'test/integration/symlinks.long.test.ts', name: 'replaces nothing' },
   },
   {
     id: 'content-upload-leaves-out-a-broken-link',
@@ -45,7 +45,7 @@ export const uploadMutants: readonly Mutant[] = [
     find: 'attempt(() => reading(link.source, (path) => fs.statSync(path)))',
     replace: 'reading(link.source, (path) => fs.statSync(path))',
     harm: 'A link to a missing disk counts as a deleted file, so the version replaces complete ones.',
-    test: { file: 'test/integration/symlinks.test.ts', name: 'cannot follow' },
+    test: { file: 'test/integration/symlinks.long.test.ts', name: 'cannot follow' },
   },
   {
     id: 'content-gc-takes-removed-content-first',
@@ -117,7 +117,7 @@ export const uploadMutants: readonly Mutant[] = [
     find: '[request.name, ...paths]',
     replace: '[request.name]',
     harm: 'The folder .ssh becomes public under another name.',
-    test: { file: 'test/integration/public.test.ts', name: 'at the top of an upload' },
+    test: { file: 'test/integration/public.long.test.ts', name: 'at the top of an upload' },
   },
   {
     id: 'content-upload-publishes-from-a-secret-folder',
@@ -125,7 +125,7 @@ export const uploadMutants: readonly Mutant[] = [
     find: 'SECRET_FOLDER.test(folder)',
     replace: 'false',
     harm: 'A key from the folder .ssh becomes public.',
-    test: { file: 'test/integration/public.test.ts', name: 'above an upload' },
+    test: { file: 'test/integration/public.long.test.ts', name: 'above an upload' },
   },
   {
     id: 'content-direct-pin-skips-the-secret-check',
@@ -133,7 +133,7 @@ export const uploadMutants: readonly Mutant[] = [
     find: '!(await this.#publishesMore(request, options))',
     replace: 'true',
     harm: 'A file .env below a public first block becomes public.',
-    test: { file: 'test/integration/public.test.ts', name: 'below a public direct pin' },
+    test: { file: 'test/integration/public.long.test.ts', name: 'below a public direct pin' },
   },
   {
     id: 'content-removal-ignores-a-higher-keep',
@@ -149,7 +149,7 @@ export const uploadMutants: readonly Mutant[] = [
     find: ' && !isOverfull',
     replace: '',
     harm: 'The next version removes the imported versions.',
-    test: { file: 'test/integration/name-settings.test.ts', name: 'than the name keeps' },
+    test: { file: 'test/integration/name-settings.long.test.ts', name: 'than the name keeps' },
   },
   {
     id: 'content-removed-versions-are-lost-to-another-folder',

@@ -5,8 +5,8 @@ const replica = 'packages/replica/src'
 const compare = `${replica}/peers/compare.ts`
 const verdict = `${replica}/membership/state-verdict.ts`
 
-const file = 'packages/replica/test/different-states.test.ts'
-const gateTest = { file: 'test/integration/library/gate.test.ts', name: 'state diverged' }
+const file = 'packages/replica/test/different-states.long.test.ts'
+const gateTest = { file: 'test/integration/library/gate.long.test.ts', name: 'state diverged' }
 const verdictTest = { file: 'packages/replica/test/membership/state-verdict.test.ts' }
 
 /** The comparison also keeps out a learner that has stopped, or is far behind. */

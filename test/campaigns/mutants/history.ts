@@ -2,8 +2,8 @@
 import type { Mutant } from './mutant.ts'
 
 const replica = 'packages/replica/src'
-const faults = 'packages/replica/test/rollback.test.ts'
-const library = 'test/integration/library/history.test.ts'
+const faults = 'packages/replica/test/rollback.long.test.ts'
+const library = 'test/integration/library/history.long.test.ts'
 
 export const historyMutants: readonly Mutant[] = [
   {

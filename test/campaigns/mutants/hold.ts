@@ -1,7 +1,7 @@
 /** Mutants of "a restored cluster signs, serves and deletes nothing until a person resumes it". */
 import type { Mutant } from './mutant.ts'
 
-const file = 'test/integration/hold.test.ts'
+const file = 'test/integration/hold.long.test.ts'
 const restored = { file, name: 'a restored cluster' }
 const eachEpoch = { file, name: 'covers a peer that joins' }
 

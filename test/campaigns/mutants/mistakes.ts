@@ -8,7 +8,7 @@ export const mistakeMutants: readonly Mutant[] = [
     find: 'first.rows.findDifference(rows)',
     replace: 'undefined',
     harm: 'The nodes store different rows.',
-    test: { file: 'test/integration/library/mistakes.test.ts', name: 'not deterministic' },
+    test: { file: 'test/integration/library/mistakes.long.test.ts', name: 'not deterministic' },
   },
   {
     id: 'c-mistake-clock-is-not-shifted',
@@ -16,7 +16,7 @@ export const mistakeMutants: readonly Mutant[] = [
     find: 'shiftMs = CLOCK_SHIFT_MS - shiftMs',
     replace: 'shiftMs = CLOCK_SHIFT_MS',
     harm: 'The test kit accepts a machine with which each node stores its own time.',
-    test: { file: 'test/integration/library/test-kit.test.ts', name: 'Date' },
+    test: { file: 'test/integration/library/test-kit.long.test.ts', name: 'Date' },
   },
   {
     id: 'c-mistake-change-is-lost',
@@ -24,7 +24,7 @@ export const mistakeMutants: readonly Mutant[] = [
     find: 'first.rows.checkNothingIsLost()',
     replace: '',
     harm: 'A change is confirmed, but not stored.',
-    test: { file: 'test/integration/library/mistakes.test.ts', name: 'a changed value' },
+    test: { file: 'test/integration/library/mistakes.long.test.ts', name: 'a changed value' },
   },
   {
     id: 'c-mistake-readers-share-values',
@@ -32,7 +32,7 @@ export const mistakeMutants: readonly Mutant[] = [
     find: 'this.#sharesValues = machine.unchecked === true',
     replace: 'this.#sharesValues = true',
     harm: 'A reader changes the state of one node.',
-    test: { file: 'test/integration/library/mistakes.test.ts', name: 'a changed value' },
+    test: { file: 'test/integration/library/mistakes.long.test.ts', name: 'a changed value' },
   },
   {
     id: 'c-mistake-large-row-halts',
@@ -40,6 +40,6 @@ export const mistakeMutants: readonly Mutant[] = [
     find: 'isChecked && cause instanceof InvalidRowError',
     replace: 'false',
     harm: 'One large row stops the cluster.',
-    test: { file: 'test/integration/library/mistakes.test.ts', name: 'too large' },
+    test: { file: 'test/integration/library/mistakes.long.test.ts', name: 'too large' },
   },
 ]

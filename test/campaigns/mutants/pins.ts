@@ -83,6 +83,6 @@ export const pinMutants: readonly Mutant[] = [
     find: 'if (context.isAllCurrent) {',
     replace: 'if (true) {',
     harm: 'After an election, a pin gets replication factors that were already changed.',
-    test: { file: 'packages/consensus/test/defaults.test.ts' },
+    test: { file: 'packages/consensus/test/defaults.long.test.ts' },
   },
 ]

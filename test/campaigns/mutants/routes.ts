@@ -129,7 +129,7 @@ const FIELD: Edits = {
 export const routeMutants: readonly Mutant[] = [
   ...toMutants('route-owner', OWNER, {
     harm: 'A user sees or changes the pins of another owner.',
-    test: { file: 'packages/peer/test/owners-routes.test.ts' },
+    test: { file: 'packages/peer/test/owners-routes.long.test.ts' },
   }),
   ...toMutants('route-key', KEY, {
     harm: 'A repeated write takes effect again, or is reported as failed.',

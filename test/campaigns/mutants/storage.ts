@@ -309,7 +309,7 @@ export const storageMutants: readonly Mutant[] = [
     file: `${src}/level/level-store.ts`,
     find: "process.platform === 'darwin') await syncDirectory",
     replace: "process.platform === 'darwin') void syncDirectory",
-    test: { file: 'packages/storage/test/level/macos-sync.test.ts' },
+    test: { file: 'packages/storage/test/level/macos-sync.long.test.ts' },
     harm: 'On macOS, a power cut takes back an acknowledged pin or vote.',
   },
   {

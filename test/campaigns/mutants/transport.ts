@@ -5,8 +5,8 @@
 import type { Mutant } from './mutant.ts'
 
 const file = 'packages/transport/src/network/shared-network.ts'
-const tests = 'packages/transport/test/shared-node.test.ts'
-const processTests = 'packages/transport/test/processes.test.ts'
+const tests = 'packages/transport/test/shared-node.long.test.ts'
+const processTests = 'packages/transport/test/processes.long.test.ts'
 const replayedProof = { file: tests, name: 'gives a stranger no proof' }
 
 export const transportMutants: readonly Mutant[] = [

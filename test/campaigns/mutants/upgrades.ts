@@ -32,7 +32,7 @@ export const upgradeMutants: readonly Mutant[] = [
     find: 'Math.max(1, ...versions)',
     replace: '1',
     harm: 'An old release opens a log that it cannot read.',
-    test: { file: 'test/integration/library/going-back.test.ts', name: 'is refused once' },
+    test: { file: 'test/integration/library/going-back.long.test.ts', name: 'is refused once' },
   },
   {
     id: 'c-upgrade-version-goes-back',
@@ -40,7 +40,7 @@ export const upgradeMutants: readonly Mutant[] = [
     find: '{ operationVersion: version, committedTimeMs: timeMs } = state.position',
     replace: '{ version, timeMs } = content',
     harm: 'A command has its old effect on rows of the new version.',
-    test: { file: 'test/integration/library/going-back.test.ts', name: 'right after' },
+    test: { file: 'test/integration/library/going-back.long.test.ts', name: 'right after' },
   },
   {
     id: 'c-upgrade-apply-gets-its-own-version',
@@ -80,7 +80,7 @@ export const upgradeMutants: readonly Mutant[] = [
     find: '[version, functions]',
     replace: '[version]',
     harm: 'A new index lacks the old rows.',
-    test: { file: 'packages/replica/test/start/start-replica.test.ts', name: 'changed index' },
+    test: { file: 'packages/replica/test/start/start-replica.long.test.ts', name: 'changed index' },
   },
   {
     id: 'c-upgrade-index-keeps-old-keys',
@@ -88,7 +88,7 @@ export const upgradeMutants: readonly Mutant[] = [
     find: 'await state.clearIndexes()',
     replace: '',
     harm: 'A changed index has keys of both definitions.',
-    test: { file: 'packages/replica/test/start/start-replica.test.ts', name: 'changed index' },
+    test: { file: 'packages/replica/test/start/start-replica.long.test.ts', name: 'changed index' },
   },
   {
     id: 'c-upgrade-old-release-opens-the-directory',
@@ -96,6 +96,6 @@ export const upgradeMutants: readonly Mutant[] = [
     find: ' && stored.machine <= version',
     replace: '',
     harm: 'An old release changes files that it does not understand.',
-    test: { file: 'packages/replica/test/start/start-replica.test.ts', name: 'directory of a newer release' },
+    test: { file: 'packages/replica/test/start/start-replica.long.test.ts', name: 'directory of a newer release' },
   },
 ]

@@ -8,7 +8,7 @@ export const userMutants: readonly Mutant[] = [
     find: 'clusterId !== null || !existsSync(directory.invitation)',
     replace: 'false',
     harm: 'A member takes the secret of another cluster, and seems to have joined it.',
-    test: { file: 'packages/peer/test/init-peer.test.ts', name: 'invitation of another cluster' },
+    test: { file: 'packages/peer/test/init-peer.long.test.ts', name: 'invitation of another cluster' },
   },
   {
     id: 'u-expired-token',
@@ -30,7 +30,7 @@ export const userMutants: readonly Mutant[] = [
     find: "Scope = 'pin'",
     replace: "Scope = 'admin'",
     harm: 'Every account on the machine gets backups and keys.',
-    test: { file: 'packages/api/test/access.test.ts', name: 'always needed for the scope admin' },
+    test: { file: 'packages/api/test/access.long.test.ts', name: 'always needed for the scope admin' },
   },
   {
     id: 'u-local-listener',

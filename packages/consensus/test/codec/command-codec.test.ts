@@ -108,7 +108,7 @@ describe('commandCodec', () => {
     )
   })
 
-  it('decode() decodes or refuses mutated bytes, and never throws anything else @long', () => {
+  it('decode() decodes or refuses mutated bytes, and never throws anything else', () => {
     const edits = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 })
     let refused = 0
     fc.assert(

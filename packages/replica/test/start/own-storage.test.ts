@@ -9,7 +9,7 @@ import { restoreReplica, startReplica } from '../../src/index.ts'
 import { NOTES, notes } from '../support/notes-machine.ts'
 import { TestReplica } from '../support/test-replicas.ts'
 
-it('restores into the storage of the program, despite a power cut at each write @long', async () => {
+it('restores into the storage of the program, despite a power cut at each write', async () => {
   const { replica } = await TestReplica.found()
   await replica.propose({ key: 'x', value: 'saved' })
   const backup = await buffer(replica.backup())

@@ -30,7 +30,7 @@ function planRound(seed: number, round: Partial<RoundPlan>): RoundPlan {
   return { burden: 'none', fault: 'down', adds: false, removes: false, random: new Random(seed), ...round }
 }
 
-describe('lasting faults @long', () => {
+describe('lasting faults', () => {
   it.each(cases)('a healthy majority makes progress while %s', async (_, members, round) => {
     for (const seed of [1, 2]) {
       const rounds = [planRound(seed, round)]

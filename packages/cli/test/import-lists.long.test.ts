@@ -1,0 +1,128 @@
+/** `pinset state import` with a real peer, and with the lists of a real Kubo. */
+import { CID } from 'multiformats/cid'
+import { PassThrough } from 'node:stream'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../../../test/support/kubo/test-kubo.ts'
+import {
+  cidText,
+  jsonLines,
+  OTHER_PEER_IDS,
+  type Ran,
+  runCommand,
+  type RunOptions,
+  startPeer,
+  type TestPeer,
+} from '../../../test/support/peers/index.ts'
+import { Context } from '../src/context.ts'
+import { waitForList } from '../src/wait-for-list.ts'
+
+describe('state import on a real peer', { timeout: 120_000 }, () => {
+  let peer: TestPeer
+  let folder: string
+  let file: string
+  beforeAll(async () => {
+    peer = await startPeer()
+    ;({ '': folder = '', file = '' } = await peer.add('root', 'name=folder', { file: 'content' }))
+  }, 120_000)
+  afterAll(() => peer.stop())
+
+  const send = (stdin: string, flags: readonly string[] = [], options: RunOptions = {}): Promise<Ran> =>
+    runCommand(['state', 'import', '--data', peer.directory, ...flags], { stdin, ...options })
+  const find = async (cid: string): Promise<unknown> => (await peer.cluster.find([CID.parse(cid)])).records[0]?.pin
+
+  it.skipIf(!hasKubo)('reads each form of `ipfs pin ls` and `ipfs pin remote ls`', async () => {
+    await using kubo = await TestKubo.start()
+    await kubo.call('pin/rm?arg=QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn') // the empty folder of a new Kubo
+    const name = 'my  "film" \\ ü\u202F1'
+    const form = new FormData()
+    form.append('file', new Blob(['film'.repeat(100_000)]))
+    const { Hash: cid } = JSON.parse(await kubo.call('add?pin=false', form)) as { Hash: string }
+    await kubo.run('pin', 'add', '--name', name, cid)
+    await kubo.run('pin', 'remote', 'service', 'add', 'home', peer.urls.pinningService, peer.tokens.alice)
+    await send(JSON.stringify({ cid, name, owner: 'alice' }))
+    const remote = 'remote ls --service=home --status=queued,pinning,pinned,failed'
+    const lists = [
+      (await peer.ask('alice', 'GET /pins?status=queued,pinning,pinned,failed', { api: 'pinningService' })).text,
+    ]
+    for (const command of ['ls --names', 'ls --names --stream', remote]) {
+      for (const encoding of ['text', 'json']) {
+        lists.push(await kubo.run('pin', ...command.split(' '), '--enc', encoding))
+      }
+    }
+    for (const list of lists) {
+      expect(jsonLines(await send(list, ['--dry-run', '--json'])), list).toEqual([{ change: '+', cid, name }])
+    }
+  })
+
+  it('keeps the pins of an incomplete page, without wrong origins, and removes nothing', async () => {
+    const cid = await cidText('page')
+    const origins = Array.from({ length: 25 }, (_, at) => `/ip4/127.0.0.1/tcp/${at + 1}/p2p/${OTHER_PEER_IDS[0]}`)
+    const result = { pin: { cid, meta: { size: 1 }, origins: [7] }, delegates: ['/dnsaddr/example.org', ...origins] }
+    const page = JSON.stringify({ count: 2, results: [result] })
+    for (const flags of [['--replace', '--yes'], []]) {
+      expect(await send(page, flags)).toMatchObject({ code: 2, stderr: expect.stringContaining('only 1 of 2 pins') })
+    }
+    expect(await find(cid)).toMatchObject({ metadata: { size: '1' }, origins: origins.slice(0, 20) })
+    expect(await find(folder)).toBeDefined()
+  })
+
+  it('takes a name of Kubo with a tab, and keeps the origins when the list comes again without them', async () => {
+    const cid = await cidText('again')
+    const list = JSON.stringify({ Cid: cid, Name: 'a\tb', Type: 'recursive' })
+    await send(list, ['--origin', 'http://127.0.0.1:1'])
+    await send(list)
+    expect(await find(cid)).toMatchObject({ name: 'a b', origins: ['/ip4/127.0.0.1/tcp/1/http'] })
+  })
+
+  it('resolves paths, and waits for the accepted pins after refused lines', async () => {
+    const refused = JSON.stringify({
+      cid: await cidText('refused'),
+      replication_factor_min: 9,
+      replication_factor_max: 9,
+    })
+    const ran = await send([`/ipfs/${folder}/file`, `/ipfs/${folder}/none`, refused, folder, folder].join('\n'), [
+      '--wait',
+    ])
+    expect(ran).toMatchObject({ code: 2, stdout: 'verified on 1 machine: 2 of 2 pins\n' })
+    expect(ran.stderr).toMatch(/line 2: .*none.*line 3: /su)
+    expect(await find(file)).toBeDefined()
+  })
+
+  it('says what is missing after the timeout, and after Ctrl-C', async () => {
+    const cid = await cidText('nowhere')
+    const late = await send(cid, ['--wait', '--wait-timeout', '300ms', '--json'])
+    expect([late.code, jsonLines(late).at(-1)]).toMatchObject([62, { verified: [], missing: [{ cid, copies: 0 }] }])
+    const stop = new AbortController()
+    const onNote = (text: string): void => void (text.includes('verified 1 of 2') && stop.abort('SIGINT'))
+    const ran = await send(`${cid}\n${folder}`, ['--wait'], { terminal: true, interrupt: stop.signal, onNote })
+    expect(ran.code).toBe(130)
+    expect(ran.stdout).toContain(`verified on 1 machine: 1 of 2 pins\nnot arrived: 1 of 2 pins\n  ${cid}`)
+  })
+
+  it('counts only the verified pins of a long list', async () => {
+    const files = Object.fromEntries(Array.from({ length: 250 }, (_, at) => [`f${at}`, `file ${at}`]))
+    const cids = [...Object.values(await peer.add('root', 'name=many', files)), await cidText('nowhere')]
+    const stop = new AbortController()
+    const onNote = (text: string): void => void (text.includes('verified 251 of') && stop.abort('SIGINT'))
+    const ran = await send(cids.join('\n'), ['--wait'], { terminal: true, interrupt: stop.signal, onNote })
+    expect(ran.stdout).toContain(`verified on 1 machine: 251 of 252 pins\nnot arrived: 1 of 252 pins\n  ${cids.at(-1)}`)
+  })
+
+  it('ends by itself when the rest has failed', async () => {
+    const cids = [await cidText('nowhere'), await cidText('removed')] as const
+    await send(cids[0])
+    const stdout = new PassThrough()
+    const context = new Context({
+      env: { PINSET_PATH: peer.directory },
+      stdin: new PassThrough(),
+      stdout,
+      stderr: new PassThrough(),
+      interrupt: new AbortController().signal,
+      loadPeer: () => Promise.reject(new Error('not needed')),
+    })
+    const pins = cids.map((cid) => ({ cid: CID.parse(cid) }))
+    await expect(waitForList(context, pins, { minRevision: 0, graceMs: 0 })).rejects.toMatchObject({ exitCode: 62 })
+    expect(String(stdout.read())).toMatch(/no data has come yet.*the pin was removed/su)
+  })
+})
