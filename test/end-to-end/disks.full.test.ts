@@ -37,7 +37,7 @@ describe.skipIf(!hasKubo)('two peers on one Kubo', () => {
 
     const warning = 'peer-1 and peer-2 use the same IPFS node'
     expect(await first.must('status')).toMatch(new RegExp(`^song\\t\\w+\\t1 of 1\\t${warning}`, 'mu'))
-    expect(notes).toContain(`only one disk has song, because ${warning}`)
+    expect(notes).toContain(`song has only one reachable copy, because ${warning}`)
     await until('the cluster warns', async () => (await first.must('cluster', 'status')).includes(warning))
     expect(await (await first.fetch('/health/alerts')).text()).toContain(warning)
     await onPage(first, async (page) => {
@@ -48,31 +48,31 @@ describe.skipIf(!hasKubo)('two peers on one Kubo', () => {
 })
 
 describe('a NAS with a laptop that is away', () => {
-  it('shows which pins the laptop had verified, also after a restart, and warns about the others', async () => {
+  it('counts only the copy of the NAS, also after a restart, and reports no loss', async () => {
     await using cluster = new TestCluster()
     const nas = await cluster.add()
     const laptop = await cluster.add(['--join', (await nas.must('invite', '--may-be-away')).trim()])
     await until('the laptop has joined', async () => (await laptop.cli('status', '--wait')).code === 0)
     await nas.must('pin', 'add', cidOf('nobody has this'), '--name', 'lost', '--no-status')
-    expect(await add(cluster, laptop, 'documents')).not.toContain('only one disk')
+    expect(await add(cluster, laptop, 'documents')).not.toContain('only one reachable copy')
     await laptop.stop()
-    expect(await add(cluster, nas, 'pictures')).toContain('only one disk has pictures, because peer-2 is away')
+    expect(await add(cluster, nas, 'pictures')).toContain(
+      'pictures has only one reachable copy, because peer-2 is away',
+    )
     await nas.stop()
     await nas.start()
 
     await until('the copies are known', async () => /^pictures\t\w+\t1 of 1/mu.test(await nas.must('status')))
     const { stdout, stderr } = await nas.cli('status')
-    expect(stdout).toMatch(/^documents\t\w+\t1 of 1\t2 copies, peer-2 last seen \d{4}-/mu)
-    expect(stdout).toMatch(/^pictures\t\w+\t1 of 1\tonly on peer-1$/mu)
-    expect(stdout).not.toMatch(/^lost\t.*last seen/mu)
-    expect(stderr).toContain('1 pin is on only one disk')
+    expect(stdout).toMatch(/^documents\t\w+\t1 of 1\treachable only on peer-1$/mu)
+    expect(stdout).toMatch(/^pictures\t\w+\t1 of 1\treachable only on peer-1$/mu)
+    expect(stderr).toContain('2 pins have only one reachable copy')
     await nas.must('rm', 'lost')
     await onPage(nas, async (page) => {
-      await page.getByRole('heading', { level: 1, name: '1 pin is only on peer-1' }).waitFor()
-      await page.getByRole('row').filter({ hasText: 'pictures' }).getByText('only on peer-1').waitFor()
-      await page.getByRole('row').filter({ hasText: 'documents' }).getByText('2 copies, peer-2 last seen').waitFor()
+      await page.getByRole('heading', { level: 1, name: '2 pins are reachable only on peer-1' }).waitFor()
+      await page.getByRole('row').filter({ hasText: 'pictures' }).getByText('reachable only on peer-1').waitFor()
       await page.getByRole('link', { name: 'documents', exact: true }).click()
-      await page.getByText('Complete, last seen').waitFor()
+      await page.getByText('This machine does not answer').waitFor()
     })
   })
 })

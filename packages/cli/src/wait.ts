@@ -297,7 +297,7 @@ export function warnOfOneDisk(context: Context, info: GlobalPinInfo, name: strin
 
   const reasons = [...sharing.map(sharedNodeText), ...(info.away ?? []).map((peer) => `${nameOf(peer)} is away`)]
   context.note(
-    `only one disk has ${name || info.cid.toString()}, because ${reasons.join(', and ')}; keep your own files until a second disk has it`,
+    `${name || info.cid.toString()} has only one reachable copy, because ${reasons.join(', and ')}; keep your own files until a second disk has it`,
   )
 }
 

@@ -16,7 +16,7 @@ import type {
   Rpc,
   Users,
 } from '@pinset/interface'
-import type { AwayCopies, IpfsConnections, IpfsWatch, MemberReports } from '@pinset/members'
+import type { IpfsConnections, IpfsWatch, MemberReports } from '@pinset/members'
 import type { Allocator, Pool, PoolContent } from '@pinset/placement'
 import type { PrivateContent, PublicContent, VisibilityGate } from '@pinset/privacy'
 import type { PinTracker } from '@pinset/tracker'
@@ -41,7 +41,6 @@ export interface ClusterComponents {
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
   readonly reports: MemberReports
-  readonly awayCopies: Pick<AwayCopies, 'describe'>
   readonly counters: {
     /** Counts the result of a write when it is known, and passes it on. */
     write<Value extends { readonly kind: string }>(write: Promise<Committed<Value>>): Promise<Committed<Value>>

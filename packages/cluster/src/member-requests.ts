@@ -9,7 +9,6 @@ import {
   INFO,
   LEAVE,
   LOG_POSITION,
-  MAX_CIDS_PER_REQUEST,
   MAX_UNFINISHED,
   OVERLAP,
   OPEN_COPIES,
@@ -28,7 +27,6 @@ import {
   UNFINISHED,
   VERIFY_STORE,
 } from '@pinset/members'
-import { FETCHING_STATUSES } from '@pinset/model'
 import { waitBriefly } from '@pinset/resources'
 import { keptByKubo } from '@pinset/tracker'
 import type { CID } from 'multiformats/cid'
@@ -137,12 +135,6 @@ export async function describePeer(
   const revision = tracker.isCurrent ? appliedIndex : 0
   const { here: pins } = await countPins({ consensus, tracker }, peerId, { signal })
 
-  const mayBeAway = members.some((member) => member.peerId === peerId && member.mayBeAway)
-  const lacking = mayBeAway ? await tracker.unfinished(new Set(FETCHING_STATUSES), null, MAX_CIDS_PER_REQUEST) : null
-  // The tracker knows its copies only while it follows the pinset and has compared it with a working node.
-  const knowsCopies = revision > 0 && tracker.isCurrent && watch.error === null
-  const hasOtherPins = knowsCopies && lacking !== null && lacking.length < MAX_CIDS_PER_REQUEST
-
   return {
     name,
     addresses: dialer.listenAddresses(),
@@ -166,8 +158,6 @@ export async function describePeer(
     logFreeBytes,
     connectedMembers: connected.map((member) => member.peerId),
     ipfsNeighbours,
-    hasOtherPins,
-    lackingPins: hasOtherPins ? lacking : [],
   }
 }
 

@@ -227,13 +227,7 @@ const STATUS_ON_PEER = renamed({
   copy: optional(COPY),
 })
 
-const AWAY_PEER = renamed({
-  peername: ['peerName', text],
-  ipfs_peer_id: omitEmpty(text, ''),
-  seen_with_copy: ['seenWithCopyMs', optional(unixTime)],
-})
-
-const AWAY_PEERS = format<NonNullable<GlobalPinInfo['away']>>(byPeer(AWAY_PEER))
+const AWAY_PEERS = format<NonNullable<GlobalPinInfo['away']>>(byPeer(renamed({ peername: ['peerName', text] })))
 
 const SHARD_COUNTS: Json<ShardCounts> = message('Shards', {
   total: integer,

@@ -193,7 +193,7 @@ describe('formats.ts', () => {
     const figures = { bytes: fc.nat(), checkedMs: fc.nat() }
     const copy = fc.record({ state: fc.constant('complete' as const), ...figures }, { requiredKeys: ['state'] })
     const ofPeer = fc.record({ errorCode: fc.constant('ERR_IPFS'), copy }, { requiredKeys: [] })
-    const away = fc.constant([{ peerId: PEER_ID, peerName: 'a', ipfsPeerId: '', seenWithCopyMs: 1 }])
+    const away = fc.constant([{ peerId: PEER_ID, peerName: 'a' }])
     const ofPin = fc.record(
       { visibility: fc.constant('private' as const), bytes: fc.nat(), away },
       { requiredKeys: [] },

@@ -97,7 +97,7 @@ export interface CopyCounts {
   /** Of the pins without a copy: those that are allocated only to `silentPeers`. */
   readonly unreachable: number
   /**
-   * Pins whose only known copy is on one disk, because the other members are away or use the same IPFS node. Missing if
+   * Pins with only one reachable copy, because the other members are away or use the same IPFS node. Missing if
    * the members that respond have several nodes, or if there are too many pins to look at.
    */
   readonly onOneDisk?: number | undefined
@@ -182,12 +182,6 @@ export interface PinInfo {
   readonly copy?: Copy
 }
 
-/** A member that has to keep a pin, may be away, and does not respond now. */
-export interface AwayPeer extends Pick<PinInfo, 'peerId' | 'peerName' | 'ipfsPeerId'> {
-  /** When it last reported a complete copy of the pin, in Unix milliseconds. Missing: it is not known to have one. */
-  readonly seenWithCopyMs?: number | undefined
-}
-
 /**
  * The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. A removed peer has
  * this status too, until another peer replaces it in the allocations.
@@ -207,10 +201,10 @@ export interface GlobalPinInfo {
   readonly metadata: Readonly<Record<string, string>>
   readonly peers: readonly PinInfo[]
   /**
-   * The members that may be away and do not respond. They are also in `peers` only if `allocations` names them. Missing
-   * if there are none.
+   * The members that may be away and do not respond. Their copies are unknown. They are also in `peers` only if
+   * `allocations` names them. Missing if there are none.
    */
-  readonly away?: readonly AwayPeer[] | undefined
+  readonly away?: readonly Pick<PinInfo, 'peerId' | 'peerName'>[] | undefined
   /**
    * Only for a sharded pin. Then `allocations`, `peers` and `away` describe the shard with the worst copies: an
    * unfinished or unreachable shard, or else the shard with the fewest complete copies.

@@ -2,9 +2,8 @@
  * The one answer to "how many copies are there?". A copy is complete content on one IPFS node, so peers that share a
  * node have one copy together.
  */
-import type { AwayPeer, Copy, GlobalPinInfo, PinCounts, PinInfo, PinStatus } from '@pinset/interface'
+import type { Copy, GlobalPinInfo, PinCounts, PinInfo, PinStatus } from '@pinset/interface'
 
-import { countText } from './amounts.ts'
 import { nameOf } from './members.ts'
 import { isAllocatedTo } from './pin.ts'
 
@@ -35,15 +34,8 @@ export interface PinCopies {
   /** Whether a peer that responds has a complete copy, also one that it is about to hand over. */
   readonly isReachable: boolean
   /**
-   * The peers that are away, and had a complete copy when they were last seen. They may have lost it since, so nothing
-   * may rely on them.
-   */
-  readonly away: readonly (AwayPeer & { readonly seenWithCopyMs: number })[]
-  /** The nodes with a complete copy, together with those that are away. */
-  readonly known: number
-  /**
-   * The peers of the only copy, if the pin is complete on one disk because its other peers are away or use the same
-   * node. Otherwise empty.
+   * The peers of the only reachable copy, if the pin is complete on one disk, and its other peers are away or use the
+   * same node. Otherwise empty. A peer that is away may have another copy.
    */
   readonly onlyOn: readonly PinInfo[]
   /** The allocated peers that use the same node, in groups. */
@@ -54,16 +46,14 @@ export interface PinCopies {
 export function countCopies(info: Pick<GlobalPinInfo, 'allocations' | 'peers' | 'away'>): PinCopies {
   const allocated = info.peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
   const holders = info.peers.filter(hasCopy)
-  const away = (info.away ?? []).filter((peer): peer is PinCopies['away'][number] => peer.seenWithCopyMs !== undefined)
 
   const complete = countNodes(allocated.filter(({ status }) => status === 'pinned'))
   const wanted = Math.max(1, countNodes(allocated))
-  const known = countNodes([...holders, ...away])
 
-  const isOnOneDisk = complete === wanted && known === 1
+  const isOnOneDisk = complete === wanted && countNodes(holders) === 1
   const isForSeveralPeers = allocated.length + (info.away?.length ?? 0) > 1
   const onlyOn = isOnOneDisk && isForSeveralPeers ? holders : []
-  return { complete, wanted, isReachable: holders.length > 0, away, known, onlyOn, sharing: findSharedNodes(allocated) }
+  return { complete, wanted, isReachable: holders.length > 0, onlyOn, sharing: findSharedNodes(allocated) }
 }
 
 /**
@@ -94,12 +84,6 @@ export function findSharedNodes<Peer extends PeerOnNode>(peers: readonly Peer[])
 /** For example `nas and office use the same IPFS node`. */
 export function sharedNodeText(peers: readonly Parameters<typeof nameOf>[0][]): string {
   return `${peers.map(nameOf).sort().join(' and ')} use the same IPFS node`
-}
-
-/** For example `2 copies, laptop last seen 14:02`. Empty if no peer is away with a copy. */
-export function lastSeenText({ away, known }: PinCopies, timeText: (timeMs: number) => string): string {
-  const seen = away.map((peer) => `${nameOf(peer)} last seen ${timeText(peer.seenWithCopyMs)}`)
-  return seen.length === 0 ? '' : [countText(known, 'copy', 'copies'), ...seen].join(', ')
 }
 
 /** The copies that one peer has to keep, by their state. */

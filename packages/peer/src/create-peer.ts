@@ -3,7 +3,7 @@ import { createCluster } from '@pinset/cluster'
 import { advise } from '@pinset/endpoints'
 import type { Cluster, IpfsRpc, LeaderTask, PeerId, Startable } from '@pinset/interface'
 import { KuboConnector } from '@pinset/ipfs-connector'
-import { AwayCopies, MemberReports, watchLastSeen, watchMembers } from '@pinset/members'
+import { MemberReports, watchLastSeen, watchMembers } from '@pinset/members'
 import { parseDuration } from '@pinset/model'
 /** Starts a peer in three steps: its core, the parts that keep content, and the `Cluster` that the API calls. */
 import { Allocator, Pool } from '@pinset/placement'
@@ -182,7 +182,6 @@ async function createClusterParts(
   )
   owned.push(() => backups.stop())
 
-  const awayCopies = new AwayCopies({ consensus, reports, environment, logger })
   const lastSeen = await watchLastSeen({ consensus, rpc, dialer: transport, environment, logger })
   const members = watchMembers(
     { consensus, reports, connections: transport, tunnels: transport.tunnels, watch, logger },
@@ -218,7 +217,6 @@ async function createClusterParts(
       gate,
       reports,
       allocator,
-      awayCopies,
       users,
       invitations,
       secret,
@@ -247,7 +245,6 @@ async function createClusterParts(
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   const parts = [
     lastSeen,
-    awayCopies,
     removal,
     secret,
     watch,

@@ -74,7 +74,7 @@ async function peerWithNewcomer(
     },
     { directory: 'never opened', concurrency: 1, isAllocatedHere: () => true },
   )
-  const { reports, awayCopies } = withReports({ consensus, rpc })
+  const { reports } = withReports({ consensus, rpc })
   const allocator = new Allocator(
     { consensus, reports, rpc, clock: new VirtualClock(), logger: silentLogger },
     { repinAfterMs: 1 },
@@ -109,7 +109,6 @@ async function peerWithNewcomer(
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),
         reports,
-        awayCopies,
         counters: new Counters(),
         metrics: async () => '',
         featureProblems: () => [],

@@ -48,14 +48,6 @@ export const releaseMutants: readonly Mutant[] = [
     test: departures,
   },
   {
-    id: 'content-away-copy-of-a-later-pin',
-    file: 'packages/members/src/reports/away-copies.ts',
-    find: 'modifiedIndex <= last.revision && ',
-    replace: '',
-    harm: 'A person deletes their own files, because the status shows a copy on a laptop that never had it.',
-    test: { file: 'packages/members/test/away-copies.test.ts' },
-  },
-  {
     id: 'content-kubo-remembers-a-damaged-copy',
     file: 'packages/ipfs-connector/src/kubo/kubo-copies.ts',
     find: 'void this.#components.verified.forget([pin])',

@@ -8,7 +8,6 @@ import {
   FAILED_STATUSES,
   heldShardsText,
   isAllocatedTo,
-  lastSeenText,
   nameOf,
   type PinCopies,
   shardsText,
@@ -173,10 +172,9 @@ export function problemsOf(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): 
   })
 }
 
-/** Where the copies are, if their number does not say it. For example `only on nas`. */
-function disksText(copies: PinCopies): string {
-  const texts = [...copies.sharing.map(sharedNodeText), lastSeenText(copies, dateText)]
-  return texts.filter(Boolean).join(', ') || copies.onlyOn.map((peer) => `only on ${nameOf(peer)}`).join()
+/** Where the copies are, if their number does not say it. For example `reachable only on nas`. */
+function disksText({ sharing, onlyOn }: PinCopies): string {
+  return sharing.map(sharedNodeText).join(', ') || onlyOn.map((peer) => `reachable only on ${nameOf(peer)}`).join()
 }
 
 /** A CID without a pin has no visibility either. */
@@ -295,5 +293,5 @@ function summary(rows: readonly Row[], isLocal: boolean): string {
 
 /** Returns a warning for a summary, or an empty list for 0 pins. */
 export function oneDiskText(pins: number): readonly string[] {
-  return pins === 0 ? [] : [`${countText(pins, 'pin is', 'pins are')} on only one disk`]
+  return pins === 0 ? [] : [`${countText(pins, 'pin has', 'pins have')} only one reachable copy`]
 }

@@ -41,7 +41,7 @@ export async function summarizeCopies(
   { signal }: AbortOptions = {},
   { maxUnfinishedPins, maxScannedPins } = LIMITS,
 ): Promise<CopyCounts> {
-  const { consensus, reports: store, awayCopies } = components
+  const { consensus, reports: store } = components
   const { members } = consensus.peers().membership
   const reachable = new Set(consensus.status().members.flatMap((member) => (member.reachable ? member.peerId : [])))
   const asked = members.filter(({ peerId }) => reachable.has(peerId))
@@ -81,12 +81,10 @@ export async function summarizeCopies(
   const nodes = countNodes([...reports].map(([peerId, { ipfs }]) => ({ peerId, ipfsPeerId: ipfs?.id })))
   const dependsOnOneDisk = nodes === 1 && members.length > 1 && !isOneMissing
   if (dependsOnOneDisk && view.count <= maxScannedPins) {
-    const away = members.flatMap((each) => (isSilent(each.peerId) ? awayCopies.describe(each, view.revision) : []))
     const onOneDisk = new Set<string>()
     for await (const record of view.pins({ signal })) {
       const isHere = responding.some(({ peerId }) => isAllocatedTo(record.pin, peerId))
-      const isAway = away.some((describe) => describe(record).seenWithCopyMs !== undefined)
-      if (isHere && !isAway && !problemsOf(record).includes('withoutCopy')) {
+      if (isHere && !problemsOf(record).includes('withoutCopy')) {
         for (const cid of visibleCidsOf(record)) onOneDisk.add(cidKey(cid))
       }
     }

@@ -25,7 +25,6 @@ import type {
 import {
   askMember,
   askStatus,
-  type AwayCopies,
   failureText,
   MAX_CIDS_PER_REQUEST,
   type MemberReports,
@@ -58,7 +57,6 @@ const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST
 export interface StatusComponents {
   readonly consensus: Pick<Consensus, 'find' | 'peers' | 'state' | 'status'>
   readonly reports: Pick<MemberReports, 'ask'>
-  readonly awayCopies: Pick<AwayCopies, 'describe'>
   readonly rpc: Pick<Rpc, 'call'>
   /** Only for the advice. */
   readonly watch?: { readonly isRoutingOff: boolean }
@@ -261,9 +259,9 @@ class Listing {
 
     const absent = this.#members
       .filter(({ peerId, mayBeAway }) => mayBeAway && this.#failed.has(peerId))
-      .map((member) => this.#components.awayCopies.describe(member, subjects[0]?.revision ?? 0))
+      .map(({ peerId, name }) => ({ peerId, peerName: name }))
     const findAway = (record: PinRecord): Pick<GlobalPinInfo, 'away'> => {
-      const away = absent.map((describe) => describe(record)).filter(({ peerId }) => isAllocatedTo(record.pin, peerId))
+      const away = absent.filter(({ peerId }) => isAllocatedTo(record.pin, peerId))
       return away.length === 0 ? {} : { away }
     }
 

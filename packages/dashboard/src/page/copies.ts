@@ -5,13 +5,12 @@ import {
   countCopies,
   heldShardsText,
   isAllocatedTo,
-  lastSeenText,
   nameOf,
   SAFE_COPIES,
   withOwnShards,
 } from '@pinset/model'
 
-import { allOf, timeText } from './text.ts'
+import { allOf } from './text.ts'
 
 /** The pictures for the state of something. */
 export type Mark = 'done' | 'arriving' | 'waiting' | 'failed' | 'off' | 'elsewhere' | 'unknown'
@@ -45,8 +44,7 @@ export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info:
     return { mark: 'unknown', text: '', complete: 0, needsRepair: false }
   }
 
-  const counted = countCopies(info)
-  const { complete, wanted, away, known, onlyOn } = counted
+  const { complete, wanted, onlyOn } = countCopies(info)
   const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
   const [worst] = copies.toSorted((a, b) => BY_URGENCY.indexOf(a.mark) - BY_URGENCY.indexOf(b.mark))
 
@@ -57,15 +55,13 @@ export function copiesOf(members: readonly MemberStatus[], pin: Allocated, info:
   let text = `${complete} of ${wanted}`
   if (mark === 'failed') {
     text += `, ${worst?.text.toLowerCase()}`
-  } else if (away.length > 0) {
-    text = lastSeenText(counted, timeText)
   } else if (onlyOn.length > 0 && info.away !== undefined) {
-    text = `only on ${allOf(onlyOn.map(nameOf))}`
+    text = `reachable only on ${allOf(onlyOn.map(nameOf))}`
   }
   if (info.shards !== undefined) text += ', sharded'
 
-  // Nobody has to act for a machine that is away with its copy.
-  const isOnlyAway = mark === 'off' && complete === wanted && known >= SAFE_COPIES
+  // Nobody has to act for a machine that is away, if the others have enough copies.
+  const isOnlyAway = mark === 'off' && complete === wanted && complete >= SAFE_COPIES
   const checks = copies.flatMap(({ checkedMs }) => checkedMs ?? [])
   return {
     mark: isOnlyAway ? 'done' : mark,
@@ -83,7 +79,7 @@ export function copyOn(member: MemberStatus, pin: Allocated, info: GlobalPinInfo
   const { holders } = info.shards
   const allocations = info.allocations.length === 0 ? [] : holders.map(({ peerId }) => peerId)
   const peers = info.peers.map((peer) => withOwnShards(peer, info))
-  const copy = describeCopy(member, { allocations }, { ...info, peers, away: undefined })
+  const copy = describeCopy(member, { allocations }, { ...info, peers })
 
   const held = holders.find(({ peerId }) => peerId === member.peerId)
   if (held === undefined || copy.mark === 'off' || copy.mark === 'failed') return copy
@@ -92,9 +88,6 @@ export function copyOn(member: MemberStatus, pin: Allocated, info: GlobalPinInfo
 
 function describeCopy(member: MemberStatus, pin: Allocated, info: GlobalPinInfo | undefined): Copy {
   if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
-
-  const seenMs = info?.away?.find(({ peerId }) => peerId === member.peerId)?.seenWithCopyMs
-  if (seenMs !== undefined) return plain('off', `Complete, last seen ${timeText(seenMs)}`)
   if (!member.reachable) return plain('off', 'This machine does not answer')
 
   const found = info?.peers.find(({ peerId }) => peerId === member.peerId)

@@ -411,17 +411,13 @@ function describeOnlyMachine(
   if (others.length > 0 || away.length === 0 || count === 0) return undefined
 
   const absence = `${machinesText(away)} ${away.length === 1 ? 'is' : 'are'} away`
-  const { onOneDisk } = copies ?? {}
-  if (onOneDisk === undefined || onOneDisk === 0) {
-    const rest =
-      onOneDisk === 0 ? 'Each pin was last seen there too.' : 'Open a pin to see whether it was last seen there.'
-    return good('Everything is on this machine', `${countText(count, 'pin')}. ${absence}. ${rest}`)
-  }
+  const { onOneDisk = 0 } = copies ?? {}
+  if (onOneDisk === 0) return good('Everything is on this machine', `${countText(count, 'pin')}. ${absence}.`)
 
   return {
     tone: 'warning',
-    title: `${countText(onOneDisk, 'pin is', 'pins are')} only on ${here}`,
-    detail: `${absence}. A broken disk would lose ${onOneDisk === 1 ? 'this pin' : 'these pins'}. Keep your own files, or start ${oneOf(away)}.`,
+    title: `${countText(onOneDisk, 'pin is', 'pins are')} reachable only on ${here}`,
+    detail: `${absence}, and may lack recent changes. Keep your own copy of new files, or start ${oneOf(away)}.`,
   }
 }
 

@@ -145,12 +145,6 @@ const peerResponse = z.object({
    */
   connectedMembers: list(peerId, MAX_ADDRESSES),
   ipfsNeighbours: list(text, MAX_NEIGHBOURS_LISTED),
-  /**
-   * Only of a member that may be away: it has a complete copy of each of its pins at `revision`, except for
-   * `lackingPins`.
-   */
-  hasOtherPins: z.boolean(),
-  lackingPins: cids,
 })
 export type PeerResponse = ValueOf<typeof peerResponse>
 

@@ -5,17 +5,14 @@ import {
   type Member,
   type PeerId,
   type Pin,
-  silentLogger,
   type StoredRequest,
 } from '@pinset/interface'
 import { toPlacement } from '@pinset/model'
-import { MemoryDisk } from '@pinset/storage/testing'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
 
 import type { PeerResponse } from '../../src/calls/methods.ts'
-import { AwayCopies } from '../../src/reports/away-copies.ts'
 import { MemberReports, type MemberReportsComponents } from '../../src/reports/member-reports.ts'
 
 export function cidOf(text: string): CID {
@@ -81,8 +78,6 @@ export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
     logFreeBytes: null,
     connectedMembers: [],
     ipfsNeighbours: [],
-    hasOtherPins: false,
-    lackingPins: [],
     ...changes,
   }
 }
@@ -90,10 +85,9 @@ export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
 /** Adds the store of reports to the components of a test. */
 export function withReports<
   Components extends Pick<MemberReportsComponents, 'rpc'> & { readonly consensus: Consensus },
->(components: Components): Components & { readonly reports: MemberReports; readonly awayCopies: AwayCopies } {
+>(components: Components): Components & { readonly reports: MemberReports } {
   const reports = new MemberReports({ clock: { nowMs: () => performance.now() }, ...components })
-  const files = { environment: new MemoryDisk().mount(), logger: silentLogger }
-  return { ...components, reports, awayCopies: new AwayCopies({ ...files, ...components, reports }) }
+  return { ...components, reports }
 }
 
 export const publicPinOf: typeof pinOf = (name, options) => pinOf(name, { visibility: 'public', ...options })

@@ -79,8 +79,6 @@ function infoOf(world: World, peer: SimulatedPeer): PeerResponse {
     logFreeBytes: null,
     connectedMembers: [],
     ipfsNeighbours: [],
-    hasOtherPins: false,
-    lackingPins: [],
     revision: consensus?.status().appliedIndex ?? 0,
   }
 }
