@@ -61,7 +61,7 @@ const GATE = 'packages/privacy/src/gate/visibility-gate.ts'
 const MAY_LOG_PINS = new Set([
   GATE,
   // It adds shards to a request, and changes none of its options.
-  'packages/placement/src/pool/oversized-pins.ts',
+  'packages/placement/src/pool/placing/oversized-pins.ts',
   // Its port leads to the gate.
   'packages/catalog/src/lists/list-writer.ts',
   // It changes only the successor of a request.
@@ -88,7 +88,7 @@ const FEATURES = [
       'api/src/public-gateway/name-addresses.ts',
       'dag/src/denylist/rules.ts',
       'interface/src/pins/denylist.ts',
-      'interface/src/ports/ipfs-connector.ts',
+      'interface/src/ports/ipfs/connector.ts',
       'model/src/parsers/content-address.ts',
       'model/src/parsers/limits.ts',
       'sources/src/names/dnslink.ts',

@@ -1,6 +1,6 @@
+/** Sends single requests for new pins to a system, and remembers the acknowledged pins, so that it can check them. */
 import { setTimeout as delay } from 'node:timers/promises'
 
-/** Sends single requests for new pins to a system, and remembers the acknowledged pins, so that it can check them. */
 import { carHeader, carSection } from '../../packages/dag/src/index.ts'
 import { until } from '../../test/support/processes/harness.ts'
 import type { LoadProcess, Measured, Run, Work } from './load-process.ts'

@@ -1,5 +1,5 @@
-import { fetchPins } from '@pinset/model'
 /** The bundle loads the code for each kind of provider when it needs it. */
+import { fetchPins } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,5 +1,5 @@
-import { unpinAll } from '@pinset/model'
 /** Nothing is released before its successor is verified. The pack files on disk are the judge. */
+import { unpinAll } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import { describe, expect, it, vi } from 'vitest'
 
 import { PinsetConsensus } from '../../packages/consensus/src/pinset-consensus.ts'
-import { PoolMembers } from '../../packages/placement/src/pool/pool-members.ts'
+import { PoolMembers } from '../../packages/placement/src/pool/members/pool-members.ts'
 import { startPeer, type TestPeer, until } from '../support/peers/index.ts'
 import { filesOnDisk, findShards, randomFiles, startPool } from '../support/peers/pool.ts'
 

@@ -1,5 +1,5 @@
-import { visibilityOf } from '@pinset/model'
 /** Content becomes public only by an explicit wish, and without files such as `.env`. */
+import { visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'

@@ -1,7 +1,7 @@
 /** The bodies of uploads. The usual body is a stream that reads its source while it is sent. */
 import { PIN_REQUEST, toCid } from '@pinset/endpoints'
-import { type AddSource, type AddSourceEntry, CAR_TYPE, DEFAULT_PIN_OPTIONS, pathToBytes } from '@pinset/interface'
-import { encodeUpload, entriesFromSource, partHead } from '@pinset/model'
+import { type AddSource, type AddSourceEntry, CAR_TYPE, DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { encodeUpload, entriesFromSource, partHead, pathToBytes } from '@pinset/model'
 
 import type { PinListSource } from './options.ts'
 

@@ -1,5 +1,5 @@
-import { parseGivenPeerId } from '@pinset/catalog'
 /** Shows, adds and removes the peers of the cluster. */
+import { parseGivenPeerId } from '@pinset/catalog'
 import {
   type AbortOptions,
   type ClusterPeers,
@@ -12,13 +12,14 @@ import {
   type PeerInfo,
   RefusedError,
 } from '@pinset/interface'
-import { askMembers, LOG_POSITION, type PeerResponse, REBALANCE, TRANSFER } from '@pinset/members'
+import { askMembers, type PeerResponse } from '@pinset/members'
 import { absenceText } from '@pinset/model'
-import { type DepartureCheck, movePinsAway } from '@pinset/placement'
+import { type DepartureCheck, movePinsAway, REBALANCE } from '@pinset/placement'
 import { CONSENSUS_METHODS } from '@pinset/replica/internal'
 import { parseMultiaddr, PROTOCOLS } from '@pinset/transport'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import { LOG_POSITION, TRANSFER } from './calls.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
 import { listStoredStatuses } from './status/pin-status.ts'

@@ -1,3 +1,4 @@
+/** Checks requests for pins and content, and passes them on. */
 import {
   Adoption,
   checkCid,
@@ -16,7 +17,6 @@ import {
   type VersionComponents,
   WriteThrottle,
 } from '@pinset/catalog'
-/** Checks requests for pins and content, and passes them on. */
 import { IDENTITY, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -36,18 +36,11 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import {
-  askMembers,
-  askStat,
-  COLLECT_GARBAGE,
-  explainNoLeader,
-  type MemberResponse,
-  RECOVER,
-  VERIFY_STORE,
-} from '@pinset/members'
+import { askMembers, askStat, explainNoLeader, type MemberResponse } from '@pinset/members'
 import { bytesText, countText, isReservedOwner, nameOf, parseCid, usageText } from '@pinset/model'
 import { withMissingPaths } from '@pinset/placement'
 
+import { COLLECT_GARBAGE, RECOVER, VERIFY_STORE } from './calls.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { retryPins } from './pins/retry-pins.ts'
 import { withoutShards } from './pins/visible-pins.ts'

@@ -1,8 +1,8 @@
-import { listRemoved } from '@pinset/catalog'
 /**
  * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin
  * tracker and the IPFS node. While it runs, it also answers the requests of other members.
  */
+import { listRemoved } from '@pinset/catalog'
 import type { Cluster, Startable } from '@pinset/interface'
 import { catchUp, withConnections } from '@pinset/members'
 import { DepartureCheck } from '@pinset/placement'

@@ -1,36 +1,28 @@
-import { handleAdoption } from '@pinset/catalog'
 /** Answers the requests of other members. */
+import { handleAdoption } from '@pinset/catalog'
 import { type AbortOptions, IpfsError, type IpfsIdentity, type PinRecord } from '@pinset/interface'
 import {
-  VERIFY_COPIES,
-  CHECK_BLOCKS,
-  COLLECT_GARBAGE,
   type CopyStatus,
   INFO,
-  LEAVE,
-  LOG_POSITION,
   MAX_UNFINISHED,
-  OVERLAP,
   OPEN_COPIES,
   type OpenCopies,
   type OpenCopiesRequest,
+  OVERLAP,
   type PeerResponse,
-  PUBLIC_PARENT,
-  PUBLIC_PINS,
-  REBALANCE,
-  RECOVER,
-  RETRY,
   STAT,
   STATUS,
   type StatusRequest,
-  TRANSFER,
   UNFINISHED,
-  VERIFY_STORE,
+  VERIFY_COPIES,
 } from '@pinset/members'
+import { CHECK_BLOCKS, LEAVE, REBALANCE } from '@pinset/placement'
+import { PUBLIC_PARENT, PUBLIC_PINS } from '@pinset/privacy'
 import { waitBriefly } from '@pinset/resources'
 import { keptByKubo } from '@pinset/tracker'
 import type { CID } from 'multiformats/cid'
 
+import { COLLECT_GARBAGE, LOG_POSITION, RECOVER, RETRY, TRANSFER, VERIFY_STORE } from './calls.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { findStoredCids } from './pins/visible-pins.ts'
 import { countPins } from './status/count-pins.ts'

@@ -9,11 +9,11 @@ import {
 import { requestIdOf } from '@pinset/model'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { CHANGES, type ChangesResponse } from '../../members/src/calls/methods.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, requestOf } from '../../members/test/support/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
 import { eventually } from '../../tracker/test/tracker-fixture.ts'
+import { CHANGES, type ChangesResponse } from '../src/calls.ts'
 import { EventFeed, type EventFeedInit } from '../src/events/event-feed.ts'
 
 const alice = memberOf('alice')

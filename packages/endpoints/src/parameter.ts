@@ -2,8 +2,8 @@
  * Values in the path and in the query of a request. The client writes them, and the server reads them. OpenAPI
  * describes the output of each schema.
  */
-import { InvalidRequestError, parseChunker } from '@pinset/interface'
-import { parseDuration } from '@pinset/model'
+import { InvalidRequestError } from '@pinset/interface'
+import { parseChunker, parseDuration } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { CID_DOCS, PEER_ID_DOCS, TIME_DOCS } from './fields.ts'

@@ -19,6 +19,8 @@ export * from './node/batches.ts'
 export * from './parsers/cid.ts'
 export * from './parsers/content-address.ts'
 export * from './parsers/foreign-record.ts'
+export * from './parsers/chunker.ts'
+export * from './parsers/path-bytes.ts'
 export * from './parsers/key.ts'
 export * from './parsers/limits.ts'
 export {

@@ -2,7 +2,9 @@
  * The headers of a file or directory in an upload. Kubo and its clients send the date and the permissions as a query in
  * the name of the part: `name="file?mtime=1700000000&mode=0755"`.
  */
-import { type AddEntry, type FileAttributes, InvalidRequestError, pathToBytes } from '@pinset/interface'
+import { type AddEntry, type FileAttributes, InvalidRequestError } from '@pinset/interface'
+
+import { pathToBytes } from './parsers/path-bytes.ts'
 
 /**
  * Returns the boundary and the headers with which the part for this entry begins.

@@ -1,3 +1,4 @@
+/** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
 import { findRemovedSizes } from '@pinset/catalog'
 import { OFF } from '@pinset/config'
 import type { PinsetConsensus } from '@pinset/consensus/internal'
@@ -6,7 +7,6 @@ import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { IpfsConnections, IpfsWatch, type MemberReports, watchSiblings } from '@pinset/members'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
 import { PoolContent } from '@pinset/placement'
-/** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
 import { CopyReporter, permitSearches, PrivateContent, PublicContent, NodeAccess } from '@pinset/privacy'
 import type { Owned } from '@pinset/replica/internal'
 import type { LevelEnvironment } from '@pinset/storage'

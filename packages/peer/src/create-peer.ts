@@ -1,3 +1,4 @@
+/** Starts a peer in three steps: its core, the parts that keep content, and the `Cluster` that the API calls. */
 import { forgetOldRemovals, releaseOldVersions } from '@pinset/catalog'
 import { createCluster } from '@pinset/cluster'
 import { advise } from '@pinset/endpoints'
@@ -5,7 +6,6 @@ import type { Cluster, IpfsRpc, LeaderTask, PeerId, Startable } from '@pinset/in
 import { KuboConnector } from '@pinset/ipfs-connector'
 import { MemberReports, watchLastSeen, watchMembers } from '@pinset/members'
 import { parseDuration } from '@pinset/model'
-/** Starts a peer in three steps: its core, the parts that keep content, and the `Cluster` that the API calls. */
 import { Allocator, Pool } from '@pinset/placement'
 import { type PublicContent, VisibilityGate } from '@pinset/privacy'
 import type { Owned } from '@pinset/replica/internal'

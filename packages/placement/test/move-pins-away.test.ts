@@ -3,18 +3,18 @@ import { Readable } from 'node:stream'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import {
-  VERIFY_COPIES,
   INFO,
-  LEAVE,
   OPEN_COPIES,
   type OpenCopy,
   type PinInfoResponse,
   STATUS,
   UNFINISHED,
+  VERIFY_COPIES,
 } from '../../members/src/calls/methods.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse, withReports } from '../../members/test/support/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
+import { LEAVE } from '../src/allocator/calls.ts'
 import { movePinsAway } from '../src/departure/move-pins-away.ts'
 
 const [leader, leaving] = [memberOf('leader'), memberOf('leaving')]

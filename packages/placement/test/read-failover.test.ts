@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, withReports } from '../../members/test/support/samples.ts'
 import { startConsensus } from '../../members/test/support/solo-consensus.ts'
-import { PoolContent, type PoolContentComponents } from '../src/pool/pool-content.ts'
+import { PoolContent, type PoolContentComponents } from '../src/pool/reading/pool-content.ts'
 
 const [FIRST, SECOND] = [cidOf('first'), cidOf('second')]
 const hang = (): Promise<never> => new Promise(() => {})

@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 
-import { SectionReader } from '../src/pool/section-reader.ts'
+import { SectionReader } from '../src/pool/upload/section-reader.ts'
 
 describe('SectionReader', () => {
   it('repeats a failed run from its first section, also if the receiver has overwritten its chunks', async () => {

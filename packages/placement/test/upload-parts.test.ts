@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { UploadParts } from '../src/pool/upload-parts.ts'
+import { UploadParts } from '../src/pool/storing/upload-parts.ts'
 
 describe('UploadParts', () => {
   it('releases only the parts of idle uploads for a collection', async () => {

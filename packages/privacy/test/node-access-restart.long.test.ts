@@ -1,5 +1,5 @@
-import { ChangeFeed } from '@pinset/consensus/internal'
 /** A real node and real consensus. `NodeAccess` and the node stop and start, while the pinset changes. */
+import { ChangeFeed } from '@pinset/consensus/internal'
 import { type IpfsRoot, type Pin, type RootsPart, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { cp, rm } from 'node:fs/promises'

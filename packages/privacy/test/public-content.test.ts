@@ -5,10 +5,10 @@ import { identity } from 'multiformats/hashes/identity'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { PUBLIC_PINS } from '../../members/src/calls/methods.ts'
 import { FakeRpc } from '../../members/test/support/fake-rpc.ts'
 import { cidOf, memberOf, publicPinOf as pinOf } from '../../members/test/support/samples.ts'
 import { type SoloConsensus, startConsensus } from '../../members/test/support/solo-consensus.ts'
+import { PUBLIC_PINS } from '../src/serving/calls.ts'
 import type { WalkLimits } from '../src/serving/public-blocks.ts'
 import { PublicContent } from '../src/serving/public-content.ts'
 

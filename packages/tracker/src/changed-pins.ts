@@ -1,7 +1,17 @@
-import { type Changes, MAX_CHANGED_PINS } from '@pinset/members'
 /** Remembers for which pins the status has changed on this peer, so that other peers can ask for it. */
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+
+/** If more pins than this change between two requests, the response says only that too many have changed. */
+export const MAX_CHANGED_PINS = 512
+
+export interface Changes {
+  /** Ask for the changes after this number next time. */
+  readonly last: number
+  /** False if some changes after the given number are not known any more. Then `cids` is empty. */
+  readonly isComplete: boolean
+  readonly cids: readonly CID[]
+}
 
 interface Change {
   readonly cid: CID

@@ -5,3 +5,4 @@
  */
 export { PinTracker } from './pin-tracker.ts'
 export { keptByKubo } from './workers/node-writer.ts'
+export { MAX_CHANGED_PINS } from './changed-pins.ts'

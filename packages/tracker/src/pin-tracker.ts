@@ -11,12 +11,12 @@ import {
   type Startable,
   type WantedRoots,
 } from '@pinset/interface'
-import { type Changes, type CheckRequest, type CopyStatus, type OpenCopy, WritePace } from '@pinset/members'
+import { type CheckRequest, type CopyStatus, type OpenCopy, WritePace } from '@pinset/members'
 import { checkNotOnHold, shardsOf, UNFINISHED_STATUSES } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
-import { ChangedPins } from './changed-pins.ts'
+import { ChangedPins, type Changes } from './changed-pins.ts'
 import { type PinTrackerComponents, type PinTrackerInit, TRACKER_DEFAULTS } from './context.ts'
 import { countQueuedBytes, countStatuses } from './counts.ts'
 import {

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest'
 
-import { MAX_CHANGED_PINS } from '../../members/src/calls/methods.ts'
 import { cidOf, pinOf } from '../../members/test/support/samples.ts'
-import { ChangedPins } from '../src/changed-pins.ts'
+import { ChangedPins, MAX_CHANGED_PINS } from '../src/changed-pins.ts'
 import { becomes, consensus, eventually, ipfs, startTracker, tracker, useTracker } from './tracker-fixture.ts'
 
 useTracker()

@@ -1,5 +1,6 @@
 /** Cuts the content of a file into chunks. */
-import type { Chunker } from '@pinset/interface'
+
+import type { Chunker } from '@pinset/model'
 
 import { BUZHASH_MAX_BYTES, buzhashCut } from './buzhash.ts'
 import { rabinCut } from './rabin.ts'

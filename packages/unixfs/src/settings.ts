@@ -1,12 +1,6 @@
 /** Completes and checks the options of an import, like `ipfs add`. */
-import {
-  type Chunker,
-  type HashName,
-  InvalidRequestError,
-  parseChunker,
-  type ProfileName,
-  type UnixfsOptions,
-} from '@pinset/interface'
+import { type HashName, InvalidRequestError, type ProfileName, type UnixfsOptions } from '@pinset/interface'
+import { type Chunker, parseChunker } from '@pinset/model'
 
 /** Everything that decides about a CID. Equal settings give equal CIDs. */
 export interface Settings {

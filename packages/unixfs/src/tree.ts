@@ -5,9 +5,8 @@ import {
   type AddOptions,
   type FileAttributes,
   InvalidRequestError,
-  pathToBytes,
 } from '@pinset/interface'
-import { cidFromBytes } from '@pinset/model'
+import { cidFromBytes, pathToBytes } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
 import type { Built, PutBlock } from './blocks.ts'

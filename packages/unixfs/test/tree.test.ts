@@ -1,4 +1,5 @@
-import { type AddEntry, pathFromBytes, pathToBytes } from '@pinset/interface'
+import type { AddEntry } from '@pinset/interface'
+import { pathFromBytes, pathToBytes } from '@pinset/model'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 

@@ -276,7 +276,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-provenance-read-of-private-shards',
-    file: 'packages/placement/src/pool/pool-content.ts',
+    file: 'packages/placement/src/pool/reading/pool-content.ts',
     find: '{ ...options, onlyMembers }',
     replace: '{ ...options, onlyMembers: onlyMembers && false }',
     harm: 'A read of a private pin sends the CIDs of its pieces to outsiders.',
@@ -404,7 +404,7 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-cut-measures-uploads-outside',
-    file: 'packages/placement/src/pool/oversized-pins.ts',
+    file: 'packages/placement/src/pool/placing/oversized-pins.ts',
     find: 'onlyOrigins: true, ',
     replace: '',
     harm: 'An origin learns the links of an upload.',

@@ -81,7 +81,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
   {
     id: 'content-kubo-collects-passed-on-parts',
-    file: 'packages/placement/src/pool/pool-members.ts',
+    file: 'packages/placement/src/pool/members/pool-members.ts',
     find: 'this.parts.keep(uploadId, lease)',
     replace: 'void lease.release()',
     harm: 'A collection deletes the parts of a running upload.',

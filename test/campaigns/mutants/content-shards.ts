@@ -39,7 +39,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-silent-holder-is-replaced',
-    file: 'packages/placement/src/pool/stored-pins.ts',
+    file: 'packages/placement/src/pool/placing/stored-pins.ts',
     find: 'await this.#checkSilentMembers(presences, options)',
     replace: '',
     harm: 'A pin that comes back while its holder is off deletes the files of another removed pin.',
@@ -47,7 +47,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-removed-shards-are-gathered',
-    file: 'packages/placement/src/pool/stored-pins.ts',
+    file: 'packages/placement/src/pool/placing/stored-pins.ts',
     find: 'if (spread === undefined) return',
     replace: 'if (spread === undefined || given.length > 0) return',
     harm: 'A pin that comes back deletes the files of another removed pin.',
@@ -63,7 +63,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-kubo-reads-a-private-pin',
-    file: 'packages/placement/src/pool/pool-content.ts',
+    file: 'packages/placement/src/pool/reading/pool-content.ts',
     find: 'if (ipfs.policy.hidesPrivatePins) return false',
     replace: 'return false',
     harm: 'A download at the peer of a Kubo gives the private pin of a named peer to everybody.',
@@ -71,7 +71,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-ignores-named-peers',
-    file: 'packages/placement/src/pool/pooled-upload.ts',
+    file: 'packages/placement/src/pool/upload/pooled-upload.ts',
     find: 'return named.length > 0 && !named.includes(members.self)',
     replace: 'return named.length < 0 && !named.includes(members.self)',
     harm: 'A private upload for a named peer goes to a Kubo, which gives it to everybody.',
@@ -79,7 +79,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-version-needs-no-room',
-    file: 'packages/placement/src/pool/place-content.ts',
+    file: 'packages/placement/src/pool/placing/place-content.ts',
     find: 'const needsRoom = record === undefined ||',
     replace: 'const needsRoom = record !== undefined &&',
     harm: 'A version that cannot fit is accepted, fills all disks, and deletes removed content.',
@@ -95,7 +95,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-named-upload-needs-no-admission',
-    file: 'packages/placement/src/pool/pooled-upload.ts',
+    file: 'packages/placement/src/pool/upload/pooled-upload.ts',
     find: 'yield { ...run, mayReclaim }',
     replace: 'yield { ...run, mayReclaim: mayReclaim || named !== undefined }',
     harm: 'A version that cannot fit deletes the removed content of its named peer.',
@@ -111,7 +111,7 @@ export const shardMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-repeats-stored-blocks',
-    file: 'packages/placement/src/pool/skip-stored.ts',
+    file: 'packages/placement/src/pool/upload/skip-stored.ts',
     find: 'found[at] === true',
     replace: 'found[at] === undefined',
     harm: 'The files of a removed pin are sent again, and take the space of another removed pin.',

@@ -11,7 +11,8 @@
  * This module needs the `Buffer` of Node.js.
  */
 import { Dicer } from '@fastify/busboy'
-import { InvalidRequestError, pathFromBytes } from '@pinset/interface'
+import { InvalidRequestError } from '@pinset/interface'
+import { pathFromBytes } from '@pinset/model'
 import type { Readable } from 'node:stream'
 
 /** A file or a directory of an upload. */

@@ -1,6 +1,6 @@
 /** Reads the headers of a file or directory in an upload. `partHead` of `@pinset/model` writes them. */
-import { type AddEntry, type FileAttributes, pathFromBytes, pathToBytes } from '@pinset/interface'
-import { SPECIAL_MODE_BITS } from '@pinset/model'
+import type { AddEntry, FileAttributes } from '@pinset/interface'
+import { pathFromBytes, pathToBytes, SPECIAL_MODE_BITS } from '@pinset/model'
 
 import { readWhole } from './body-chunks.ts'
 

@@ -23,7 +23,15 @@ import {
   type PinRequest,
   type Rpc,
 } from '@pinset/interface'
-import { askStat, askStatus, cids, type CopyStatus, failureText, type MemberResults, splitList } from '@pinset/members'
+import {
+  askStat,
+  askStatus,
+  MAX_CIDS_PER_REQUEST,
+  type CopyStatus,
+  failureText,
+  type MemberResults,
+  splitList,
+} from '@pinset/members'
 import { allocationsOf, nameOf } from '@pinset/model'
 import { declareCall, field } from '@pinset/protocol'
 import { CID } from 'multiformats/cid'
@@ -32,6 +40,8 @@ import * as z from 'zod'
 /** Kubo needs two requests for each CID that it has not pinned. */
 const SLOW = { timeoutMs: 60_000 }
 const SIZE_TIMEOUT_MS = 30_000
+
+const cids = field.list(field.jsonCid, MAX_CIDS_PER_REQUEST)
 
 /** See `PinTracker.adopt`. Returns the adopted CIDs. */
 const ADOPT = declareCall('tracker.adopt', z.object({ cids, minRevision: field.int() }), cids, SLOW)

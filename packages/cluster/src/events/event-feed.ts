@@ -13,9 +13,9 @@ import {
   StoppedError,
   type WatchOptions,
 } from '@pinset/interface'
-import { CHANGES, type ChangesResponse } from '@pinset/members'
 import type { PinTracker } from '@pinset/tracker'
 
+import { CHANGES, type ChangesResponse } from '../calls.ts'
 import { EventBuffer } from './event-buffer.ts'
 import { toVisibleChanges } from './visible-changes.ts'
 import { type WatchComponents, watchStatuses } from './watch-statuses.ts'

@@ -4,11 +4,13 @@
  */
 import { followChanges } from '@pinset/consensus/internal'
 import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
-import { CHANGES, type PinInfoResponse } from '@pinset/members'
+import type { PinInfoResponse } from '@pinset/members'
 import { cidKey, isShard, rootsOfShard } from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
+
+import { CHANGES } from '../calls.ts'
 
 /** Members report the removal of a shard when the pinset no longer says that it was one. */
 const MAX_REMOVED_SHARDS = 4096

@@ -1,7 +1,9 @@
 import type { ClusterPins, Consensus, Member, Rpc } from '@pinset/interface'
-import { askMembers, RETRY, splitList } from '@pinset/members'
+import { askMembers, splitList } from '@pinset/members'
 import { cidKey, shardsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+
+import { RETRY } from '../calls.ts'
 
 /** See `ClusterPins.retry`. A sharded pin has a copy if each of its shards has one. */
 export async function retryPins(

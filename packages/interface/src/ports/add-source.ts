@@ -1,5 +1,5 @@
 /** Forms of content that callers may pass to `add()`. */
-import type { AddEntry } from './ipfs-connector.ts'
+import type { AddEntry } from './ipfs/uploads.ts'
 
 /** A file, symbolic link or directory to add. Directories come before what they contain. */
 export interface AddSourceEntry extends Omit<AddEntry, 'content'> {

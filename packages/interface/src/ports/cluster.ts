@@ -16,15 +16,11 @@ import type { ClusterVisibility, Visibility } from '../visibility.ts'
 import type { AddSource } from './add-source.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import type { Consensus, PinOutcome, UnpinOutcome } from './consensus.ts'
-import type {
-  AddedEntry,
-  ImportOptions,
-  IpfsContent,
-  IpfsGarbage,
-  IpfsIdentity,
-  IpfsStorage,
-} from './ipfs-connector.ts'
-import type { IpfsVerification } from './ipfs-copies.ts'
+import type { IpfsGarbage } from './ipfs/connector.ts'
+import type { IpfsContent } from './ipfs/content.ts'
+import type { IpfsVerification } from './ipfs/copies.ts'
+import type { IpfsIdentity, IpfsStorage } from './ipfs/state.ts'
+import type { AddedEntry, ImportOptions } from './ipfs/uploads.ts'
 import type { Committed, MemberLog } from './replication.ts'
 import type { ClusterRemoved, ClusterVersions, VersionOptions, VersionWriteOptions } from './versions.ts'
 

@@ -1,12 +1,9 @@
-/** Calls between members that do not belong to consensus. A newer version may send further words. */
+/** The calls about members and their copies that several packages use. A newer version may send further words. */
 import {
-  CONSENSUS_ROLES,
   type Copy,
   COPY_STATES,
   type DagStat,
   MAX_CIDS_ASKED,
-  MAX_DAMAGED_LISTED,
-  MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
   MAX_OVERLAP_ROOTS,
   MAX_SHARDS,
@@ -22,11 +19,6 @@ export const MAX_CIDS_PER_REQUEST = 128
 
 /** Limit of CIDs in one list of unfinished pins. */
 export const MAX_UNFINISHED = 1024
-
-/** If more pins than this change between two requests, the response says only that too many have changed. */
-export const MAX_CHANGED_PINS = 512
-
-/** Limit of CIDs in one call of `PROVENANCE`. */
 
 const MAX_ADDRESSES = 256
 /** For work that grows with the data. The call ends when the member or its IPFS node no longer responds. */
@@ -50,13 +42,13 @@ const text = field.text({ max: 4096 })
 const note = field.note(4096)
 const addresses = list(text, MAX_ADDRESSES)
 const batch = <Item>(item: z.ZodType<Item>): z.ZodType<readonly Item[]> => list(item, MAX_CIDS_PER_REQUEST)
-export const cids = batch(cid)
+const cids = batch(cid)
 
 /** `z.optional` for properties that are declared as `name?: Value`. */
 const optional = z.optional as unknown as typeof z.exactOptional
 
 /** One of these words. A newer version may send other words, which are read as `fallback`. */
-function word<Word extends string>(words: readonly Word[], fallback: NoInfer<Word>): z.ZodType<Word> {
+export function word<Word extends string>(words: readonly Word[], fallback: NoInfer<Word>): z.ZodType<Word> {
   return field.mapped(text, {
     decode: (given) => words.find((known) => known === given) ?? fallback,
     encode: (value: Word) => value,
@@ -157,7 +149,7 @@ export function canKeepCopies({ ipfs, trackerError }: PeerResponse): boolean {
 export const INFO = declareCall('peer.info', infoRequest, peerResponse)
 
 const copy = z.object({ state: text as z.ZodType<Copy['state']>, bytes: claimedBytes, checkedMs: optional(count) })
-const pinInfo = z.object({
+export const PIN_INFO = z.object({
   status,
   timestampMs: count,
   error: note,
@@ -170,9 +162,9 @@ const pinInfo = z.object({
   ipfsAddresses: addresses,
 })
 /** A `PinInfo` without the fields that the asking peer knows better. */
-export type PinInfoResponse = ValueOf<typeof pinInfo>
+export type PinInfoResponse = ValueOf<typeof PIN_INFO>
 
-const copyStatus = pinInfo.extend({
+const copyStatus = PIN_INFO.extend({
   /** The member has verified the whole DAG. Unlike the status `pinned`, this stays while a pin gets new requests. */
   isComplete: optional(z.literal(true)),
   /** The work for the pin is unfinished, but the member may have a complete or damaged copy. Its node may be off. */
@@ -237,28 +229,6 @@ const overlapGroups = list(z.object({ roots: list(count, MAX_OVERLAP_ROOTS), byt
 /** See `askOverlap`. */
 export const OVERLAP = declareCall('dag.overlap', list(cid, MAX_OVERLAP_ROOTS), overlapGroups, UNTIL_DONE)
 
-const changesResponse = z.object({
-  /** Ask for the changes after this number next time. */
-  last: count,
-  /** False if some changes after the given number are not known any more. Then `cids` is empty. */
-  isComplete: z.boolean(),
-  cids: list(cid, MAX_CHANGED_PINS),
-  /** The pinset had this revision, or a newer one, when the member had these statuses. */
-  revision: count,
-  /** The present status of each pin in `cids`. */
-  infos: list(pinInfo, MAX_CHANGED_PINS),
-})
-export type ChangesResponse = ValueOf<typeof changesResponse>
-export type Changes = Omit<ChangesResponse, 'revision' | 'infos'>
-
-/** Pins of a member whose status has changed. See `ChangedPins.since`. */
-export const CHANGES = declareCall('tracker.changes', z.object({ after: count }), changesResponse)
-
-export const RECOVER = declareCall('tracker.recover', cid, z.null())
-
-/** See `PinTracker.retry`. */
-export const RETRY = declareCall('tracker.retry', z.object({ cids, dryRun: z.boolean() }), batch(z.boolean()))
-
 /**
  * CIDs that the member still has to pin or unpin, in order. A list with fewer than `MAX_UNFINISHED` CIDs is the last
  * one.
@@ -309,72 +279,6 @@ export const OPEN_COPIES = declareCall('copy.open', openCopiesRequest, openCopie
 
 /** The last index of the member's log when it last heard from this peer. */
 export const LAST_SEEN = declareCall('peer.last-seen', z.object({ peerId }), count)
-
-const pinsLeft = z.object({
-  /** Pins that the peer still holds, at this revision of the pinset. */
-  pins: count,
-  revision: count,
-  /** Why some pins stay, or empty. */
-  problem: note,
-})
-export type PinsLeft = ValueOf<typeof pinsLeft>
-
-/** Asks the leader to move the pins of a peer to others, because this peer will be removed. */
-export const LEAVE = declareCall('allocation.leave', z.object({ peerId }), pinsLeft)
-
-const changes = list(z.object({ peerId, pins: field.int({ min: -(2 ** 40), max: 2 ** 40 }) }), 4096)
-const plan = z.object({ pins: count, copies: count, bytes: count, unknownSizes: count, changes })
-
-/** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
-export const REBALANCE = declareCall('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, UNTIL_DONE)
-
-/**
- * The leader asks a holder to shard a pin, because its missing copies do not fit whole. False: its last cut has failed.
- */
-export const CUT = declareCall('pool.cut', cid, z.boolean())
-
-/** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */
-export const TRANSFER = declareCall('cluster.transfer', peerId.nullable(), peerId.nullable(), { timeoutMs: 30_000 })
-
-const logPosition = z.object({
-  role: word(CONSENSUS_ROLES, 'follower'),
-  term: count,
-  lastIndex: count,
-  commitIndex: count,
-  appliedIndex: count,
-  snapshotIndex: count.nullable(),
-})
-
-/** Asks a member for its place in Raft. The status must not wait long for a silent member. */
-export const LOG_POSITION = declareCall('cluster.logPosition', z.null(), logPosition, { timeoutMs: 2_000 })
-
-const garbage = z.object({ blocks: count, cids: list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() })
-
-/** Deletes unpinned content. */
-export const COLLECT_GARBAGE = declareCall('ipfs.collectGarbage', z.null(), garbage, UNTIL_DONE)
-
-const verification = z.object({ blocks: count, repaired: count, lost: list(cid, MAX_DAMAGED_LISTED), missing: count })
-
-/** Checks the content of these pins, or of all pins. */
-export const VERIFY_STORE = declareCall('ipfs.verify', cids, verification, UNTIL_DONE)
-
-/** Sends a CID, and returns a recursive public pin that contains it, if the member knows one. */
-export const PUBLIC_PARENT = declareCall('ipfs.public-parent', cid, cid.nullable())
-
-/** See `MemberSearch`. One result for each CID. */
-export const PUBLIC_PINS = declareCall(
-  'ipfs.public-pins',
-  z.object({ cids, minRevision: count }),
-  batch(z.object({ pin: cid.optional(), isBusy: z.boolean().optional() })),
-)
-
-/** See `HasOptions.checkedWithinMs`. A Kubo reads its whole repository to replace a block. */
-export const CHECK_BLOCKS = declareCall(
-  'ipfs.check-blocks',
-  z.object({ cids, checkedWithinMs: count, pin: cid.optional() }),
-  batch(z.boolean()),
-  UNTIL_DONE,
-)
 
 /**
  * Pins up to this size are measured and fetched many at a time. A larger pin gets an attempt of its own, which shows

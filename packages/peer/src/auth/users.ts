@@ -1,3 +1,7 @@
+/**
+ * The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can
+ * read.
+ */
 import { checkExpiry, checkText } from '@pinset/catalog'
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import { decryptSignedUrl } from '@pinset/endpoints'
@@ -22,10 +26,6 @@ import {
   type Users,
 } from '@pinset/interface'
 import { cidOfRequestId, countText, isReservedOwner, ownerOfNewUser } from '@pinset/model'
-/**
- * The users of the cluster, and the administrator of this machine, whose token is in a file that only its owner can
- * read.
- */
 import { ANY_DENY_RULE } from '@pinset/privacy'
 import { timingSafeEqual } from 'node:crypto'
 

@@ -1,12 +1,12 @@
-import { countPins } from '@pinset/cluster'
-import type { Cluster, ClusterStatus, Consensus, Departures, PeerId, PinCounts, PinStatus } from '@pinset/interface'
-import { type ConnectionSource, type IpfsConnections, type IpfsWatch, withConnections } from '@pinset/members'
-import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
 /**
  * All metrics of a peer, in the text format of Prometheus.
  *
  * Most of them are read when Prometheus asks. If a part of the peer does not respond, only its metrics are missing.
  */
+import { countPins } from '@pinset/cluster'
+import type { Cluster, ClusterStatus, Consensus, Departures, PeerId, PinCounts, PinStatus } from '@pinset/interface'
+import { type ConnectionSource, type IpfsConnections, type IpfsWatch, withConnections } from '@pinset/members'
+import { countByState, isSpare, nameToOwner, take, UNFINISHED_STATUSES, versionsIn } from '@pinset/model'
 import type { Allocator } from '@pinset/placement'
 import type { Features } from '@pinset/sharing'
 import type { PinTracker } from '@pinset/tracker'

@@ -22,12 +22,12 @@ import {
   RefusedError,
   type Rpc,
 } from '@pinset/interface'
-import { CUT, type PinsLeft } from '@pinset/members'
 import { allocationsOf, cidKey, countText, isShard, nameOf, rootsOfShard } from '@pinset/model'
 import { delay } from '@pinset/replica/internal'
 import { Worker } from '@pinset/resources'
 
 import { type Candidate, findExcludedPeers } from './allocate.ts'
+import { CUT, type PinsLeft } from './calls.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
 import { type Move, Placer } from './placer.ts'
 import { isWorthCutting } from './plan-move.ts'

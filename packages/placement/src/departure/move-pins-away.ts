@@ -16,10 +16,9 @@ import {
 import {
   askLastSeen,
   canKeepCopies,
-  LEAVE,
   MAX_CIDS_PER_REQUEST,
-  type PeerResponse,
   type MemberReports,
+  type PeerResponse,
 } from '@pinset/members'
 import {
   cidKey,
@@ -34,6 +33,7 @@ import {
 } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import { LEAVE } from '../allocator/calls.ts'
 import { CheckProgress } from './check-progress.ts'
 import { runConfirmedSurvey } from './confirmed-survey.ts'
 import { type CopyGroup, type CopySurvey, lacksCopy } from './copy-survey.ts'

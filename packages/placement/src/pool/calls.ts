@@ -1,6 +1,6 @@
 /** The calls with which members use each other's disks. */
 import { MAX_BLOCKS_ASKED, MAX_SHARDS, PIN_LIMITS } from '@pinset/interface'
-import { UNTIL_DONE } from '@pinset/members'
+import { MAX_CIDS_PER_REQUEST, UNTIL_DONE } from '@pinset/members'
 import { declareCall, field, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
@@ -84,4 +84,12 @@ export const READ = declareCall(
   z.object({ cids: list(cid, MAX_BLOCKS_ASKED), unchecked: z.boolean() }),
   z.null(),
   { timeoutMs: 30_000 },
+)
+
+/** See `HasOptions.checkedWithinMs`. A Kubo reads its whole repository to replace a block. */
+export const CHECK_BLOCKS = declareCall(
+  'ipfs.check-blocks',
+  z.object({ cids: list(cid, MAX_CIDS_PER_REQUEST), checkedWithinMs: count, pin: cid.optional() }),
+  list(z.boolean(), MAX_CIDS_PER_REQUEST),
+  UNTIL_DONE,
 )

@@ -2,8 +2,8 @@
 import type { AbortOptions, PeerId, Pin, PinRecord, PinRequest, StoredRequest } from '@pinset/interface'
 import { findRequests, take } from '@pinset/model'
 
-import type { PoolComponents, PoolMembers } from './pool-members.ts'
-import type { Survey } from './survey.ts'
+import type { PoolComponents, PoolMembers } from './members/pool-members.ts'
+import type { Survey } from './members/survey.ts'
 
 export interface PoolContext extends PoolComponents {
   readonly members: PoolMembers

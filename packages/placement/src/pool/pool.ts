@@ -10,21 +10,21 @@ import type {
   Startable,
   StoredContent,
 } from '@pinset/interface'
-import { CUT } from '@pinset/members'
 import { allocationsOf, canBeSharded } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
+import { CUT } from '../allocator/calls.ts'
 import { findVersions, type PoolContext } from './context.ts'
-import { importEntries } from './import-entries.ts'
-import { OversizedPins } from './oversized-pins.ts'
-import { placeContent } from './place-content.ts'
-import { hasAllBlocks } from './place-stored.ts'
-import { type PoolComponents, PoolMembers } from './pool-members.ts'
-import { PooledUpload } from './pooled-upload.ts'
-import { sumParts } from './shared-bytes.ts'
-import { StoredPins } from './stored-pins.ts'
-import { Survey } from './survey.ts'
+import { type PoolComponents, PoolMembers } from './members/pool-members.ts'
+import { Survey } from './members/survey.ts'
+import { OversizedPins } from './placing/oversized-pins.ts'
+import { placeContent } from './placing/place-content.ts'
+import { hasAllBlocks } from './placing/place-stored.ts'
+import { StoredPins } from './placing/stored-pins.ts'
+import { sumParts } from './shards/shared-bytes.ts'
+import { importEntries } from './storing/import-entries.ts'
+import { PooledUpload } from './upload/pooled-upload.ts'
 
 /** Passes uploads on to their holders, and shards pins. Start it after the pin tracker, and stop it before. */
 export class Pool implements Startable {

@@ -3,12 +3,13 @@
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
 import type { ClusterVisibility, Consensus, PeerId, Rpc } from '@pinset/interface'
-import { askMembers, PUBLIC_PARENT } from '@pinset/members'
+import { askMembers } from '@pinset/members'
 import { bothVersionsOf, listPublicRoots, nameOf, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 
 import { readDenylist } from '../deny/deny-table.ts'
+import { PUBLIC_PARENT } from '../serving/calls.ts'
 
 interface VisibilityComponents {
   readonly consensus: Pick<Consensus & ExtensionHost, 'all' | 'find' | 'peers' | 'status'>

@@ -5,10 +5,12 @@
  * Strangers choose the CIDs. So each member gets one call at a time, and fewer than 1,000 CIDs in a second.
  */
 import type { Consensus, PeerId, Rpc } from '@pinset/interface'
-import { MAX_CIDS_PER_REQUEST, PUBLIC_PINS } from '@pinset/members'
+import { MAX_CIDS_PER_REQUEST } from '@pinset/members'
 import { waitBriefly } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
+
+import { PUBLIC_PINS } from './calls.ts'
 
 export interface MemberSearchComponents {
   readonly consensus: Pick<Consensus, 'status'>

@@ -1,8 +1,8 @@
-import { MAX_OVERLAP_ROOTS, messageOf, type OwnerUsage, type Pin, type PinsetView } from '@pinset/interface'
 /**
  * Measures which blocks the pins of a follow share, so that its quota counts them once. It asks only members about
  * pins that have arrived, because a source may lie.
  */
+import { MAX_OVERLAP_ROOTS, messageOf, type OwnerUsage, type Pin, type PinsetView } from '@pinset/interface'
 import { askOverlap, askStatus } from '@pinset/members'
 import { cidText, hasCopy, nameOf, ownedBy, parseCid, shardsOf } from '@pinset/model'
 

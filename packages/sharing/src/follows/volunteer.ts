@@ -1,13 +1,3 @@
-import {
-  DEFAULT_PIN_OPTIONS,
-  type Denylist,
-  type IndexedRequest,
-  MAX_CIDS_ASKED,
-  type NameRecord,
-  type PinRequest,
-  SourceError,
-} from '@pinset/interface'
-import { cidText, type FoundRequest, inBatches, parseCid } from '@pinset/model'
 /**
  * Follows the public list of another cluster. The first poll compares the whole list with the pinset, and later polls
  * only its changes.
@@ -19,6 +9,16 @@ import { cidText, type FoundRequest, inBatches, parseCid } from '@pinset/model'
  * 3. Record its pins.
  * 4. Keep its proof, which the gateway passes on. So the next volunteer finds all pins of a record here.
  */
+import {
+  DEFAULT_PIN_OPTIONS,
+  type Denylist,
+  type IndexedRequest,
+  MAX_CIDS_ASKED,
+  type NameRecord,
+  type PinRequest,
+  SourceError,
+} from '@pinset/interface'
+import { cidText, type FoundRequest, inBatches, parseCid } from '@pinset/model'
 import { readDenylist } from '@pinset/privacy'
 import { originToMultiaddr } from '@pinset/sources'
 import type { CID } from 'multiformats/cid'

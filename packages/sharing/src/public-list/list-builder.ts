@@ -1,3 +1,12 @@
+/**
+ * On the leader: keeps the public list equal to the public pins. It reads the whole pinset once, and then only the
+ * changed pins. A deny rule may be a hash, so after a change of the rules it reads all pins again, but writes only the
+ * difference.
+ *
+ * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
+ *
+ * The list has the shards of a pin instead of its root, so that small volunteers can take parts.
+ */
 import { followChanges } from '@pinset/consensus/internal'
 import { LIST_NAME } from '@pinset/endpoints'
 import {
@@ -19,15 +28,6 @@ import {
   shardsOf,
   visibilityOf,
 } from '@pinset/model'
-/**
- * On the leader: keeps the public list equal to the public pins. It reads the whole pinset once, and then only the
- * changed pins. A deny rule may be a hash, so after a change of the rules it reads all pins again, but writes only the
- * difference.
- *
- * A pin has a size only after a peer has hashed all its blocks. So the size shows that a pin is verified.
- *
- * The list has the shards of a pin instead of its root, so that small volunteers can take parts.
- */
 import { readDenylist } from '@pinset/privacy'
 import { pause, Worker } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'

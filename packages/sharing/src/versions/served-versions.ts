@@ -1,11 +1,11 @@
-import { followChanges } from '@pinset/consensus/internal'
-import type { DomainStatus } from '@pinset/endpoints'
-import type { Consensus, ListedRequest, OwnedName, PeerId, PinChange, Rpc, Startable } from '@pinset/interface'
 /**
  * Chooses the version of a published name that this peer serves. `docs/decisions/gateway.md` explains the rule.
  *
  * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
  */
+import { followChanges } from '@pinset/consensus/internal'
+import type { DomainStatus } from '@pinset/endpoints'
+import type { Consensus, ListedRequest, OwnedName, PeerId, PinChange, Rpc, Startable } from '@pinset/interface'
 import { askStatus, MAX_CIDS_PER_REQUEST, type MemberReports } from '@pinset/members'
 import {
   allocationsOf,

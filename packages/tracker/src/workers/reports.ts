@@ -1,8 +1,8 @@
-import { splitList } from '@pinset/members'
 /**
  * The step `report`. The holders of a pin wait for different times, and a report in the log ends all their rows. So
  * usually one peer writes, and any other can take its place.
  */
+import { splitList } from '@pinset/members'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 

@@ -1,7 +1,7 @@
 /** Requests that change the settings, users and domains of the cluster, or the allocated peers of many pins. */
 
-import { REBALANCE } from '../../../../packages/members/src/calls/methods.ts'
 import { USER_EXTENSION } from '../../../../packages/peer/src/auth/user-table.ts'
+import { REBALANCE } from '../../../../packages/placement/src/allocator/calls.ts'
 import { DOMAIN_EXTENSION, type DomainChange } from '../../../../packages/sharing/src/domains/domain-table.ts'
 import type { Random } from '../random.ts'
 import { FACTORS } from './pin-options.ts'

@@ -2,7 +2,7 @@
 import { PinsetConsensus } from '@pinset/consensus/internal'
 import type { MemberSettingsChange, PeerId } from '@pinset/interface'
 
-import { LEAVE } from '../../../../packages/members/src/calls/methods.ts'
+import { LEAVE } from '../../../../packages/placement/src/allocator/calls.ts'
 import type { Random } from '../random.ts'
 import type { Strike } from '../rhythm.ts'
 import { harmless } from './attempts.ts'

@@ -18,12 +18,12 @@ import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import type { Plan } from './calls.ts'
-import type { PoolContext } from './context.ts'
-import { type Cut, cutDag, type Link } from './cut-dag.ts'
+import type { Plan } from '../calls.ts'
+import type { PoolContext } from '../context.ts'
+import { type Cut, cutDag, type Link } from '../shards/cut-dag.ts'
+import { sumParts } from '../shards/shared-bytes.ts'
 import { keepShards, type Packing, readEarlierShards } from './keep-shards.ts'
 import { findPieces } from './place-stored.ts'
-import { sumParts } from './shared-bytes.ts'
 
 /** The tracker reports a pin again at each retry. */
 const MAX_WAITING = 1024

@@ -10,7 +10,7 @@ import { splitList } from '@pinset/members'
 import { cidKey } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
-import { sum } from '../allocator/sum.ts'
+import { sum } from '../../allocator/sum.ts'
 import type { Cut, EarlierCut, Piece } from './cut-dag.ts'
 
 /** The first block of a list has the CID of its shard. */

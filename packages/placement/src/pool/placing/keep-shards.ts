@@ -11,16 +11,23 @@ import {
 import { splitList } from '@pinset/members'
 import { allocationsOf, shardsOf } from '@pinset/model'
 
-import { MAX_REPEATED_SHARE } from '../allocator/plan.ts'
-import { sum } from '../allocator/sum.ts'
-import type { Plan, PlannedUnit } from './calls.ts'
-import type { PoolContext } from './context.ts'
-import type { Cut, CutOptions } from './cut-dag.ts'
+import { MAX_REPEATED_SHARE } from '../../allocator/plan.ts'
+import { sum } from '../../allocator/sum.ts'
+import type { Plan, PlannedUnit } from '../calls.ts'
+import type { PoolContext } from '../context.ts'
+import type { PoolMembers, UploadOptions } from '../members/pool-members.ts'
+import { isRefused, toRefusal } from '../members/pool-plans.ts'
+import type { Cut, CutOptions } from '../shards/cut-dag.ts'
+import {
+  type EarlierShards,
+  type PackedShard,
+  packShards,
+  packTop,
+  readShardList,
+  sumBytes,
+} from '../shards/shard-lists.ts'
+import { findBases, sumParts } from '../shards/shared-bytes.ts'
 import { orderHolders } from './keep-whole.ts'
-import type { PoolMembers, UploadOptions } from './pool-members.ts'
-import { isRefused, toRefusal } from './pool-plans.ts'
-import { type EarlierShards, type PackedShard, packShards, packTop, readShardList, sumBytes } from './shard-lists.ts'
-import { findBases, sumParts } from './shared-bytes.ts'
 
 /** See `needsSmallerShards`. */
 const SMALL_SHARD_SHARE = 1 / 8

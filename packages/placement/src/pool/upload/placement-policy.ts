@@ -1,5 +1,5 @@
-import { chooseUpdated } from '@pinset/catalog'
 /** Finds out before the first byte of an upload how many copies its pin will want, and on which peers. */
+import { chooseUpdated } from '@pinset/catalog'
 import {
   type AbortOptions,
   type ImportOptions,
@@ -10,7 +10,7 @@ import {
 import { explainNoLeader } from '@pinset/members'
 import { allocationsOf } from '@pinset/model'
 
-import { findVersions, type PoolContext, wantsShards, type PlacementPolicy } from './context.ts'
+import { findVersions, type PoolContext, wantsShards, type PlacementPolicy } from '../context.ts'
 
 /**
  * A forecast of the options that the pin will get. The pin itself does not depend on it.

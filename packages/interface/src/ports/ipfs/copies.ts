@@ -1,12 +1,12 @@
 /** The part of `IpfsConnector` that manages the pins of the node. Only the pin tracker changes these pins. */
 import type { CID } from 'multiformats/cid'
 
-import type { IpfsError, NoSpaceError, NotArrivedError } from '../errors.ts'
-import type { AbortOptions } from '../options.ts'
-import type { MultiaddrText } from '../peer.ts'
-import type { Pin, PinMode } from '../pins/pin.ts'
-import type { CompleteCopy, PinProgress } from '../status.ts'
-import type { AccessChanges, Provenance } from './ipfs-access.ts'
+import type { IpfsError, NoSpaceError, NotArrivedError } from '../../errors.ts'
+import type { AbortOptions } from '../../options.ts'
+import type { MultiaddrText } from '../../peer.ts'
+import type { Pin, PinMode } from '../../pins/pin.ts'
+import type { CompleteCopy, PinProgress } from '../../status.ts'
+import type { AccessChanges, Provenance } from './access.ts'
 
 /** The fields of a pin that an IPFS node needs. */
 export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>

@@ -2,9 +2,9 @@
 import { IncompleteDagError, type PeerId, type StoredContent } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { Plan, PlannedUnit } from './calls.ts'
-import type { PoolContext } from './context.ts'
-import type { UploadOptions } from './pool-members.ts'
+import type { Plan, PlannedUnit } from '../calls.ts'
+import type { PoolContext } from '../context.ts'
+import type { UploadOptions } from '../members/pool-members.ts'
 
 /** Repeats `place` whenever a further member has failed. Its next plan leaves this member out. */
 export async function avoidFailures<Result>(

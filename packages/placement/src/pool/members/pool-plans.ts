@@ -13,12 +13,12 @@ import {
 import { LRUCache } from 'lru-cache'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import type { Candidate } from '../allocator/allocate.ts'
-import type { Allocator } from '../allocator/allocator.ts'
-import { chooseShardBytes, type Demand, findMaxBytes, listRuns, works } from '../allocator/plan.ts'
-import { sum } from '../allocator/sum.ts'
-import { RESERVATION_MS } from '../allocator/upload-reservations.ts'
-import { PLAN, type Plan, type PlanRequest, RENEW } from './calls.ts'
+import type { Candidate } from '../../allocator/allocate.ts'
+import type { Allocator } from '../../allocator/allocator.ts'
+import { chooseShardBytes, type Demand, findMaxBytes, listRuns, works } from '../../allocator/plan.ts'
+import { sum } from '../../allocator/sum.ts'
+import { RESERVATION_MS } from '../../allocator/upload-reservations.ts'
+import { PLAN, type Plan, type PlanRequest, RENEW } from '../calls.ts'
 
 export interface PlanComponents {
   readonly consensus: Pick<Consensus, 'leader'>

@@ -12,7 +12,7 @@ import {
 import { askOverlap, splitList } from '@pinset/members'
 import { cidKey, isAllocatedTo, shardsOf } from '@pinset/model'
 
-import type { Part } from '../allocator/allocate.ts'
+import type { Part } from '../../allocator/allocate.ts'
 import type { Piece } from './cut-dag.ts'
 import type { EarlierShards } from './shard-lists.ts'
 

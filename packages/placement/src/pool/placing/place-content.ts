@@ -12,18 +12,18 @@ import {
 import { allocationsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { MIN_SHARD_BYTES } from '../allocator/plan.ts'
-import type { PlannedUnit } from './calls.ts'
-import { type PoolContext, wantsShards, type PlacementPolicy } from './context.ts'
-import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
+import { MIN_SHARD_BYTES } from '../../allocator/plan.ts'
+import type { PlannedUnit } from '../calls.ts'
+import { type PoolContext, wantsShards, type PlacementPolicy } from '../context.ts'
+import type { UploadOptions } from '../members/pool-members.ts'
+import { toRefusal } from '../members/pool-plans.ts'
+import { mayBeSpread } from '../members/survey.ts'
+import { type Cut, cutDag, type CutOptions } from '../shards/cut-dag.ts'
+import type { EarlierShards } from '../shards/shard-lists.ts'
+import { findBases, listKeepers, sumParts } from '../shards/shared-bytes.ts'
 import { keepShards, type Packing, readEarlierShards, sizeOf } from './keep-shards.ts'
 import { avoidFailures, followWholePlan } from './keep-whole.ts'
 import { shardInPlace } from './place-stored.ts'
-import type { UploadOptions } from './pool-members.ts'
-import { toRefusal } from './pool-plans.ts'
-import type { EarlierShards } from './shard-lists.ts'
-import { findBases, listKeepers, sumParts } from './shared-bytes.ts'
-import { mayBeSpread } from './survey.ts'
 
 /**
  * Returns the size of the content, and its holders or shards. Afterwards, a member protects each part of the content

@@ -24,7 +24,6 @@ import {
 } from '@pinset/interface'
 import {
   askStat,
-  CHECK_BLOCKS,
   hasContent,
   type IpfsWatch,
   MAX_CIDS_PER_REQUEST,
@@ -39,7 +38,7 @@ import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 
-import { READ } from './calls.ts'
+import { CHECK_BLOCKS, READ } from '../calls.ts'
 import { type FailoverInit, LATE_MS, readWithFailover, streamUntilLate } from './read-failover.ts'
 
 export interface PoolContentComponents {

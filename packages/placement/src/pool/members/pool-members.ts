@@ -22,13 +22,13 @@ import { nameOf } from '@pinset/model'
 import type { PrivateContent } from '@pinset/privacy'
 import type { CID } from 'multiformats/cid'
 
-import type { Allocator } from '../allocator/allocator.ts'
-import { END_UPLOAD, READ, STORE, type StoreRequest, type UploadEnd } from './calls.ts'
-import type { Piece } from './cut-dag.ts'
-import { type ImportComponents, importEntries } from './import-entries.ts'
-import type { PoolContent } from './pool-content.ts'
+import type { Allocator } from '../../allocator/allocator.ts'
+import { END_UPLOAD, READ, STORE, type StoreRequest, type UploadEnd } from '../calls.ts'
+import type { PoolContent } from '../reading/pool-content.ts'
+import type { Piece } from '../shards/cut-dag.ts'
+import { type ImportComponents, importEntries } from '../storing/import-entries.ts'
+import { UploadParts } from '../storing/upload-parts.ts'
 import { PoolPlans } from './pool-plans.ts'
-import { UploadParts } from './upload-parts.ts'
 
 export interface PoolComponents extends ImportComponents {
   readonly consensus: Consensus & ExtensionHost

@@ -1,18 +1,18 @@
-import { findRemovedSizes } from '@pinset/catalog'
 /** Prepares the pin of content that comes back, so that its blocks stay on the members that have them. */
+import { findRemovedSizes } from '@pinset/catalog'
 import { type AbortOptions, NotStoredError, type PeerId, RefusedError, type StoredContent } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { MAX_REPEATED_SHARE } from '../allocator/plan.ts'
-import type { PlannedUnit } from './calls.ts'
-import type { PoolContext, PlacementPolicy } from './context.ts'
-import { type Cut, cutDag, type CutOptions } from './cut-dag.ts'
+import { MAX_REPEATED_SHARE } from '../../allocator/plan.ts'
+import type { PlannedUnit } from '../calls.ts'
+import type { PoolContext, PlacementPolicy } from '../context.ts'
+import type { UploadOptions } from '../members/pool-members.ts'
+import { type Cut, cutDag, type CutOptions } from '../shards/cut-dag.ts'
+import type { EarlierShards } from '../shards/shard-lists.ts'
+import { findBases, sumParts } from '../shards/shared-bytes.ts'
 import { keepShards, type Packing, readEarlierShards, sizeOf } from './keep-shards.ts'
 import { followWholePlan } from './keep-whole.ts'
-import type { UploadOptions } from './pool-members.ts'
-import type { EarlierShards } from './shard-lists.ts'
-import { findBases, sumParts } from './shared-bytes.ts'
 
 /**
  * Like `placeContent`, but the pieces stay on their holders, unless they share blocks with a version elsewhere. The

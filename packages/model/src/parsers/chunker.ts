@@ -1,5 +1,5 @@
 /** How files are cut into blocks. The texts are those of `ipfs add --chunker`. */
-import { InvalidRequestError } from './errors.ts'
+import { InvalidRequestError } from '@pinset/interface'
 
 /** How a file is cut into blocks. All sizes are bytes. */
 export type Chunker =

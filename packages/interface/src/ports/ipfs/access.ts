@@ -1,9 +1,9 @@
 /** What an IPFS node must know to keep private content inside of the cluster. */
 import type { CID } from 'multiformats/cid'
 
-import type { AbortOptions } from '../options.ts'
-import type { Pin, PinMode } from '../pins/pin.ts'
-import type { PinsetPosition } from './consensus.ts'
+import type { AbortOptions } from '../../options.ts'
+import type { Pin, PinMode } from '../../pins/pin.ts'
+import type { PinsetPosition } from '../consensus.ts'
 
 /**
  * The visibility of one CID, as the peer sends it to its IPFS node. `state` is one of:

@@ -6,7 +6,7 @@ import { type Block, carHeader, carSection, isBlockOf, readCar } from '@pinset/d
 import { MAX_CIDS_ASKED } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { sum } from '../allocator/sum.ts'
+import { sum } from '../../allocator/sum.ts'
 import { SectionReader } from './section-reader.ts'
 
 export interface SkipOptions {

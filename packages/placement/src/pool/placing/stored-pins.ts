@@ -1,10 +1,10 @@
-import { findRemovedSizes, RemovedCids } from '@pinset/catalog'
 /**
  * Places new pins so that stored blocks stay where they are. Removed content counts as room, so a peer that gathered
  * one removed pin would delete another.
  *
  * Only removed CIDs and the lines of an export wait for the members. Other content may move after its pin.
  */
+import { findRemovedSizes, RemovedCids } from '@pinset/catalog'
 import { IDENTITY } from '@pinset/dag'
 import {
   type AbortOptions,
@@ -19,13 +19,13 @@ import { isReservedOwner, nameOf } from '@pinset/model'
 import type { PinPlacer, PlacedWrite, PlaceOptions } from '@pinset/privacy'
 import { randomUUID } from 'node:crypto'
 
-import { MIN_SHARD_BYTES } from '../allocator/plan.ts'
-import { sum } from '../allocator/sum.ts'
-import { findVersions, type PoolContext } from './context.ts'
+import { MIN_SHARD_BYTES } from '../../allocator/plan.ts'
+import { sum } from '../../allocator/sum.ts'
+import { findVersions, type PoolContext } from '../context.ts'
+import { mayBeSpread, type Presence } from '../members/survey.ts'
+import { MAX_COMPARED_VERSIONS } from '../shards/shared-bytes.ts'
 import { avoidFailures } from './keep-whole.ts'
 import { shardInPlace } from './place-stored.ts'
-import { MAX_COMPARED_VERSIONS } from './shared-bytes.ts'
-import { mayBeSpread, type Presence } from './survey.ts'
 
 /** A small upload up to this share of the free space skips the slow search of the removed pins. */
 const TINY_SHARE = 0.001
