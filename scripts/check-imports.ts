@@ -7,7 +7,6 @@
  * - The libraries name no command, flag or setting of the program, and the Raft library names no pins.
  * - A package has few files outside of folders.
  * - Only the parsers, which have the limits, use the libraries that read CIDs, peer ids, multiaddrs and blocks.
- * - Above `consensus`, pin requests reach the log only through the gate that decides their visibility.
  * - Only a few packages name a feature, in code, `.proto` files or comments.
  */
 import { globSync, readFileSync } from 'node:fs'
@@ -56,17 +55,6 @@ const PARSERS = [
   { file: 'packages/dag/src/car-reader/car-reader.ts', code: /import(?! type)[^']*'@ipld\/car\b/u },
   { file: 'packages/dag/src/codecs/ipld-codecs.ts', code: /'@ipld\/dag-\w+'/u },
 ]
-
-const GATE = 'packages/privacy/src/gate/visibility-gate.ts'
-const MAY_LOG_PINS = new Set([
-  GATE,
-  // It adds shards to a request, and changes none of its options.
-  'packages/placement/src/pool/placing/oversized-pins.ts',
-  // Its port leads to the gate.
-  'packages/catalog/src/lists/list-writer.ts',
-  // It changes only the successor of a request.
-  'packages/catalog/src/versions/request-store.ts',
-])
 
 /** The package with the features, and those that show them to users. */
 const MAY_NAME_FEATURES = new Set(['sharing', 'endpoints', 'client', 'cli', 'dashboard'])
@@ -183,9 +171,6 @@ function checkFile(name: string, file: string): void {
   for (const parser of PARSERS) {
     const found = file === parser.file ? undefined : parser.code.exec(code)?.[0]
     if (found !== undefined) problems.push(`${file}: ${found} has no limit; use ${parser.file}`)
-  }
-  if (name !== 'consensus' && !MAY_LOG_PINS.has(file) && /(?<!\bgate)\.logPins?\b/u.test(code)) {
-    problems.push(`${file}: writes a pin request to the log, and so could publish content; use ${GATE}`)
   }
   const isImpure = /\b(Date|Math\.random|setTimeout|setInterval|Promise|queueMicrotask)\b\s*[.(<]/u.test(code)
   if (name === 'raft' && !file.endsWith('/ports.ts') && isImpure) {

@@ -24,17 +24,18 @@ import {
   type ClusterPins,
   type ClusterVersions,
   type Consensus,
+  type GateOptions,
   type GlobalPinInfo,
   IncompleteDagError,
   InvalidRequestError,
   type Member,
+  type PinLog,
   type PinRequest,
-  type PinWriteOptions,
-  type StoredContent,
   QUOTA_REFUSALS,
   QuotaExceededError,
   RefusedError,
   type RpcMethod,
+  type StoredContent,
 } from '@pinset/interface'
 import { askMembers, askStat, explainNoLeader, type MemberResponse } from '@pinset/members'
 import { bytesText, countText, isReservedOwner, nameOf, parseCid, usageText } from '@pinset/model'
@@ -236,8 +237,8 @@ function createWrites(
 async function logWholeOrSharded(
   { gate, pool }: ClusterComponents,
   request: PinRequest,
-  options: PinWriteOptions,
-): ReturnType<Consensus['logPin']> {
+  options: GateOptions,
+): ReturnType<PinLog['logPin']> {
   try {
     return await gate.logPin(request, options, pool.storedPins)
   } catch (refusal) {
@@ -247,7 +248,7 @@ async function logWholeOrSharded(
     if (plan === undefined) throw refusal
     if (plan === 'placed') return await gate.logPin(request, options, pool.storedPins)
 
-    const write = ({ shards, holder, isPlanned, ...placed }: StoredContent): ReturnType<Consensus['logPin']> =>
+    const write = ({ shards, holder, isPlanned, ...placed }: StoredContent): ReturnType<PinLog['logPin']> =>
       gate.logPin({ ...request, ...placed }, { ...options, holder, isPlanned, shards })
 
     return await pool.withPlacement(request, write, options).catch((err: unknown) => {

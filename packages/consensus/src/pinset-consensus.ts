@@ -7,25 +7,28 @@ import {
   type ConsensusEvents,
   type FoundPins,
   type LeaderTask,
+  type LogPinOptions,
   type OwnedName,
   type PinDefaults,
+  type PinLog,
   type PinManyOptions,
   type PinOutcome,
   type PinRequest,
+  type PinRequestId,
   type PinsetPosition,
   type PinsetView,
   type PinUpdate,
-  type PinWriteOptions,
   type QuotaChange,
   type ReadOptions,
   RefusedError,
+  type RewriteOptions,
   type UnappliedEntries,
   type UnpinOutcome,
   type UnpinWriteOptions,
   type Visibility,
   type Written,
 } from '@pinset/interface'
-import { bytesKey } from '@pinset/model'
+import { bytesKey, cidOfRequestId, requestWithId } from '@pinset/model'
 import { Replica, type ReplicaComponents, type ReplicaInit } from '@pinset/replica/internal'
 import type { CID } from 'multiformats/cid'
 
@@ -62,11 +65,11 @@ export interface PinsetConsensusComponents extends Omit<ReplicaComponents, 'mach
 
 /**
  * One peer of a replicated pinset: a `Replica` whose commands are LogPin and LogUnpin. AddPeer and RmPeer change its
- * members. `Consensus` in `@pinset/interface` describes the methods.
+ * members. `Consensus` and `PinLog` in `@pinset/interface` describe the methods.
  */
 export class PinsetConsensus
   extends Replica<PinsetCommand, CommandOutcome, ConsensusEvents>
-  implements Consensus, ExtensionHost
+  implements Consensus, ExtensionHost, PinLog
 {
   readonly #extensions: readonly Extension[]
   readonly #storage: ReplicaComponents['storage']
@@ -93,7 +96,7 @@ export class PinsetConsensus
     this.events.on('entries:apply', ({ revision }) => this.#emitChanges(revision, changes.splice(0)))
   }
 
-  async logPin(request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
+  async logPin(request: PinRequest, options: LogPinOptions = {}): Promise<Committed<PinOutcome>> {
     return await this.#write({ kind: 'pin', pin: toLoggedRequest(request) }, options)
   }
 
@@ -102,15 +105,42 @@ export class PinsetConsensus
     return await this.#write({ kind: 'unpin', removal: { cid, owner, requestId, ifRequestExists } }, options)
   }
 
-  async logPins(...[pins, options = {}]: Parameters<Consensus['logPins']>): ReturnType<Consensus['logPins']> {
+  async logPins(...[pins, options = {}]: Parameters<PinLog['logPins']>): ReturnType<PinLog['logPins']> {
     return await this.#write({ kind: 'pin-many', pins: pins.map(toLoggedRequest) }, options)
   }
 
-  async logUnpins(...[removed, options = {}]: Parameters<Consensus['logUnpins']>): ReturnType<Consensus['logPins']> {
+  async logSuccessor(...[id, change, options]: Parameters<Consensus['logSuccessor']>): Promise<Committed<PinOutcome>> {
+    return await this.#rewrite(id, { successor: change.successor, causedByKeep: change.causedByKeep }, options)
+  }
+
+  async logShards(...[id, content, options]: Parameters<Consensus['logShards']>): Promise<Committed<PinOutcome>> {
+    return await this.#rewrite(id, { bytes: content.bytes }, options, content.shards)
+  }
+
+  /** Reads the request itself, so that the caller cannot pass other options. */
+  async #rewrite(
+    id: PinRequestId,
+    change: Pick<PinRequest, 'bytes' | 'causedByKeep' | 'successor'>,
+    { actor, ifModifiedIndex, signal }: RewriteOptions,
+    shards?: LogPinOptions['shards'],
+  ): Promise<Committed<PinOutcome>> {
+    const cid = cidOfRequestId(id)
+    const { records, revision } = await this.find(cid === null ? [] : [cid], { signal })
+    const found = requestWithId(records[0], id)
+    const modifiedIndex = records[0]?.modifiedIndex ?? 0
+    if (found === undefined || modifiedIndex !== ifModifiedIndex) {
+      return { outcome: { kind: 'conflict', modifiedIndex }, revision }
+    }
+
+    const request = { ...found.request, ...change, pinUpdate: null }
+    return await this.logPin(request, { actor, ifModifiedIndex, shards, signal })
+  }
+
+  async logUnpins(...[removed, options = {}]: Parameters<Consensus['logUnpins']>): ReturnType<PinLog['logPins']> {
     return await this.#write({ kind: 'unpin-many', removals: removed.map((each) => toRemoval(each, options)) }, options)
   }
 
-  async logUpdates(given: readonly PinUpdate[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
+  async logUpdates(given: readonly PinUpdate[], options: PinManyOptions = {}): ReturnType<PinLog['logPins']> {
     const updates = given.map(({ cid, bytes, allocations = [], provenance, ifMode }) => ({
       cid,
       bytes,
@@ -267,10 +297,7 @@ export class PinsetConsensus
   }
 
   /** The casts are safe: an idempotency key returns an earlier outcome only for the same kind of request. */
-  async #write<Outcome>(
-    request: PinsetRequest,
-    options: PinWriteOptions & PinManyOptions,
-  ): Promise<Committed<Outcome>> {
+  async #write<Outcome>(request: PinsetRequest, options: LogPinOptions & PinManyOptions): Promise<Committed<Outcome>> {
     const committed = await this.propose(toCommand(request, options), { signal: options.signal })
     if (committed.outcome.revision === undefined) return committed as Committed<Outcome>
 

@@ -107,7 +107,7 @@ export interface AddedUser extends Written {
 
 /**
  * The users of a cluster. `add`, `remove` and `setQuota` are writes: they throw the same errors as
- * `Consensus.logPin`.
+ * `PinLog.logPin`.
  */
 export interface Users {
   readonly count: number

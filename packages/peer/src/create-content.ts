@@ -1,7 +1,6 @@
 /** Wires the parts that make the IPFS node keep the pinset, and that decide who may read its content. */
 import { findRemovedSizes } from '@pinset/catalog'
 import { OFF } from '@pinset/config'
-import type { PinsetConsensus } from '@pinset/consensus/internal'
 import type { Rpc, Startable } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { IpfsConnections, IpfsWatch, type MemberReports, watchSiblings } from '@pinset/members'
@@ -16,13 +15,14 @@ import { join } from 'node:path'
 
 import type { RemovalMarker } from './auth/removal-marker.ts'
 import { forgetBlocksAtRemovals } from './block-cache.ts'
+import type { Core } from './create-core.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { readIpfsSecret } from './repo/ipfs-secret.ts'
 import type { StartedIpfs } from './start-ipfs.ts'
 
 interface ContentComponents {
   readonly transport: Transport
-  readonly consensus: PinsetConsensus
+  readonly consensus: Core['consensus']
   readonly rpc: Rpc
   readonly environment: LevelEnvironment
   readonly ipfsNode: StartedIpfs

@@ -4,7 +4,7 @@ import type { StartWait } from '@pinset/api'
 import type { Allocate } from '@pinset/consensus'
 import { type AllocateAll, createPinsetMachine, PinsetConsensus } from '@pinset/consensus/internal'
 import { advise } from '@pinset/endpoints'
-import type { AbortOptions, Rpc } from '@pinset/interface'
+import type { AbortOptions, PinLog, Rpc } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
 import { openDirectory, type OpenedDirectory, type Owned } from '@pinset/replica/internal'
 import { waitBriefly } from '@pinset/resources'
@@ -35,8 +35,10 @@ interface CoreComponents extends Pick<CoreStartOptions, 'onWaiting'> {
 export interface Core {
   /** Carries the messages of Raft, snapshots and RPCs between the members. */
   readonly transport: Transport
-  /** Applies LogPin, LogUnpin, AddPeer and RmPeer. */
-  readonly consensus: PinsetConsensus
+  /** Applies LogPin, LogUnpin, AddPeer and RmPeer. Its type hides the writes of `pinLog`. */
+  readonly consensus: Omit<PinsetConsensus, keyof PinLog>
+  /** Only for the visibility gate. */
+  readonly pinLog: PinLog
   /** Calls other members, and handles their calls. A follower also forwards its writes with it. */
   readonly rpc: Rpc
   readonly storage: OpenedDirectory['storage']
@@ -139,5 +141,5 @@ export async function createCore(
     await consensus.leadAlone()
   }
 
-  return { transport, consensus, rpc, storage, start }
+  return { transport, consensus, pinLog: consensus, rpc, storage, start }
 }

@@ -167,7 +167,7 @@ async function createClusterParts(
   { directory, config, identity: { peerId }, logger, bootstrap }: PeerOptions,
   owned: Owned,
 ): Promise<ClusterParts> {
-  const { transport, consensus, rpc } = core
+  const { transport, consensus, pinLog, rpc } = core
   const { ipfs, poolContent, watch, ipfsConnections, siblings, tracker, privateContent, publicContent } = content
   const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
 
@@ -194,7 +194,7 @@ async function createClusterParts(
     const about = { ...self, directory: directory.path }
     return metricsText({ ...parts, recentDepartures, connections: transport }, about, options)
   }
-  const gate = new VisibilityGate({ consensus, ipfs: poolContent, rpc, privateContent, tracker })
+  const gate = new VisibilityGate({ consensus, pinLog, ipfs: poolContent, rpc, privateContent, tracker })
   const { bulk } = transport
   const pool = new Pool(
     { consensus, rpc, bulk, ipfs, content: poolContent, watch, tracker, privateContent, allocator, reports, logger },

@@ -104,7 +104,7 @@ async function peerWithNewcomer(
         content,
         pool: new Pool({ ...parts, logger: silentLogger }, SELF),
         privateContent,
-        gate: new VisibilityGate({ consensus, ipfs, rpc, privateContent, tracker }),
+        gate: new VisibilityGate({ consensus, pinLog: consensus, ipfs, rpc, privateContent, tracker }),
         publicContent: { parentOf: async () => undefined, search: async () => [] },
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),

@@ -1,5 +1,5 @@
 /** The writes of a token with the scope `add`. A stolen token must not be able to destroy or publish any pin. */
-import type { Committed, PinOutcome, PinRequest, PinWriteOptions, StoredRequest } from '@pinset/interface'
+import type { Committed, PinOutcome, PinRequest, PinWriteOptions, StoredRequest, WriterRights } from '@pinset/interface'
 import { awaitsProvenance, isWeaker, newestRequest, visibilityOf, withOptions } from '@pinset/model'
 
 import { ForbiddenError } from '../failure.ts'
@@ -14,7 +14,7 @@ import { pinOwn } from './owner-writes.ts'
 export async function addRequest(
   owned: Owned,
   request: PinRequest,
-  given: PinWriteOptions = {},
+  given: PinWriteOptions & WriterRights = {},
 ): Promise<Committed<PinOutcome>> {
   const { cid, name } = request
   const options = { ...given, onlyAdds: true }

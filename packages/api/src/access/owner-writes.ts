@@ -1,5 +1,5 @@
 /** The writes of one owner. They never change the requests of another owner. */
-import type { Committed, PinOutcome, PinRequest, PinWriteOptions, WriteOptions } from '@pinset/interface'
+import type { ClusterPins, Committed, PinOutcome, PinRequest, WriteOptions } from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -10,7 +10,7 @@ import { checkOwner, type Owned } from './owner-view.ts'
 export async function pinOwn(
   owned: Owned,
   request: PinRequest,
-  options: PinWriteOptions = {},
+  options: Parameters<ClusterPins['pin']>[1] = {},
 ): Promise<Committed<PinOutcome>> {
   const own = asOwn(owned, request)
   return await writeIf(owned, request.cid, options, (condition) => owned.cluster.pin(own, condition))

@@ -1,18 +1,12 @@
 /** Only a feature of the cluster adds to the pins of a reserved owner. Administrators may change and remove them. */
-import {
-  type Consensus,
-  InvalidRequestError,
-  LOCAL_USER,
-  type PinRequest,
-  type PinWriteOptions,
-} from '@pinset/interface'
+import { type Consensus, type GateOptions, InvalidRequestError, LOCAL_USER, type PinRequest } from '@pinset/interface'
 import { isReservedOwner } from '@pinset/model'
 
 /** @throws {InvalidRequestError} when one of these requests is new, and its owner is reserved. */
 export async function checkReservedOwners(
   consensus: Pick<Consensus, 'find'>,
   requests: readonly PinRequest[],
-  { isFeature, isNew, signal }: PinWriteOptions,
+  { isFeature, isNew, signal }: GateOptions,
 ): Promise<void> {
   if (isFeature === true) return
 

@@ -11,6 +11,7 @@ import {
   type NameConditions,
   PIN_MANY_LIMITS,
   type PinListOptions,
+  type PinLog,
   type PinManyOutcome,
   type PinManyProgress,
   type PinRecord,
@@ -29,10 +30,9 @@ import { ListedNames } from './listed-names.ts'
 import { Group, groupsOf, roundsOf } from './pin-groups.ts'
 import type { Replacement } from './replacement.ts'
 
-export type ListConsensus = Pick<
-  Consensus,
-  'find' | 'logPins' | 'logUnpins' | 'state' | 'status' | 'waitForRevision' | 'waitForSync'
->
+/** In a peer, `logPins` leads to the visibility gate. */
+export type ListConsensus = Pick<PinLog, 'logPins'> &
+  Pick<Consensus, 'find' | 'logUnpins' | 'state' | 'status' | 'waitForRevision' | 'waitForSync'>
 
 export interface ListWriterComponents {
   readonly consensus: ListConsensus

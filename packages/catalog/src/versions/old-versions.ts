@@ -38,7 +38,7 @@ const MAX_REQUESTS_PER_ROUND = 100_000
 const MAX_COMPARED_VERSIONS = 32
 
 export interface OldVersionsComponents extends VerifyCopiesComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'logPin' | 'logUnpin' | 'peers' | 'state'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'logSuccessor' | 'logUnpin' | 'peers' | 'state'>
   readonly logger: Logger
 }
 

@@ -1,14 +1,14 @@
 /** Reads and rewrites single requests. */
 import {
+  type AbortOptions,
   type Committed,
   type Consensus,
-  type AbortOptions,
   type DagReader,
+  type GateOptions,
   type Logger,
   NotFoundError,
   type PinOutcome,
   type PinRequest,
-  type PinWriteOptions,
   RefusedError,
   type RequestWriteOptions,
   type StoredRequest,
@@ -17,13 +17,13 @@ import {
 import { cidOfRequestId, type FoundRequest, requestWithId } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-interface RecordOptions extends PinWriteOptions {
+interface RecordOptions extends GateOptions {
   /** The request exists with this expiry, which may have passed: a cluster on hold removes nothing. */
   readonly keepsExpiry?: boolean
 }
 
 export interface VersionComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'hasSettings' | 'logPin' | 'logRename' | 'logUnpin' | 'state'>
+  readonly consensus: Pick<Consensus, 'find' | 'hasSettings' | 'logRename' | 'logSuccessor' | 'logUnpin' | 'state'>
   readonly content: { openStored(root: CID, options: AbortOptions): Promise<DagReader> }
   /** Checks the options of a request, and writes it to the log. */
   readonly record: (request: PinRequest, options: RecordOptions) => Promise<Committed<PinOutcome>>
@@ -74,7 +74,7 @@ interface SuccessorOptions extends RequestWriteOptions, Pick<PinRequest, 'caused
  * @throws {RefusedError} when the log refuses the change.
  */
 export async function setSuccessor(
-  consensus: Pick<Consensus, 'find' | 'logPin'>,
+  consensus: Pick<Consensus, 'find' | 'logSuccessor'>,
   id: string,
   successor: string | undefined,
   options: SuccessorOptions,
@@ -84,10 +84,10 @@ export async function setSuccessor(
     const found = await findRequest({ consensus }, id, options)
     if (found === undefined || options.onlyIf?.(found.request) === false) return undefined
 
-    const next = { ...found.request, successor, causedByKeep, pinUpdate: null }
-    const ifModifiedIndex = found.record.modifiedIndex
-    const { outcome, revision } = await consensus.logPin(next, { actor, signal, ifModifiedIndex })
-    if (outcome.kind === 'refused') throw new RefusedError(`${next.cid.toString()} was not changed: ${outcome.reason}`)
+    const { cid } = found.request
+    const writing = { actor, signal, ifModifiedIndex: found.record.modifiedIndex }
+    const { outcome, revision } = await consensus.logSuccessor(id, { successor, causedByKeep }, writing)
+    if (outcome.kind === 'refused') throw new RefusedError(`${cid.toString()} was not changed: ${outcome.reason}`)
     if (outcome.kind === 'pinned') return { revision }
   }
 }

@@ -7,6 +7,7 @@ import {
   type ClusterPins,
   type Committed,
   InvalidRequestError,
+  type LogPinOptions,
   type NameSettings,
   type PinOutcome,
   type PinRequest,
@@ -30,7 +31,8 @@ import { checkSuccessor, setSuccessor, type VersionComponents } from './request-
 import { applyRetention, checkFirstRetention } from './retention.ts'
 
 type Options = VersionWriteOptions &
-  Pick<PinWriteOptions, 'idempotencyKey' | 'isAttempt' | 'isNew' | 'original'> &
+  PinWriteOptions &
+  Pick<LogPinOptions, 'isAttempt'> &
   Pick<ReadOptions, 'minRevision'>
 
 /**
@@ -200,7 +202,7 @@ async function conditionsOf(
   read: ReadName,
   { settings, isNew }: Decision,
   options: Options,
-): Promise<PinWriteOptions> {
+): Promise<LogPinOptions> {
   const { owner, name, revision } = read
   if (read.isPlain && !read.given.createdMs) return {}
 
@@ -218,7 +220,7 @@ async function commit(
   components: VersionComponents,
   read: ReadName,
   { request, settings, isNew }: Decision,
-  options: Options & PinWriteOptions,
+  options: Options & LogPinOptions,
 ): Promise<Committed<PinOutcome>> {
   checkSettings(settings)
   for (const old of options.replaces ?? []) {

@@ -1,5 +1,5 @@
 /** The commands of the pinset, as they are in the log. */
-import { InvalidRequestError, PIN_MANY_LIMITS, type PinManyOptions, type PinWriteOptions } from '@pinset/interface'
+import { InvalidRequestError, type LogPinOptions, PIN_MANY_LIMITS, type PinManyOptions } from '@pinset/interface'
 import { bytesKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import { idempotencyKey, logField, parseIdempotencyKey } from '@pinset/replica/internal'
@@ -41,7 +41,7 @@ export const commandCodec = createCodec(
 export type PinsetCommand = ValueOf<typeof commandCodec>
 
 /** @throws {InvalidRequestError} when an option is invalid. */
-export function toCommand(request: PinsetRequest, options: PinWriteOptions & PinManyOptions): PinsetCommand {
+export function toCommand(request: PinsetRequest, options: LogPinOptions & PinManyOptions): PinsetCommand {
   const { idempotencyKey: key, actor = '', isNew = false, isUpload = false, ifNameUnchangedSince = null } = options
   const ifModifiedIndex = options.ifModifiedIndex ?? options.ifUnchangedSince ?? null
   if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {

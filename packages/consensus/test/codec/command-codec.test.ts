@@ -1,4 +1,4 @@
-import { CorruptError, InvalidRequestError, PIN_LIMITS, type PinWriteOptions } from '@pinset/interface'
+import { CorruptError, InvalidRequestError, type LogPinOptions, PIN_LIMITS } from '@pinset/interface'
 import { pb } from '@pinset/protocol'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
@@ -219,7 +219,7 @@ describe('idempotency-key', () => {
 
   it('toCommand() gives another fingerprint for every part of the request', () => {
     const idempotencyKey = '018bcfe5-6800-7abc-8def-0123456789ab'
-    const fingerprint = ({ request, ...options }: Pick<PinsetCommand, 'request'> & PinWriteOptions): string =>
+    const fingerprint = ({ request, ...options }: Pick<PinsetCommand, 'request'> & LogPinOptions): string =>
       Buffer.from(toCommand(request, { ...options, idempotencyKey }).idempotency?.fingerprint ?? []).toString('hex')
     const asked = {
       request: { kind: 'unpin', removal: { cid: cidOf(1) } },

@@ -32,7 +32,7 @@ export interface ClusterDenylist {
    * @throws {InvalidRequestError} when a rule is malformed. Nothing has changed.
    * @throws {NotFoundError} when none of the rules to remove exists.
    * @throws {RefusedError} when there are too many rules.
-   * @throws the same errors as `Consensus.logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   changeDenyRules(change: DenyChange, options?: AbortOptions): Promise<{ readonly revision: number }>
 }

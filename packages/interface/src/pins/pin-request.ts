@@ -4,9 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { WriteOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 import type { Visibility } from '../visibility.ts'
-import type { NameConditions, NameSettings } from './name.ts'
+import type { NameSettings } from './name.ts'
 import type { Pin, PinOptions } from './pin.ts'
-import type { Shard } from './shard.ts'
 import type { SizeSum } from './usage.ts'
 
 /**
@@ -90,46 +89,6 @@ export interface PinRecord {
    * The log index of the entry that made this pin, if it is not `modifiedIndex`. Views of one owner may leave it out.
    */
   readonly createdIndex?: number | undefined
-}
-
-/** The options for recording one pin request. */
-export interface PinWriteOptions extends WriteOptions, NameConditions {
-  /**
-   * Add a new request, even if the owner already has one with this name and CID. `createdMs` is then a lower limit for
-   * the time of the new request.
-   */
-  readonly isNew?: boolean | undefined
-  /** The caller retries after a conflict. So a conflict is not stored as the result for `idempotencyKey`. */
-  readonly isAttempt?: boolean | undefined
-  /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
-  readonly isUpload?: boolean
-  /**
-   * The member that stores the whole upload. Other peers fetch from it without asking who has the content. The value is
-   * in the log entry, but not in the pinset.
-   */
-  readonly holder?: PeerId | undefined
-  /** `holders` are the peers on which space was reserved for this content. The leader replaces only lost peers. */
-  readonly isPlanned?: boolean | undefined
-  /**
-   * Sets the shards of the pin, unless the pin has some. They must cover the DAG, so they must not come from a user.
-   */
-  readonly shards?: readonly Shard[] | undefined
-  /** For an upload: the known paths of its root, for the check for files such as `.env`. They are not stored. */
-  readonly paths?: readonly string[] | undefined
-  /** The caller is a feature of the cluster, so it may add requests of a reserved owner. Clients cannot set this. */
-  readonly isFeature?: boolean | undefined
-  /**
-   * The caller has the scope `add`. The write must not change the retention or the visibility of what exists. It makes
-   * new content public only if `defaultVisibility` is `public`.
-   */
-  readonly onlyAdds?: boolean | undefined
-  /** See `User.visibility`. It never publishes a private pin of the owner. */
-  readonly defaultVisibility?: Visibility | undefined
-  /**
-   * The request as the client sent it, before missing options were filled in from the pinset. A retry with the same
-   * `idempotencyKey` is compared with this request, because the pinset may give other options by then.
-   */
-  readonly original?: (PinRequest & Pick<WriteOptions, 'ifModifiedIndex'>) | undefined
 }
 
 /** Says which requests for a CID are removed. By default: all. */

@@ -17,16 +17,25 @@ export interface Shard {
   readonly holders: readonly PeerId[]
 }
 
+/** Where the members have stored content that is about to be pinned. */
+export interface ContentLocation {
+  /**
+   * The member that stores the whole upload. Other peers fetch from it without asking who has the content. The value is
+   * in the log entry, but not in the pinset.
+   */
+  readonly holder?: PeerId | undefined
+  /** The `holders` of the request have reserved space for this content. The leader replaces only lost peers. */
+  readonly isPlanned?: boolean | undefined
+  /** The shards, which cover the whole DAG. They replace the present shards only in an upload. */
+  readonly shards?: readonly Shard[] | undefined
+}
+
 /** The size and the location of content that members have stored, but not pinned yet. Pass it to the pin request. */
-export interface StoredContent {
+export interface StoredContent extends ContentLocation {
   /** For `PinRequest.bytes`. */
   readonly bytes: number
   /** For `PinRequest.holders`. */
   readonly holders: readonly PeerId[]
-  /** For `PinWriteOptions`. */
-  readonly holder?: PeerId | undefined
-  readonly isPlanned?: boolean | undefined
-  readonly shards?: readonly Shard[] | undefined
 }
 
 /** The part of a sharded pin that one peer has to keep. */

@@ -8,7 +8,8 @@ import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { ReplicationFactors } from '../pins/defaults.ts'
 import type { ClusterDenylist } from '../pins/denylist.ts'
 import type { NameSettings } from '../pins/name.ts'
-import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
+import type { PinRequest, UnpinOptions } from '../pins/pin-request.ts'
+import type { LogPinOptions, PinWriteOptions, WriterRights } from '../pins/pin-write.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { CopyCounts, Departures, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { Users } from '../user.ts'
@@ -175,7 +176,7 @@ export interface ListedPin extends PinRequest {
 }
 
 /** The options of `ClusterPins.pinMany`. */
-export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'isFeature' | 'signal'> {
+export interface PinListOptions extends Pick<PinWriteOptions, 'actor' | 'signal'>, Pick<WriterRights, 'isFeature'> {
   /** Refuse to change pins that somebody has changed after this revision. */
   readonly unchangedSince?: number | undefined
   /**
@@ -364,7 +365,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    */
   checkPinOptions(options: PinOptions): void
   /**
-   * Records a pin request, as `Consensus.logPin` does. Resolves when a majority has the pin on disk. The peers fetch
+   * Records a pin request, as `PinLog.logPin` does. Resolves when a majority has the pin on disk. The peers fetch
    * the content afterwards.
    *
    * The CID becomes the newest version of its name. If the name has settings, or gets `keep` or `source`, they work as
@@ -376,11 +377,11 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    *   const { outcome } = await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'photos' })
    *   if (outcome.kind !== 'pinned') throw new Error(`not pinned: ${outcome.kind}`)
    *
-   * @throws the same errors as `Consensus.logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   pin(
     request: PinRequest & Omit<VersionOptions, 'ifNewest'>,
-    options?: PinWriteOptions & VersionWriteOptions,
+    options?: PinWriteOptions & VersionWriteOptions & Pick<LogPinOptions, 'isAttempt'>,
   ): Promise<Committed<PinOutcome>>
   /**
    * Pins many CIDs, with much less work than single calls. Consecutive requests with equal options are batched into one
@@ -393,7 +394,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the
    * number of recorded pins, and then the error is thrown. It is safe to repeat the whole list.
    *
-   * @throws the same errors as `Consensus.logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   pinMany<Request extends ListedPin>(
     requests: AsyncIterable<Request>,
@@ -403,7 +404,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    * Removes a pin. A CID without a pin gives the outcome `not-pinned`. The content stays on the disks until a garbage
    * collection.
    *
-   * @throws the same errors as `Consensus.logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   unpin(cid: CID, options?: UnpinOptions): Promise<Committed<UnpinOutcome>>
   /**

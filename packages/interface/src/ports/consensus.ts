@@ -7,18 +7,19 @@ import type { PeerId } from '../peer.ts'
 import type { PinDefaults } from '../pins/defaults.ts'
 import type { NameConditions, NameSettings, OwnedName, RenameStep } from '../pins/name.ts'
 import type {
+  AllocationSum,
   IndexedRequest,
   OwnerUsage,
-  AllocationSum,
   PinRecord,
   PinRequest,
   PinRequestId,
-  PinWriteOptions,
   RequestSelection,
   StoredRequest,
   UnpinWriteOptions,
 } from '../pins/pin-request.ts'
+import type { LogPinOptions } from '../pins/pin-write.ts'
 import type { Pin, PinUpdate } from '../pins/pin.ts'
+import type { StoredContent } from '../pins/shard.ts'
 import type { SizeSum } from '../pins/usage.ts'
 import type { QuotaChange } from '../user.ts'
 import type { Visibility } from '../visibility.ts'
@@ -177,7 +178,7 @@ export interface PinChange {
   readonly record: PinRecord | undefined
   /** The record before the change. Undefined: there was none, or it is not known. */
   readonly before?: PinRecord | undefined
-  /** See `PinWriteOptions.holder`. */
+  /** See `ContentLocation.holder`. */
   readonly holder?: PeerId | undefined
   /** The content was just uploaded to a peer. */
   readonly isUpload?: boolean | undefined
@@ -202,33 +203,14 @@ export interface ConsensusEvents extends ReplicaEvents {
   'record:apply': { readonly revision: number; readonly changes: readonly PinChange[] }
 }
 
-/** The replicated pinset. Every method works on every peer. Followers forward writes to the leader. */
-export interface Consensus extends Replication {
-  readonly events: Emitter<ConsensusEvents>
+/** The options of a change of a stored request. */
+export interface RewriteOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
+  /** From a read on this peer. The outcome is `conflict` if the pin has changed since then, or the request is gone. */
+  readonly ifModifiedIndex: number
+}
 
-  /** The status of the replica, with the defaults for pins and the pins of each member. Reads only memory. */
-  status(): ClusterStatus
-  /** Whether any pin has shards. Reads only memory. */
-  hasShards(): boolean
-  /** The default replication factors. Unlike `status`, this is cheap enough to call for each pin. */
-  defaultReplication(): ClusterStatus['replication']
-  /**
-   * Changes these defaults for new pins. Existing pins do not change.
-   *
-   * @throws the same errors as `logPin`.
-   */
-  logDefaults(defaults: Partial<PinDefaults>, options?: AbortOptions): Promise<Written>
-  /**
-   * The visibility for added content. Undefined: nobody has chosen one, so it is private. This peer may be behind, so
-   * it returns `public` only after a linearizable read.
-   *
-   * @throws the same errors as `state`.
-   */
-  defaultVisibility(options?: AbortOptions): Promise<Visibility | undefined>
-
-  /** Whether a name has settings, as far as this peer knows. This is cheaper than a view. */
-  hasSettings(name: OwnedName, options?: AbortOptions): Promise<boolean>
-
+/** The writes that set the options of pin requests, and so can publish content. Only the visibility gate gets them. */
+export interface PinLog {
   /**
    * Records a pin request. Resolves when it is applied on this peer.
    *
@@ -245,7 +227,7 @@ export interface Consensus extends Replication {
    * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown. Repeat the call with the
    *   same idempotency key.
    */
-  logPin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
+  logPin(request: PinRequest, options?: LogPinOptions): Promise<Committed<PinOutcome>>
   /**
    * Records many requests for different CIDs as one operation, with much less work than single calls. If a request is
    * invalid, none is recorded. Requests that the state refuses, for example for a quota, are listed in `refused`; the
@@ -257,19 +239,71 @@ export interface Consensus extends Replication {
    */
   logPins(
     pins: readonly PinRequest[],
-    options?: PinManyOptions & NameConditions & Pick<PinWriteOptions, 'shards'>,
+    options?: PinManyOptions & NameConditions & Pick<LogPinOptions, 'shards'>,
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
+}
+
+/**
+ * The replicated pinset, without the writes of `PinLog`. Every method works on every peer. Followers forward writes to
+ * the leader.
+ */
+export interface Consensus extends Replication {
+  readonly events: Emitter<ConsensusEvents>
+
+  /** The status of the replica, with the defaults for pins and the pins of each member. Reads only memory. */
+  status(): ClusterStatus
+  /** Whether any pin has shards. Reads only memory. */
+  hasShards(): boolean
+  /** The default replication factors. Unlike `status`, this is cheap enough to call for each pin. */
+  defaultReplication(): ClusterStatus['replication']
+  /**
+   * Changes these defaults for new pins. Existing pins do not change.
+   *
+   * @throws the same errors as `PinLog.logPin`.
+   */
+  logDefaults(defaults: Partial<PinDefaults>, options?: AbortOptions): Promise<Written>
+  /**
+   * The visibility for added content. Undefined: nobody has chosen one, so it is private. This peer may be behind, so
+   * it returns `public` only after a linearizable read.
+   *
+   * @throws the same errors as `state`.
+   */
+  defaultVisibility(options?: AbortOptions): Promise<Visibility | undefined>
+
+  /** Whether a name has settings, as far as this peer knows. This is cheaper than a view. */
+  hasSettings(name: OwnedName, options?: AbortOptions): Promise<boolean>
+
+  /**
+   * Sets or removes the successor of a stored request. Its options stay as they are.
+   *
+   * @throws the same errors as `PinLog.logPin`.
+   */
+  logSuccessor(
+    id: PinRequestId,
+    change: Pick<PinRequest, 'causedByKeep' | 'successor'>,
+    options: RewriteOptions,
+  ): Promise<Committed<PinOutcome>>
+  /**
+   * Records the shards and the size of the pin of a stored request. The options of the request stay as they are.
+   *
+   * @throws the same errors as `PinLog.logPin`.
+   */
+  logShards(
+    id: PinRequestId,
+    content: Pick<StoredContent, 'bytes' | 'shards'>,
+    options: RewriteOptions,
+  ): Promise<Committed<PinOutcome>>
   /**
    * Removes requests for a CID. The pin is removed together with its last request.
    *
-   * @throws the same errors as `logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>
   /**
    * Removes single requests, or all requests for a CID, as one operation. Ignores what does not exist.
    *
    * @param removed - within `PIN_MANY_LIMITS`, which is enough for 100 request ids. Each CID may appear only once.
-   * @throws the same errors as `logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   logUnpins(
     removed: readonly (CID | PinRequestId)[],
@@ -279,7 +313,7 @@ export interface Consensus extends Replication {
    * Records sizes and new allocations. Ignores CIDs that are not pinned.
    *
    * @param updates - within `PIN_MANY_LIMITS`.
-   * @throws the same errors as `logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   logUpdates(
     updates: readonly PinUpdate[],
@@ -290,7 +324,7 @@ export interface Consensus extends Replication {
    *
    * @param options - `names` must have the old and the new name, from a linearizable read.
    * @throws {RefusedError} when a row of an extension refers to the new name.
-   * @throws the same errors as `logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   logRename(
     step: RenameStep,
@@ -299,7 +333,7 @@ export interface Consensus extends Replication {
   /**
    * Changes the quota of an owner. A quota below the usage removes nothing.
    *
-   * @throws the same errors as `logPin`.
+   * @throws the same errors as `PinLog.logPin`.
    */
   logQuota(owner: string, quota: QuotaChange, options?: AbortOptions): Promise<Written>
   /**

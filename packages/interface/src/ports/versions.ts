@@ -4,7 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { WriteOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 import type { NameSettings, OwnedName } from '../pins/name.ts'
-import type { PinRequest, PinRequestId, PinWriteOptions, StoredRequest } from '../pins/pin-request.ts'
+import type { PinRequest, PinRequestId, StoredRequest } from '../pins/pin-request.ts'
+import type { UploadFacts, WriterRights } from '../pins/pin-write.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { RemovedFilter, RemovedRequest, UndeleteOptions } from '../pins/removed.ts'
 import type { Visibility } from '../visibility.ts'
@@ -77,20 +78,7 @@ export interface VersionRequest extends Partial<PinOptions>, VersionOptions, Pic
 }
 
 /** The options of a write that adds a version. */
-export interface VersionWriteOptions extends Pick<
-  PinWriteOptions,
-  | 'actor'
-  | 'defaultVisibility'
-  | 'holder'
-  | 'isPlanned'
-  | 'ifModifiedIndex'
-  | 'isFeature'
-  | 'isUpload'
-  | 'onlyAdds'
-  | 'paths'
-  | 'shards'
-  | 'signal'
-> {
+export interface VersionWriteOptions extends Omit<WriteOptions, 'idempotencyKey'>, UploadFacts, WriterRights {
   /** Add the version even if it is empty, or has less than half of the bytes of the newest version. */
   readonly allowEmpty?: boolean | undefined
   /**
@@ -135,7 +123,7 @@ export interface RequestResult extends Written {
 
 /**
  * Names and versions. All methods work correctly on a peer that lags behind. They throw the same errors as
- * `Consensus.logPin`.
+ * `PinLog.logPin`.
  */
 export interface ClusterVersions {
   /**

@@ -15,6 +15,7 @@ import {
   type ClusterStatus,
   type ConsensusEvents,
   type Emitter,
+  type LogPinOptions,
   type Member,
   type Membership,
   type MembershipAt,
@@ -24,7 +25,6 @@ import {
   type PinRecord,
   type PinRequest,
   type PinsetPosition,
-  type PinWriteOptions,
   type ReadOptions,
   silentLogger,
   type StateSnapshot,
@@ -123,7 +123,7 @@ export class SoloConsensus extends PinsetConsensus {
    * @returns the revision.
    * @throws when the pinset refuses the pin.
    */
-  async put(pin: Pin & PinRequest, options?: PinWriteOptions): Promise<number> {
+  async put(pin: Pin & PinRequest, options?: LogPinOptions): Promise<number> {
     const { cid, timestampMs: createdMs } = pin
     const allocations = allocationsOf(pin)
     const replicationFactorMin = pin.replicationFactorMin || allocations.length

@@ -19,7 +19,7 @@ const MAX_PAUSE_MS = 86_400_000
 const FILE = /^pinset-(\d{4}-\d\d-\d\dT)(\d\d)-(\d\d)-(\d\d)Z\.backup$/u
 
 interface BackupsComponents {
-  readonly consensus: PinsetConsensus
+  readonly consensus: Pick<PinsetConsensus, 'backup' | 'state' | 'status'>
   readonly logger: Logger
 }
 

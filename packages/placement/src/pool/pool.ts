@@ -3,10 +3,10 @@ import type {
   AbortOptions,
   AddedEntry,
   AddSource,
+  GateOptions,
   ImportOptions,
   PeerId,
   PinRequest,
-  PinWriteOptions,
   Startable,
   StoredContent,
 } from '@pinset/interface'
@@ -83,7 +83,7 @@ export class Pool implements Startable {
    *
    * @returns undefined if the refusal stands.
    */
-  async planAgain(request: PinRequest, { isUpload, signal }: PinWriteOptions): Promise<'placed' | 'cut' | undefined> {
+  async planAgain(request: PinRequest, { isUpload, signal }: GateOptions): Promise<'placed' | 'cut' | undefined> {
     const { consensus, members } = this.#context
     const { cid, owner = '', userAllocations } = request
     const copies = this.storedPins.countCopies(request)

@@ -1,6 +1,6 @@
 /**
- * Every pin request passes this gate on its way to the log. Content of the cluster becomes public only in `#publish`.
- * Only a wish for `public` and a token that only adds make it ask the members.
+ * Every pin request passes this gate, because no other part has the `PinLog`. Content of the cluster becomes public
+ * only in `#publish`. Only a wish for `public` and a token that only adds make the gate ask the members.
  * `docs/decisions/privacy.md` has the rules as a table.
  */
 import type { ExtensionHost } from '@pinset/consensus/internal'
@@ -8,16 +8,19 @@ import { IDENTITY, RAW } from '@pinset/dag'
 import {
   type AbortOptions,
   type Consensus,
+  type GateOptions,
   type ListedPin,
   PeerUnreachableError,
   type Pin,
+  type PinLog,
   type PinRecord,
   type PinRequest,
-  type PinWriteOptions,
   type ReadOptions,
   RefusedError,
   SecretFilesError,
+  type UploadFacts,
   type Visibility,
+  type WriterRights,
 } from '@pinset/interface'
 import { explainNoLeader } from '@pinset/members'
 import { awaitsProvenance, bothVersionsOf, ownedBy, visibilityOf } from '@pinset/model'
@@ -30,6 +33,7 @@ import { SecretFiles, type SecretFilesComponents } from './secret-files.ts'
 
 export interface VisibilityGateComponents extends SecretFilesComponents {
   readonly consensus: Consensus & ExtensionHost
+  readonly pinLog: PinLog
   readonly privateContent: Pick<PrivateContent, 'ask' | 'findPins' | 'hasKubo'>
   /** `addWrite` keeps the lease of an uploaded root until the outcome of its pin is known. */
   readonly tracker: { readonly uploads: { addWrite(root: CID, write: Promise<unknown>): void } }
@@ -37,10 +41,10 @@ export interface VisibilityGateComponents extends SecretFilesComponents {
 
 export type PlacedWrite<Result> = (
   requests: readonly PinRequest[],
-  options?: Pick<PinWriteOptions, 'isPlanned' | 'shards'>,
+  options?: Pick<UploadFacts, 'isPlanned' | 'shards'>,
 ) => Promise<Result>
 
-export interface PlaceOptions extends AbortOptions, Pick<PinWriteOptions, 'isUpload'> {
+export interface PlaceOptions extends AbortOptions, Pick<UploadFacts, 'isUpload'> {
   readonly isList?: boolean
 }
 
@@ -77,8 +81,8 @@ export class VisibilityGate {
     this.#secretFiles = new SecretFiles(components)
   }
 
-  /** Like `Consensus.logPin`. Also throws the errors of `admit`. An upload needs no `placer`. */
-  async logPin(given: PinRequest, options: PinWriteOptions = {}, placer = AS_GIVEN): ReturnType<Consensus['logPin']> {
+  /** Like `PinLog.logPin`. Also throws the errors of `admit`. An upload needs no `placer`. */
+  async logPin(given: PinRequest, options: GateOptions = {}, placer = AS_GIVEN): ReturnType<PinLog['logPin']> {
     if (options.isUpload === true) return await this.#logUpload(given, options)
 
     const needsAdmission = options.onlyAdds === true || needsDecision(given)
@@ -86,16 +90,16 @@ export class VisibilityGate {
     // A repeated call may get another decision.
     const writing = options.idempotencyKey === undefined ? options : { original: given, ...options }
     return await placer.place([request], options, ([placed = request], extra) =>
-      this.#components.consensus.logPin(placed, { ...writing, ...extra }),
+      this.#components.pinLog.logPin(placed, { ...writing, ...extra }),
     )
   }
 
-  /** Like `Consensus.logPins`. Also throws the errors of `admit`, and then records no request. */
+  /** Like `PinLog.logPins`. Also throws the errors of `admit`, and then records no request. */
   async logPins(
     given: readonly ListedPin[],
-    options: Parameters<Consensus['logPins']>[1] = {},
+    options: Parameters<PinLog['logPins']>[1] = {},
     placer = AS_GIVEN,
-  ): ReturnType<Consensus['logPins']> {
+  ): ReturnType<PinLog['logPins']> {
     const open = given.filter(needsDecision)
     const verdicts = await this.#findVerdicts(open, options)
 
@@ -109,7 +113,7 @@ export class VisibilityGate {
 
     const requests = given.map((request) => admitted.get(request) ?? request)
     return await placer.place(requests, { ...options, isList: true }, (placed, extra) =>
-      this.#components.consensus.logPins(placed, { ...options, ...extra }),
+      this.#components.pinLog.logPins(placed, { ...options, ...extra }),
     )
   }
 
@@ -120,7 +124,7 @@ export class VisibilityGate {
    * @throws {RefusedError} when a public name or a token that only adds could publish private content.
    * @throws {SecretFilesError} when content would become public, and may have files such as `.env`.
    */
-  async admit(request: PinRequest, options: PinWriteOptions = {}): Promise<PinRequest> {
+  async admit(request: PinRequest, options: GateOptions = {}): Promise<PinRequest> {
     const visibility = await this.#decide(request, options)
     if (visibility === 'public' && options.onlyAdds === true) await this.#checkNoPrivatePin(request, options)
     if (visibility === 'private' && options.onlyAdds === true) await this.#checkNotAwaited(request, options)
@@ -128,14 +132,14 @@ export class VisibilityGate {
     return { ...request, visibility }
   }
 
-  async #logUpload(given: PinRequest, options: PinWriteOptions): ReturnType<Consensus['logPin']> {
-    const { consensus, tracker } = this.#components
+  async #logUpload(given: PinRequest, options: GateOptions): ReturnType<PinLog['logPin']> {
+    const { pinLog, tracker } = this.#components
     const { signal } = options
     const request = await this.admit(given, options)
     signal?.throwIfAborted()
 
     // The upload needs the outcome, also if its client has left.
-    const writing = consensus.logPin(request, { ...options, signal: undefined })
+    const writing = pinLog.logPin(request, { ...options, signal: undefined })
     tracker.uploads.addWrite(request.cid, writing)
     return await raceSignal(writing, signal)
   }
@@ -180,7 +184,7 @@ export class VisibilityGate {
   }
 
   /** Undefined: the state machine keeps the visibility of the pin, and a new pin waits for its report. */
-  async #decide(request: PinRequest, options: PinWriteOptions): Promise<Visibility | undefined> {
+  async #decide(request: PinRequest, options: GateOptions): Promise<Visibility | undefined> {
     if (findWish(request)?.visibility === 'private') return 'private'
     if (options.isUpload === true) return await this.#decideUpload(request, options)
     if (findWish(request) === undefined && mayPublish(options)) return undefined
@@ -193,7 +197,7 @@ export class VisibilityGate {
   async #decidePin(
     request: ListedPin,
     verdict: Verdict = 'doubtful',
-    options: PinWriteOptions = {},
+    options: GateOptions = {},
   ): Promise<Visibility | undefined> {
     const wish = findWish(request, options)
     if (wish?.visibility === 'private' || verdict === 'in-public-pin') return wish?.visibility
@@ -209,11 +213,7 @@ export class VisibilityGate {
     return 'public'
   }
 
-  async #decideForCaller(
-    request: PinRequest,
-    verdict: Verdict,
-    options: PinWriteOptions,
-  ): Promise<'public' | undefined> {
+  async #decideForCaller(request: PinRequest, verdict: Verdict, options: GateOptions): Promise<'public' | undefined> {
     if (verdict === 'outside') return 'public'
     if (verdict === 'public' && !(await this.#publishesMore(request, options))) return 'public'
 
@@ -240,7 +240,7 @@ export class VisibilityGate {
   }
 
   /** For an upload, the wish may also come from its name, its user or the cluster. */
-  async #decideUpload(request: PinRequest, options: PinWriteOptions): Promise<Visibility | undefined> {
+  async #decideUpload(request: PinRequest, options: GateOptions): Promise<Visibility | undefined> {
     const { consensus } = this.#components
     const { signal } = options
     const [record] = (await consensus.find([request.cid], { signal })).records
@@ -272,7 +272,7 @@ export class VisibilityGate {
   }
 
   /** @throws {RefusedError} when a private pin by CID would end the search of another request. */
-  async #checkNotAwaited(request: PinRequest, { isUpload = false, signal }: PinWriteOptions): Promise<void> {
+  async #checkNotAwaited(request: PinRequest, { isUpload = false, signal }: GateOptions): Promise<void> {
     if (isUpload) return
 
     const records = await this.#findPins(request, { consistency: 'linearizable', signal })
@@ -290,7 +290,7 @@ export class VisibilityGate {
   }
 
   /** The step from private to public. Nobody can take back what an outsider has read. */
-  async #publish(request: PinRequest, options: PinWriteOptions): Promise<'public'> {
+  async #publish(request: PinRequest, options: GateOptions): Promise<'public'> {
     // These refusals come first, because the search below names private files.
     if (options.onlyAdds === true && options.isUpload !== true) throw cannotPublishPrivate()
     if (!mayPublish(options)) throw cannotPublish(request)
@@ -332,7 +332,7 @@ export class VisibilityGate {
  * Any new public pin can link to private blocks, and its own blocks may arrive after every check. So a token that must
  * not read may publish only if an administrator has made its uploads public.
  */
-function mayPublish({ onlyAdds, defaultVisibility }: PinWriteOptions): boolean {
+function mayPublish({ onlyAdds, defaultVisibility }: WriterRights): boolean {
   return onlyAdds !== true || defaultVisibility === 'public'
 }
 
@@ -371,7 +371,7 @@ function judgePin(pin: Pin | undefined): Verdict | undefined {
 }
 
 /** A feature pins the CIDs that a stranger has chosen. So its wish counts only as much as that of a name. */
-function findWish(request: ListedPin, { isFeature = false }: PinWriteOptions = {}): Wish | undefined {
+function findWish(request: ListedPin, { isFeature = false }: WriterRights = {}): Wish | undefined {
   const { visibility } = request
   if (visibility !== undefined && isFeature) return { visibility, from: 'name' }
   if (visibility !== undefined) return { visibility, from: request.staysPrivate === true ? 'list' : 'caller' }

@@ -1,4 +1,4 @@
-/** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `Consensus.logPin`. */
+/** Publishes names under domains. The reads need no quorum. The writes throw the same errors as `PinLog.logPin`. */
 import type { Website } from '@pinset/api'
 import {
   type Domain,

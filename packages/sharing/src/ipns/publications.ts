@@ -17,7 +17,7 @@ import { createKey, keyToName } from './keys.ts'
 import { PUBLICATION_EXTENSION, PUBLICATION_LIMITS, PUBLICATIONS, type StoredPublication } from './publication-table.ts'
 import type { Publisher } from './publisher.ts'
 
-/** The writes throw the same errors as `Consensus.logPin`. */
+/** The writes throw the same errors as `PinLog.logPin`. */
 export class Publications {
   readonly #peer: PeerParts
   readonly #publisher: Publisher

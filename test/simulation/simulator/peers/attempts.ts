@@ -3,7 +3,7 @@
  *
  * An error counts as "not done" only if it promises that nothing was proposed. All other errors count as unknown.
  */
-import type { Consensus, PinOptions, PinRecord, PinRequest, WriteOptions } from '@pinset/interface'
+import type { Consensus, PinLog, PinOptions, PinRecord, PinRequest, WriteOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import { REFUSALS } from '../../../../packages/consensus/src/machine/refusals.ts'
@@ -12,7 +12,7 @@ import { Violation } from '../invariants/violation.ts'
 import type { SimulatedPeer } from './peer.ts'
 
 /** What clients use of a peer. */
-export type ApiDefinition = Pick<Consensus, 'logPin' | 'logUnpin' | 'find'>
+export type ApiDefinition = Pick<Consensus & PinLog, 'logPin' | 'logUnpin' | 'find'>
 
 export type Distort = (definition: ApiDefinition) => ApiDefinition
 

@@ -1,5 +1,5 @@
 /** Writes of several owners. They share a few names and CIDs, and often refer to requests that exist. */
-import type { Consensus, PinRequest, PinUpdate, StoredRequest } from '@pinset/interface'
+import type { Consensus, PinLog, PinRequest, PinUpdate, StoredRequest } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { Random } from '../random.ts'
@@ -15,7 +15,7 @@ const NAMES = ['', 'site', 'site', 'site 2']
 
 export interface DrawnWrite {
   readonly kind: string
-  readonly send: (consensus: Consensus) => Promise<unknown>
+  readonly send: (consensus: Consensus & PinLog) => Promise<unknown>
 }
 
 /** A write for one CID. */

@@ -10,7 +10,16 @@ import {
   type Startable,
   type StoredRequest,
 } from '@pinset/interface'
-import { allocationsOf, attempt, awaitsProvenance, canBeSharded, cidKey, rootsOfShard, take } from '@pinset/model'
+import {
+  allocationsOf,
+  attempt,
+  awaitsProvenance,
+  canBeSharded,
+  cidKey,
+  requestIdOf,
+  rootsOfShard,
+  take,
+} from '@pinset/model'
 import { Worker } from '@pinset/resources'
 import { decodeNode } from '@pinset/unixfs'
 import { LRUCache } from 'lru-cache'
@@ -232,7 +241,6 @@ export class OversizedPins implements Startable {
     return Math.min(...usages.map(({ bytes, maxBytes }) => (maxBytes ?? Infinity) - bytes)) + (pin.bytes ?? 0)
   }
 
-  /** Writes one request again, unchanged. So this needs no `VisibilityGate`. */
   async #record(pin: Pin, cut: Cut, packing: Packing, signal: AbortSignal): Promise<void> {
     const { consensus, logger, members } = this.#context
     const { cid } = pin
@@ -249,8 +257,8 @@ export class OversizedPins implements Startable {
       const request = record?.requests.findLast(isRecursive)
       if (record === undefined || request === undefined || !canBeSharded(record.pin)) return
 
-      const options = { shards, ifModifiedIndex: record.modifiedIndex, signal }
-      const { outcome } = await consensus.logPin({ ...request, bytes, pinUpdate: null }, options)
+      const options = { ifModifiedIndex: record.modifiedIndex, signal }
+      const { outcome } = await consensus.logShards(requestIdOf(request), { bytes, shards }, options)
       if (outcome.kind === 'refused') throw new RefusedError(`${cid.toString()}: ${outcome.reason}`)
       if (outcome.kind !== 'pinned') return
 
