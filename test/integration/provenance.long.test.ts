@@ -235,7 +235,7 @@ describe('a pin without a visibility', () => {
     await until(() => outsider.heard.has(String(blocks[0]?.cid)))
 
     // After a power cut, the node reads the newest blocks from its packs again.
-    peer.node.store.db.run('UPDATE blocks SET source = 0 WHERE pending > 0')
+    peer.node.store.db.run('UPDATE blocks SET provenance = 0 WHERE pending > 0')
     await peer.shutDown()
     if (loss === 'its index') await rm(join(peer.directory, 'ipfs', 'blocks', 'index.sqlite'))
     outsider.blocks.push(...blocks)

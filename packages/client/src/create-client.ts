@@ -134,10 +134,10 @@ function clusterCalls(http: Http): ClusterCalls {
     newSecret: (options) => http.write(REST.newSecret, options),
     async *events(options) {
       // The changes of one revision are passed on together, so a broken connection cannot split a revision.
-      const held: ClusterEvent[] = []
+      const buffered: ClusterEvent[] = []
       for await (const event of http.lines(REST.events, options)) {
-        held.push(event)
-        if (!('more' in event && event.more)) yield* held.splice(0)
+        buffered.push(event)
+        if (!('more' in event && event.more)) yield* buffered.splice(0)
       }
       throw new ApiUnreachableError(`the API at ${http.url} has ended the stream of events; connect again`, false)
     },

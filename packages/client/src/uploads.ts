@@ -100,12 +100,12 @@ async function* nonEmpty(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array
 /** Encodes the list for `POST /pins`. */
 export async function* encodeList(list: PinListSource): AsyncGenerator<Uint8Array, void> {
   const encoder = new TextEncoder()
-  let held = ''
+  let buffered = ''
 
   for await (const item of list) {
     if (item instanceof Uint8Array) {
-      yield encoder.encode(held)
-      held = ''
+      yield encoder.encode(buffered)
+      buffered = ''
       yield item
       continue
     }
@@ -113,11 +113,11 @@ export async function* encodeList(list: PinListSource): AsyncGenerator<Uint8Arra
     const given = typeof item === 'string' || !('cid' in item) ? { cid: item } : item
     const isBare = Object.keys(given).length === 1
     const pin = { ...DEFAULT_PIN_OPTIONS, ...given, cid: toCid(given.cid) }
-    held += `${isBare ? pin.cid.toString() : JSON.stringify(PIN_REQUEST.write(pin))}\n`
-    if (held.length < CHUNK_CHARACTERS) continue
+    buffered += `${isBare ? pin.cid.toString() : JSON.stringify(PIN_REQUEST.write(pin))}\n`
+    if (buffered.length < CHUNK_CHARACTERS) continue
 
-    yield encoder.encode(held)
-    held = ''
+    yield encoder.encode(buffered)
+    buffered = ''
   }
-  yield encoder.encode(held)
+  yield encoder.encode(buffered)
 }

@@ -1,6 +1,6 @@
 /**
- * The lines of a list of pins: a CID or an address, a pin of Pinset or IPFS Cluster, or a line that `foreign-pins.ts`
- * translates.
+ * The lines of a list of pins: a CID or an address, a pin of Pinset or IPFS Cluster, or a line that
+ * `third-party-pins.ts` translates.
  */
 import {
   DEFAULT_PIN_OPTIONS,
@@ -15,9 +15,9 @@ import { attempt, parseCid, parseContentAddress, withSettings } from '@pinset/mo
 import * as z from 'zod/mini'
 
 import { cid as cidField } from './fields.ts'
-import { type PinFields, translateJson, translateText } from './foreign-pins.ts'
 import { format, type Json } from './format.ts'
 import { PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
+import { type PinFields, translateJson, translateText } from './third-party-pins.ts'
 import { cidFromText, timeFromText } from './values.ts'
 
 /** Says whose requests the lines are. */

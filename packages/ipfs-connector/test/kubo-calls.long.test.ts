@@ -139,10 +139,10 @@ describe.skipIf(!hasKubo)('the calls to a Kubo', () => {
     const child = leaf()
     const pin = await storeAndPin(ipfs, parent(child), child)
     const [before] = await ipfs.copies([pin])
-    expect(before).not.toHaveProperty('isInDoubt')
+    expect(before).not.toHaveProperty('needsRecheck')
     await restart()
 
-    expect(await ipfs.copies([pin])).toEqual([{ ...before, isInDoubt: true }])
+    expect(await ipfs.copies([pin])).toEqual([{ ...before, needsRecheck: true }])
     expect(await countCalls(() => pinStored(ipfs, [pin]))).toEqual({ refs: 1, 'pin/ls': 1 })
     expect(await countCalls(() => fetchPin(ipfs, pin.cid))).not.toHaveProperty('block/get')
   })

@@ -16,7 +16,7 @@ import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
 import type { SQLInputValue } from 'node:sqlite'
 
-import { SOURCES } from './blockstore/block-index.ts'
+import { PROVENANCE_RANKS } from './blockstore/block-index.ts'
 import type { BlockStore } from './blockstore/block-store.ts'
 import { noteRevision } from './newest-revision.ts'
 import { SearchRequests } from './search-requests.ts'
@@ -36,7 +36,7 @@ type Kind = 'public' | 'unpinned' | 'permitted'
 type RootsState = 'outdated' | 'catching-up' | 'current'
 
 /** What the index knows about one multihash. Null: it has no row in `blocks`. */
-type Facts = Readonly<Record<'source' | 'hasRootOrParent', number | null>>
+type Facts = Readonly<Record<'provenance' | 'hasRootOrParent', number | null>>
 
 /** The node remembers this many rows of each kind that is not `public`. */
 const MAX_REMEMBERED = 10_000
@@ -47,20 +47,20 @@ const KNOWN_CODECS = ['blocks', 'topBlocks', 'topLinks']
   .map((table) => `SELECT multihash, codec FROM ${table} WHERE multihash = ?`)
   .join(' UNION ALL ')
 const IS_PUBLIC = `kind = 'public'`
-const SOURCE = 'SELECT max(source) AS source FROM blocks WHERE multihash = ?'
-const FACTS = `SELECT max(source) AS source, EXISTS (SELECT 1 FROM roots WHERE multihash = ?)
+const RANK = 'SELECT max(provenance) AS provenance FROM blocks WHERE multihash = ?'
+const FACTS = `SELECT max(provenance) AS provenance, EXISTS (SELECT 1 FROM roots WHERE multihash = ?)
     OR max(EXISTS (SELECT 1 FROM links WHERE child = blocks.id)) AS hasRootOrParent
   FROM blocks WHERE multihash = ?`
 const IS_INLINE = `substr(multihash, 1, 1) = x'00'`
 /** A pin alone can cause a row in `blocks`, so this needs bytes or links. */
 const HAS_CONTENT = `SELECT 1 FROM blocks WHERE multihash = ? AND NOT ${IS_INLINE}
   AND (length > 0 OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
-/** Whether a block with at least this `source` links to a multihash. An inline block is a part of its parents. */
+/** Whether a block with at least this `provenance` links to a multihash. An inline block is a part of its parents. */
 const HAS_PARENT = `WITH RECURSIVE above (id) AS (
     SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
     UNION SELECT parent FROM above CROSS JOIN blocks USING (id) CROSS JOIN links ON child = id WHERE ${IS_INLINE})
   SELECT 1 FROM above CROSS JOIN blocks AS parent USING (id)
-  WHERE NOT ${IS_INLINE} AND (SELECT max(source) FROM blocks WHERE multihash = parent.multihash) >= ? LIMIT 1`
+  WHERE NOT ${IS_INLINE} AND (SELECT max(provenance) FROM blocks WHERE multihash = parent.multihash) >= ? LIMIT 1`
 const INSERT_ROOT = `INSERT INTO roots (id, cid, multihash, codec, kind, isRecursive, isForeign, isShard, top)
   VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`
 
@@ -188,7 +188,9 @@ export class Access {
   /** Whether outsiders have the bytes of this block. Everybody has the empty blocks. */
   isForeign(cid: CID): boolean {
     return (
-      this.#readSource(cid) === SOURCES.foreign || findEmptyBlock(cid) !== undefined || this.#isIn(cid, 'isForeign')
+      this.#readRank(cid) === PROVENANCE_RANKS.foreign ||
+      findEmptyBlock(cid) !== undefined ||
+      this.#isIn(cid, 'isForeign')
     )
   }
 
@@ -196,16 +198,16 @@ export class Access {
   provenance(cid: CID): Provenance {
     const { db } = this.#store
     const { bytes } = cid.multihash
-    const { source, hasRootOrParent } = db.get(FACTS, bytes, bytes) as Facts
-    if (source === SOURCES.foreign || findEmptyBlock(cid) !== undefined) return 'foreign'
+    const { provenance, hasRootOrParent } = db.get(FACTS, bytes, bytes) as Facts
+    if (provenance === PROVENANCE_RANKS.foreign || findEmptyBlock(cid) !== undefined) return 'foreign'
 
     // Most CIDs of new pins have no root and no parent, and need no further query.
     if (hasRootOrParent && this.#isIn(cid, 'isForeign')) return 'foreign'
     if (hasRootOrParent && this.#isInPublicPin(cid)) return 'public'
-    if (source === SOURCES.uploaded) return 'uploaded'
+    if (provenance === PROVENANCE_RANKS.uploaded) return 'uploaded'
     if (hasRootOrParent && this.#isExposed(cid)) return 'exposed'
     if (hasRootOrParent && (this.#hasRoot(cid, 'unpinned') || this.#hasParent(cid, 0))) return 'untraced'
-    return source !== null && db.get(HAS_CONTENT, bytes) !== undefined ? 'untraced' : 'unknown'
+    return provenance !== null && db.get(HAS_CONTENT, bytes) !== undefined ? 'untraced' : 'unknown'
   }
 
   /** See `IpfsAccess.beginRoots`. */
@@ -334,8 +336,8 @@ export class Access {
     return rows.map(({ cid }) => cidFromBytes(cid))
   }
 
-  #readSource({ multihash }: CID): Facts['source'] {
-    return (this.#store.db.get(SOURCE, multihash.bytes) as Pick<Facts, 'source'>).source
+  #readRank({ multihash }: CID): Facts['provenance'] {
+    return (this.#store.db.get(RANK, multihash.bytes) as Pick<Facts, 'provenance'>).provenance
   }
 
   #hasRoot({ multihash }: CID, kind: Kind): boolean {
@@ -344,12 +346,12 @@ export class Access {
     )
   }
 
-  #hasParent({ multihash }: CID, minSource: number): boolean {
-    return this.#store.db.get(HAS_PARENT, multihash.bytes, minSource) !== undefined
+  #hasParent({ multihash }: CID, minRank: number): boolean {
+    return this.#store.db.get(HAS_PARENT, multihash.bytes, minRank) !== undefined
   }
 
   #isExposed(cid: CID): boolean {
-    return this.#hasParent(cid, SOURCES.foreign) || this.#hasRoot(cid, 'permitted')
+    return this.#hasParent(cid, PROVENANCE_RANKS.foreign) || this.#hasRoot(cid, 'permitted')
   }
 
   #isInPublicPin(cid: CID): boolean {

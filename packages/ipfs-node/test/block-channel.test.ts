@@ -58,7 +58,7 @@ async function dial({ server }: Pair, ticket: Uint8Array, key?: Uint8Array, sess
 const closed = (socket: Socket): Promise<unknown> => new Promise((resolve) => socket.resume().once('close', resolve))
 
 async function expectToFetch({ client, server }: Pair): Promise<void> {
-  const options = { signal: AbortSignal.timeout(15_000), sources: [nodeId(server)] }
+  const options = { signal: AbortSignal.timeout(15_000), holderNodes: [nodeId(server)] }
   expect(await client.pins.addMany([toPin(block)], options)).toMatchObject([{ bytes: block.bytes.length }])
   expect(packedBlocks(client.directory).map(({ isSound }) => isSound)).toEqual([true])
 }

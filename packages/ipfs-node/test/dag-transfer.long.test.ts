@@ -76,7 +76,7 @@ async function add(node: IpfsNode, blocks: readonly Block[]): Promise<Block> {
 }
 
 async function pin(node: IpfsNode, root: Block, sources: readonly IpfsNode[] = []): Promise<void> {
-  const options = { signal: AbortSignal.timeout(15_000), sources: sources.map(nodeId) }
+  const options = { signal: AbortSignal.timeout(15_000), holderNodes: sources.map(nodeId) }
   expect(await node.pins.addMany([toPin(root)], options)).toEqual([
     expect.not.objectContaining({ code: expect.anything() as unknown }),
   ])
@@ -90,7 +90,11 @@ async function guess(
   speculativeBytes: number,
 ): Promise<void> {
   const pins = roots.map((root) => toPin(root))
-  await node.pins.addMany(pins, { signal: AbortSignal.timeout(15_000), sources: [nodeId(source)], speculativeBytes })
+  await node.pins.addMany(pins, {
+    signal: AbortSignal.timeout(15_000),
+    holderNodes: [nodeId(source)],
+    speculativeBytes,
+  })
 }
 
 const cidsOf = (node: IpfsNode): string[] =>

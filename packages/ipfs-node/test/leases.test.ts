@@ -448,7 +448,7 @@ describe('a damaged pin in a rebuilt index', () => {
           pins: [{ cid, mode: 'recursive', keepsIncomplete: true }],
           unpins: [],
           fetches: [],
-          sources: [],
+          holderNodes: [],
           stallMs: 0,
         },
         { signal, send: (_progress) => {} } as Call,

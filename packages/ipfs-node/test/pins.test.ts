@@ -100,7 +100,9 @@ describe('Pins.addMany', () => {
 
     const pins = [...[...leaves, whole].map(toPin), { ...toPin(direct), isRecursive: false }]
     const progress = { blocks: 0, bytes: 0 }
-    expect(await node.pins.addMany(pins, { signal, sources: [nodeId(source)], progress })).toEqual(pins.map(() => COPY))
+    expect(await node.pins.addMany(pins, { signal, holderNodes: [nodeId(source)], progress })).toEqual(
+      pins.map(() => COPY),
+    )
     expect([...node.pins.table.list()]).toHaveLength(pins.length)
     expect({ syncs, blocks: progress.blocks }).toEqual({ syncs: 1, blocks: pins.length + 1 })
     expect(node.store.size(two.cid)).toBeUndefined()
@@ -118,7 +120,7 @@ describe('Pins.addMany', () => {
     await joinNodes([node, source])
     const blocks = [one, rawBlock(bytesOf(200_000, 1)), two]
     await putBlocks(source, blocks)
-    const results = await node.pins.addMany(blocks.map(toPin), { signal, sources: [nodeId(source)] })
+    const results = await node.pins.addMany(blocks.map(toPin), { signal, holderNodes: [nodeId(source)] })
     expect(results).toEqual([COPY, expect.any(NoSpaceError), COPY])
   })
 

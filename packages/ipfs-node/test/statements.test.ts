@@ -39,7 +39,7 @@ describe('the SQL statements', () => {
     await putBlocks(source, blocks)
     const [ofNode, ofSource] = [recordStatements(node), recordStatements(source)]
 
-    const copies = await node.pins.addMany(blocks.map(toPin), { signal, sources: [nodeId(source)] })
+    const copies = await node.pins.addMany(blocks.map(toPin), { signal, holderNodes: [nodeId(source)] })
 
     expect(copies).toEqual(blocks.map(() => COPY))
     expect([countForEachPin(ofNode()), countForEachPin(ofSource())]).toEqual([8, 2])

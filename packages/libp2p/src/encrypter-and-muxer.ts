@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 
 import { endNegotiation, limitNegotiation } from './patches/read-limits.ts'
 import { awaitLengthsQuietly, joinWrites } from './patches/small-messages.ts'
-import { holdWindowUpdates } from './patches/window-updates.ts'
+import { deferWindowUpdates } from './patches/window-updates.ts'
 
 type NoiseComponents = Parameters<ReturnType<typeof noise>>[0]
 
@@ -73,7 +73,7 @@ export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {
   const createStreamMuxer = factory.createStreamMuxer.bind(factory)
   factory.createStreamMuxer = (connection) => {
     endNegotiation(connection)
-    if (streamWindowBytes !== undefined) holdWindowUpdates(connection, streamWindowBytes)
+    if (streamWindowBytes !== undefined) deferWindowUpdates(connection, streamWindowBytes)
 
     const muxer = createStreamMuxer(connection)
     const onRemoteStream = muxer.onRemoteStream.bind(muxer)

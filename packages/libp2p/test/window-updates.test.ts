@@ -1,7 +1,7 @@
 import type { MessageStream } from '@libp2p/interface'
 import { describe, expect, it } from 'vitest'
 
-import { holdWindowUpdates } from '../src/patches/window-updates.ts'
+import { deferWindowUpdates } from '../src/patches/window-updates.ts'
 
 const WINDOW_BYTES = 1000
 const DATA = 0
@@ -26,11 +26,11 @@ function connect() {
       return true
     },
   } as unknown as MessageStream
-  holdWindowUpdates(connection, WINDOW_BYTES)
+  deferWindowUpdates(connection, WINDOW_BYTES)
   return { connection, sent }
 }
 
-describe('holdWindowUpdates', () => {
+describe('deferWindowUpdates', () => {
   it('sends one update when half of the window is used, with all that was held back, stream by stream', () => {
     const { connection, sent } = connect()
     for (let count = 0; count < 5; count += 1) {

@@ -32,7 +32,7 @@ const MAX_BACKOFF = 8
  * Whether this node leads, or has heard from the leader within an election timeout. Then it ignores vote requests
  * (P23).
  */
-export function holdsToLeader(core: Core): boolean {
+export function hasRecentLeader(core: Core): boolean {
   const { role } = core
   if (role.role === 'leader') return true
   return role.role === 'follower' && role.leader !== null && role.elapsedTicks < core.settings.electionTicks
@@ -145,8 +145,9 @@ export function handleTimeoutNow(core: Core, message: TimeoutNow): void {
   if (role.role !== 'follower' || (role.leader !== null && role.leader !== message.from) || !mayCampaign(core)) return
 
   const own = core.log.lastId
-  const holdsAll = own.term > message.last.term || (own.term === message.last.term && own.index >= message.last.index)
-  if (holdsAll) campaign(core, true)
+  const hasAllEntries =
+    own.term > message.last.term || (own.term === message.last.term && own.index >= message.last.index)
+  if (hasAllEntries) campaign(core, true)
 }
 
 /**

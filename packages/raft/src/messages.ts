@@ -7,7 +7,7 @@ import {
   handleTimeoutNow,
   handleVoteRequest,
   handleVoteResponse,
-  holdsToLeader,
+  hasRecentLeader,
   refuseOldVoteRequest,
 } from './election.ts'
 import { respondToOldLeader, handleAppendEntries, handleHeartbeat } from './follower.ts'
@@ -42,7 +42,7 @@ function enterTerm(core: Core, message: Message): boolean {
     case 'preVote':
     case 'requestVote':
       // A node that was cut off or removed must not depose a leader that works (thesis §4.2.3).
-      if (!message.transfer && holdsToLeader(core)) return false
+      if (!message.transfer && hasRecentLeader(core)) return false
       if (message.kind === 'requestVote') becomeFollower(core, message.term, null)
       return true
     case 'preVoteResponse':

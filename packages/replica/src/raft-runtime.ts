@@ -192,14 +192,23 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
 
     // Snapshots and the applier run outside of the driver's turn. So they report back through its queue of inputs.
     const input = this.driver.input.bind(this.driver)
-    const { snapshotHoldMs: holdMs } = this.limits
+    const { snapshotResumeMs: resumeMs } = this.limits
     const { raftTransport } = components
     const openSnapshot = async (to: NodeId): Promise<StateSnapshot> => {
       await handler.beforeSnapshot(to as PeerId)
       if (this.#difference !== undefined) throw divergedError(this.#difference)
       return await this.applier.openReportedSnapshot()
     }
-    this.#sender = new SnapshotSender({ id: peerId, openSnapshot, raftTransport, clock, logger, input, random, holdMs })
+    this.#sender = new SnapshotSender({
+      id: peerId,
+      openSnapshot,
+      raftTransport,
+      clock,
+      logger,
+      input,
+      random,
+      resumeMs,
+    })
     this.#reception = new SnapshotReception({
       storage,
       machine,
@@ -212,7 +221,7 @@ export class RaftRuntime<Command = unknown, Outcome = unknown> {
       stallMs: STALLED_AFTER * this.timing.electionTimeoutMs,
       patienceMs: BEHIND_AFTER * this.timing.electionTimeoutMs,
       offer: this.driver.offer.bind(this.driver),
-      holdMs,
+      resumeMs,
     })
 
     this.applier = new Applier(

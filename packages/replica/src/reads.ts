@@ -23,7 +23,7 @@ import type { Key, Table } from './state-machine.ts'
 import { type RangeOptions, type RangePage, readRange } from './state/ranges.ts'
 
 /** What the reader uses of the runtime. */
-type Own = Pick<
+type Dependencies = Pick<
   RaftRuntime,
   | 'peerId'
   | 'clock'
@@ -49,7 +49,7 @@ export interface FoundRows<Value> {
 }
 
 export class Reader {
-  readonly #runtime: Own
+  readonly #runtime: Dependencies
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #gate: Pick<Gate, 'check' | 'until'>
   readonly #views = new Set<StateSnapshot>()
@@ -68,7 +68,7 @@ export class Reader {
   /** Why the last request has failed. */
   #failure: string | undefined
 
-  constructor(runtime: Own, rpc: Pick<Rpc, 'call'>, gate: Pick<Gate, 'check' | 'until'>) {
+  constructor(runtime: Dependencies, rpc: Pick<Rpc, 'call'>, gate: Pick<Gate, 'check' | 'until'>) {
     this.#runtime = runtime
     this.#rpc = rpc
     this.#gate = gate

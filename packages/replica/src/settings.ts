@@ -98,7 +98,7 @@ export const DEFAULT_LIMITS = Object.freeze({
   /** The largest backup file for a rollback. Each member stores it until the switch. */
   maxRollbackBytes: 1024 * 1024 * 1024,
   /** How long a broken snapshot transfer can be resumed. */
-  snapshotHoldMs: 600_000,
+  snapshotResumeMs: 600_000,
   /** How long the leader waits before it moves a vote from a voter that does not work, or to another site. */
   moveVoteAfterMs: 60_000,
 })

@@ -1,11 +1,11 @@
 import type { PeerId } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { type Finding, nextStep } from '../src/start/founding-rule.ts'
+import { type ProbeResult, chooseBootstrapStep } from '../src/start/founding-rule.ts'
 import { ownListedAddress, parsePeerList } from '../src/start/peer-list.ts'
 import { parsePreparedSecret } from '../src/start/prepared-secret.ts'
 
-const empty = (address: string, peerId = address, storageId = peerId): Finding => ({
+const empty = (address: string, peerId = address, storageId = peerId): ProbeResult => ({
   kind: 'empty',
   address,
   peerId: peerId as PeerId,
@@ -17,8 +17,8 @@ interface Machine {
   id: string
   isUp: boolean
   cluster: number | null
-  round: Finding[]
-  before: Finding[]
+  round: ProbeResult[]
+  before: ProbeResult[]
   /** It has decided to create a cluster, and has not done so yet. */
   founds: boolean
 }
@@ -44,7 +44,7 @@ function runModel(seed: number): number {
     founds: false,
   })
   const machines = [fresh(), fresh(), fresh()]
-  const find = (at: number): Finding => {
+  const find = (at: number): ProbeResult => {
     const { id, isUp, cluster } = machines.at(at) as Machine
     if (!isUp) return { kind: 'unknown', address: `${at}`, problem: 'down' }
     return cluster === null ? empty(`${at}`, id) : { kind: 'in-cluster', address: `${at}`, peerId: id as PeerId }
@@ -63,7 +63,7 @@ function runModel(seed: number): number {
     } else if (self.round.length < 3) {
       self.round.push(find(self.round.length))
     } else {
-      const step = nextStep(self.id as PeerId, self.round, self.before)
+      const step = chooseBootstrapStep(self.id as PeerId, self.round, self.before)
       const member = step.kind === 'join' ? machines.find(({ id }) => step.addresses[0]?.endsWith(`/${id}`)) : undefined
       Object.assign(self, { before: self.round, round: [], founds: step.kind === 'found' })
       if (member?.isUp === true) self.cluster = member.cluster
@@ -84,12 +84,13 @@ describe('the founding rule', () => {
 
   it('asks again if a peer has the same id, but a new database', () => {
     const before = [empty('a'), empty('b')]
-    expect(nextStep('a' as PeerId, [empty('a'), empty('b', 'b', 'new')], before).kind).toBe('wait')
+    expect(chooseBootstrapStep('a' as PeerId, [empty('a'), empty('b', 'b', 'new')], before).kind).toBe('wait')
   })
 
   it('lets only the first peer create the cluster, after two equal rounds', () => {
     const round = [empty('a'), empty('b')]
-    const stepOf = (self: string, before: readonly Finding[]): string => nextStep(self as PeerId, round, before).kind
+    const stepOf = (self: string, before: readonly ProbeResult[]): string =>
+      chooseBootstrapStep(self as PeerId, round, before).kind
     expect(stepOf('a', round)).toBe('found')
     expect([stepOf('b', round), stepOf('a', []), stepOf('a', [empty('a'), empty('b', 'old')])]).toEqual([
       'wait',
@@ -102,7 +103,7 @@ describe('the founding rule', () => {
     [[empty('a')], 'one address'],
     [[empty('a'), empty('b', 'a')], 'same peer'],
   ])('creates no cluster if the list may hide a machine', (round, text) => {
-    expect(nextStep('a' as PeerId, round, round)).toMatchObject({ message: expect.stringContaining(text) })
+    expect(chooseBootstrapStep('a' as PeerId, round, round)).toMatchObject({ message: expect.stringContaining(text) })
   })
 })
 

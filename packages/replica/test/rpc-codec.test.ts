@@ -34,7 +34,7 @@ describe('the calls of consensus', () => {
   it.each<LeaderResponse>([
     { kind: 'taken' },
     { kind: 'unchanged', revision: 0 },
-    { kind: 'not-now', detail: '' },
+    { kind: 'retry', detail: '' },
     { kind: 'refused', error: new RefusedError('no') },
     { kind: 'lost', detail: 'gone' },
   ])('carry the response $kind', (response) => {

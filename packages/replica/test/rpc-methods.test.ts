@@ -20,9 +20,9 @@ const newcomer: Newcomer = {
 }
 const clusterId = 'ab'.repeat(32)
 const requestId = { peerId: 'a', storageId: 's1', startedMs: 0, serial: 7, lowWater: 3 }
-const { serial, ...origin } = requestId
+const { serial, ...submitter } = requestId
 const group: ReturnType<typeof CONSENSUS_METHODS.propose.request.decode> = {
-  ...origin,
+  ...submitter,
   keys: null,
   serials: [serial, 5],
   commands: [Uint8Array.of(1), new Uint8Array(0)],
@@ -30,7 +30,7 @@ const group: ReturnType<typeof CONSENSUS_METHODS.propose.request.decode> = {
 const replies: readonly LeaderResponse[] = [
   { kind: 'taken' },
   { kind: 'unchanged', revision: 3 },
-  { kind: 'not-now', detail: 'not the leader' },
+  { kind: 'retry', detail: 'not the leader' },
   { kind: 'refused', error: new RefusedError('no') },
   { kind: 'lost', detail: 'leadership was lost' },
 ]
@@ -184,7 +184,7 @@ describe('rpc-methods', () => {
   it('propose refuses more than a batch, and a serial that is too far ahead', () => {
     const { request: codec } = CONSENSUS_METHODS.propose
     const serials = Array.from({ length: LOG_LIMITS.maxBatchCommands + 1 }, (_, at) => at + 4)
-    expect(() => codec.encode({ ...origin, serials, commands: serials.map(() => Uint8Array.of(1)) })).toThrow(
+    expect(() => codec.encode({ ...submitter, serials, commands: serials.map(() => Uint8Array.of(1)) })).toThrow(
       'more than 1000',
     )
     expect(() => codec.encode({ ...group, serials: [4, 2 ** 40] })).toThrow('propose.serials')
@@ -195,7 +195,7 @@ describe('rpc-methods', () => {
     const encode = (count: number): Uint8Array => {
       const sent = commands.slice(0, count)
       return CONSENSUS_METHODS.propose.request.encode({
-        ...origin,
+        ...submitter,
         serials: sent.map((_, at) => at + 4),
         commands: sent,
       })

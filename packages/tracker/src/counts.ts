@@ -6,7 +6,7 @@ import type { Count } from './store/copy-table.ts'
 
 export interface CountOptions {
   /** The number of pins that this peer has to hold. */
-  readonly held: number
+  readonly assigned: number
   /** The number of pins that only other peers have to hold. */
   readonly remote: number
   /** The status of complete copies. It is not `pinned` before the IPFS node has confirmed them. */
@@ -18,7 +18,7 @@ export interface CountOptions {
 export function countStatuses(
   counts: readonly Count[],
   attempts: Iterable<Attempt>,
-  { held, remote, complete, isBehind }: CountOptions,
+  { assigned, remote, complete, isBehind }: CountOptions,
 ): PinCounts {
   const byStatus = new Map<PinStatus, number>([['remote', remote]])
   const add = (status: PinStatus, rows: number): void => void byStatus.set(status, (byStatus.get(status) ?? 0) + rows)
@@ -27,7 +27,7 @@ export function countStatuses(
   }
 
   const unfinished = sum(counts, 'rows', ({ status }) => status.startsWith('pin') && status !== 'pinned')
-  const finished = Math.max(0, held - unfinished)
+  const finished = Math.max(0, assigned - unfinished)
   const pinnedRows = sum(counts, 'rows', ({ status }) => status === 'pinned')
   const pinned = isBehind ? Math.min(finished, pinnedRows) : finished
   add(complete, pinned)

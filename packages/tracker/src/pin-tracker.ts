@@ -33,13 +33,13 @@ import { NodeMarker } from './node-marker.ts'
 import { type Attempt, describePin, withDetails, withoutCopy } from './pin-info.ts'
 import { CopyStore } from './store/copy-store.ts'
 import { Attempts } from './workers/attempts.ts'
+import { ContentLocator } from './workers/content-locator.ts'
 import { Cursor } from './workers/cursor.ts'
 import { askForCopies, Jobs } from './workers/jobs.ts'
 import { NodeWriter } from './workers/node-writer.ts'
 import { QuotaGuard } from './workers/quota-guard.ts'
 import { Reconciler } from './workers/reconciler.ts'
 import { Reports } from './workers/reports.ts'
-import { Sources } from './workers/sources.ts'
 import { createSteps, type TrackerParts, type Steps } from './workers/steps.ts'
 import { Uploads } from './workers/uploads.ts'
 import { type PeerContentCheck, Verifier } from './workers/verifier.ts'
@@ -100,8 +100,8 @@ export class PinTracker implements Startable {
     }
     const base = { ...context, jobs: new Jobs(context), quotas: new QuotaGuard(context) }
     const attempts = new Attempts(base)
-    const sources = new Sources({ ...base, attempts })
-    const writer = new NodeWriter({ ...base, sources })
+    const locator = new ContentLocator({ ...base, attempts })
+    const writer = new NodeWriter({ ...base, locator })
     const cursor: Cursor = new Cursor({
       ...base,
       isUploaded: (cid) => this.uploads.has(cid),
@@ -111,7 +111,7 @@ export class PinTracker implements Startable {
     })
     const verifier = new Verifier({ ...base, cursor })
     const reconciler: Reconciler = new Reconciler({ ...base, cursor, verifier })
-    this.#parts = { ...base, attempts, sources, writer, cursor, verifier, reconciler, ownReports: new Reports(base) }
+    this.#parts = { ...base, attempts, locator, writer, cursor, verifier, reconciler, ownReports: new Reports(base) }
     this.#steps = createSteps(this.#parts)
     this.#marker = new NodeMarker(settings.directory)
     this.uploads = new Uploads(this.#parts)
@@ -259,10 +259,10 @@ export class PinTracker implements Startable {
   /**
    * The number of CIDs with each status.
    *
-   * @param held - the number of pins that this peer has to hold.
+   * @param assigned - the number of pins that this peer has to hold.
    * @param remote - the number of pins that only other peers have to hold.
    */
-  async counts(held: number, remote = 0): Promise<PinCounts> {
+  async counts(assigned: number, remote = 0): Promise<PinCounts> {
     const { attempts, cursor, reconciler, store, watch } = this.#parts
     const { isBehind } = cursor
     const counts = await store.counts()
@@ -270,7 +270,7 @@ export class PinTracker implements Startable {
     const unconfirmed = watch.error === null ? 'pin_queued' : 'pin_error'
     const complete = reconciler.isCompared ? 'pinned' : unconfirmed
     return countStatuses(counts, attempts.running, {
-      held,
+      assigned,
       remote,
       complete,
       isBehind: isBehind || store.failure !== null,

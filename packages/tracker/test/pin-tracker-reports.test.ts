@@ -71,7 +71,7 @@ describe('PinTracker: reports', () => {
     await startTracker()
     await consensus.put(pin)
     await becomes(pin, 'pinned')
-    const copy = { state: 'complete', bytes: 1, checkedMs: Date.now(), isInDoubt: true } as const
+    const copy = { state: 'complete', bytes: 1, checkedMs: Date.now(), needsRecheck: true } as const
     vi.spyOn(ipfs, 'copies').mockResolvedValue([copy])
     const verify = vi.spyOn(ipfs, 'verify')
 

@@ -7,7 +7,7 @@ import { type Advise, explain, NotAdmittedError, type PeerId } from '@pinset/int
 import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 import type { FrameStream } from './network/frame-stream.ts'
 import type { Connection, Protocol } from './network/network.ts'
-import { createLine } from './network/send-window.ts'
+import { createSendWindowGroup } from './network/send-window.ts'
 import { createFrameStream, type ProtocolContext } from './protocol-context.ts'
 
 const PROTOCOL_VERSION = 1
@@ -90,7 +90,7 @@ export async function greet(
       versionMismatch(own, other) ?? (protocol === 'rpc' ? null : clusterMismatch(own, other, context.advise))
     if (reason !== null) throw new NotAdmittedError(reason)
 
-    if (other.hello.pacesFrames === true) frames.pace(context.line)
+    if (other.hello.pacesFrames === true) frames.pace(context.windowGroup)
     return { own, other }
   } catch (err) {
     frames.abort(err as Error)
@@ -140,8 +140,10 @@ export async function admit(
 
   if (refusal === null) {
     // A stranger that acknowledges nothing must not shrink the windows of the members.
-    const line = context.admission.isMember(peer) ? context.line : createLine(context.electionTimeoutMs)
-    if (other.hello.pacesFrames === true) frames.pace(line)
+    const windowGroup = context.admission.isMember(peer)
+      ? context.windowGroup
+      : createSendWindowGroup(context.electionTimeoutMs)
+    if (other.hello.pacesFrames === true) frames.pace(windowGroup)
     if (protocol === 'raft') processes.activated(peer, other.hello)
     if (protocol === 'rpc') await processes.accepted(connection)
     return other

@@ -7,7 +7,7 @@ import type { TransportContext } from './connections/direct-dialer.ts'
 import type { Mesh } from './connections/mesh.ts'
 import { FrameStream, type FrameStreamInit } from './network/frame-stream.ts'
 import type { ByteStream, Protocol } from './network/network.ts'
-import type { Line } from './network/send-window.ts'
+import type { SendWindowGroup } from './network/send-window.ts'
 import type { TrafficMeters } from './network/traffic.ts'
 import type { Processes } from './processes.ts'
 
@@ -15,7 +15,7 @@ export interface ProtocolContext extends TransportContext {
   readonly connections: ConnectionManager
   readonly mesh: Mesh
   readonly traffic: TrafficMeters
-  readonly line: Line
+  readonly windowGroup: SendWindowGroup
   readonly release: string
   /** A new random text at each start. */
   readonly processId: string

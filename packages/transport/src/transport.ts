@@ -34,7 +34,7 @@ import { Mesh } from './connections/mesh.ts'
 import { identify } from './handshake.ts'
 import { DEFAULT_LIMITS, type TransportLimits } from './limits.ts'
 import type { ByteStream, Connection, Network, Protocol, Route } from './network/network.ts'
-import { createLine } from './network/send-window.ts'
+import { createSendWindowGroup } from './network/send-window.ts'
 import { TrafficMeters } from './network/traffic.ts'
 import { NoticeLog } from './notice-log.ts'
 import { Processes } from './processes.ts'
@@ -118,7 +118,7 @@ export class Transport implements RaftTransport, Rpc, Dialer {
       connections: this.#connections,
       mesh: new Mesh(shared, this.#connections),
       traffic: new TrafficMeters(),
-      line: createLine(electionTimeoutMs),
+      windowGroup: createSendWindowGroup(electionTimeoutMs),
       release,
       processId: randomUUID(),
       processes: new Processes(shared, {

@@ -2,7 +2,7 @@ import { CorruptError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { FramePacer } from '../src/network/frame-pacer.ts'
-import { createLine } from '../src/network/send-window.ts'
+import { createSendWindowGroup } from '../src/network/send-window.ts'
 
 const frameOf = (name: number, bytes: number): Uint8Array => new Uint8Array(bytes).fill(name)
 
@@ -10,10 +10,10 @@ const frameOf = (name: number, bytes: number): Uint8Array => new Uint8Array(byte
 function connect(megabits: number, roundTripMs: number) {
   const seen = { nowMs: 0, longestQueueMs: 0, pongs: 0, frames: [] as Uint8Array[] }
   const events: { atMs: number; run: () => void }[] = []
-  const line = createLine(1000, () => seen.nowMs)
+  const windowGroup = createSendWindowGroup(1000, () => seen.nowMs)
   let freeAtMs = 0
 
-  const receiver = new FramePacer(line, (pong) => {
+  const receiver = new FramePacer(windowGroup, (pong) => {
     seen.pongs += 1
     events.push({ atMs: seen.nowMs + roundTripMs, run: () => sender.receive(pong, 0) })
   })
@@ -21,7 +21,7 @@ function connect(megabits: number, roundTripMs: number) {
     const frame = receiver.receive(written, 1 << 20)
     if (frame !== undefined) seen.frames.push(frame)
   }
-  const sender: FramePacer = new FramePacer(line, (written) => {
+  const sender: FramePacer = new FramePacer(windowGroup, (written) => {
     freeAtMs = Math.max(freeAtMs, seen.nowMs) + written.length / (125 * megabits)
     seen.longestQueueMs = Math.max(seen.longestQueueMs, freeAtMs - seen.nowMs)
     events.push({ atMs: freeAtMs, run: () => arrive(written) })

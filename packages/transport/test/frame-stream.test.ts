@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { FrameStream } from '../src/network/frame-stream.ts'
 import type { FrameStreamInit } from '../src/network/frame-stream.ts'
 import type { ByteStream, ByteStreamHandler } from '../src/network/network.ts'
-import { createLine } from '../src/network/send-window.ts'
+import { createSendWindowGroup } from '../src/network/send-window.ts'
 import { ProtocolTraffic } from '../src/network/traffic.ts'
 
 /** A stream whose other end is the test. */
@@ -249,7 +249,7 @@ describe('FrameStream', () => {
 describe('a paced FrameStream', () => {
   it('finishes only after the frames that wait for the window', async () => {
     const { stream, frames } = create()
-    frames.pace(createLine(1000))
+    frames.pace(createSendWindowGroup(1000))
     frames.send(new Uint8Array(100_000).fill(8))
     frames.finish()
     await turn()
@@ -263,7 +263,7 @@ describe('a paced FrameStream', () => {
 
   it('does not collect pongs without a limit', () => {
     const { stream, frames } = create({ maxQueuedFrames: 10 })
-    frames.pace(createLine(1000))
+    frames.pace(createSendWindowGroup(1000))
     frames.receive(
       () => {},
       () => {},

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { isWindows } from '../../../test/support/tools.ts'
 import { generateSecret } from '../src/index.ts'
-import { createLine } from '../src/network/send-window.ts'
+import { createSendWindowGroup } from '../src/network/send-window.ts'
 import { createTicket, TUNNEL_PREFIX } from '../src/network/tickets.ts'
 import { ProtocolTraffic } from '../src/network/traffic.ts'
 import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
@@ -212,7 +212,11 @@ describe('tunnels', () => {
     await connection(office, server)
     await startNode(office)
     const socket = present(server, await ticketFor(home, server, office))
-    const leg = new Leg(socket, { line: createLine(1000), limit: undefined, traffic: new ProtocolTraffic() })
+    const leg = new Leg(socket, {
+      windowGroup: createSendWindowGroup(1000),
+      limit: undefined,
+      traffic: new ProtocolTraffic(),
+    })
     const bytes = randomBytes(16 << 20)
     const received = new PassThrough()
     let count = 0

@@ -113,7 +113,7 @@ export const followMutants: readonly Mutant[] = [
   {
     id: 'content-follow-evicts-after-a-restore',
     file: `${follows}/removals.ts`,
-    find: 'if (poll.seen.wentBack) return []',
+    find: 'if (poll.seen.mayHaveLostContent) return []',
     replace: '',
     harm: 'An old list takes the room of the last copies.',
     test: { file: rules, name: 'last copies' },

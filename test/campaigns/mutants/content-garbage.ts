@@ -32,7 +32,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-deletes-a-running-upload',
     file: `${node}/blockstore/collect-garbage.ts`,
-    find: ' || store.isHeld(row)',
+    find: ' || store.isInUse(row)',
     replace: '',
     harm: 'The first blocks of an upload are deleted before its root arrives.',
     test: { file: builtIn, name: 'during their upload' },
@@ -224,7 +224,7 @@ export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-rot-verify-passes-without-copies',
     file: 'packages/cli/src/commands/verify.ts',
-    find: 'held.lacking > 0',
+    find: 'sound.lacking > 0',
     replace: 'false',
     harm: '`verify --content` succeeds for a pin that no peer has.',
     test: { file: soundCopies, name: 'never none' },

@@ -154,8 +154,8 @@ export const nameMutants: readonly Mutant[] = [
   {
     id: 'content-names-pin-trusts-an-old-state',
     file: 'packages/catalog/src/versions/write-version.ts',
-    find: '{ ...options, ifModifiedIndex, isAttempt: true }',
-    replace: '{ ...options, isAttempt: true }',
+    find: '{ ...options, ifModifiedIndex, retriesOnConflict: true }',
+    replace: '{ ...options, retriesOnConflict: true }',
     harm: 'A peer that is behind lowers the number of copies.',
     test: { file: writers, name: 'keeps the copies' },
   },

@@ -400,7 +400,7 @@ export const privacyMutants: readonly Mutant[] = [
     find: 'attempt?.isPrivate === false',
     replace: 'false',
     harm: 'A search outside goes on for a pin that has become private.',
-    test: { file: 'packages/tracker/test/sources.test.ts', name: 'makes its pin private' },
+    test: { file: 'packages/tracker/test/content-locator.test.ts', name: 'makes its pin private' },
   },
   {
     id: 'content-cut-measures-uploads-outside',

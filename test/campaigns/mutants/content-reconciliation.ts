@@ -200,7 +200,7 @@ export const reconciliationMutants: readonly Mutant[] = [
     find: ' || mayHaveCopy',
     replace: '',
     harm: 'A peer that has restarted without its node is removed with the only copy of a pin.',
-    test: { file: 'packages/tracker/test/sources.test.ts', name: 'counts as kept after a restart' },
+    test: { file: 'packages/tracker/test/content-locator.test.ts', name: 'counts as kept after a restart' },
   },
   {
     id: 'content-unpin-overtakes-a-pin',
@@ -208,6 +208,6 @@ export const reconciliationMutants: readonly Mutant[] = [
     find: 'row.changedMs >= waitFromMs',
     replace: 'false',
     harm: 'A Kubo loses an old pin before a new pin protects the shared blocks.',
-    test: { file: 'packages/tracker/test/sources.test.ts', name: 'is pinned before a later unpin' },
+    test: { file: 'packages/tracker/test/content-locator.test.ts', name: 'is pinned before a later unpin' },
   },
 ]

@@ -90,7 +90,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-release-rests-on-a-doubted-check',
     file: 'packages/tracker/src/workers/verifier.ts',
-    find: '!copy.isInDoubt && ',
+    find: '!copy.needsRecheck && ',
     replace: '',
     harm: 'The last sound copy is deleted, although the other Kubo has found damage since its check.',
     test: { file: 'packages/tracker/test/pin-tracker-reports.test.ts', name: 'in doubt' },

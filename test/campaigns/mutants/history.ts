@@ -48,7 +48,7 @@ export const historyMutants: readonly Mutant[] = [
   },
   {
     id: 'rollback-forgets-serials',
-    file: `${replica}/state/origins.ts`,
+    file: `${replica}/state/submitters.ts`,
     find: 'survivesRollback: true',
     replace: 'survivesRollback: false',
     harm: 'A request that is sent again after a rollback takes effect twice.',

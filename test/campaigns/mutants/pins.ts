@@ -8,7 +8,7 @@ export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-minimum-is-ignored',
     file: 'packages/placement/src/allocator/allocate.ts',
-    find: 'if (fit.length < min) throw tooFewPeers(request, candidates)\n',
+    find: 'if (eligible.length < min) throw tooFewPeers(request, candidates)\n',
     replace: '',
     harm: 'A pin has fewer copies than its minimum, and nobody learns about it.',
   },

@@ -105,7 +105,7 @@ export const raftElectionMutants: readonly Mutant[] = [
     id: 'p23-votes-while-a-leader-is-heard',
     breaks: 'P23',
     file: `${src}/messages.ts`,
-    find: 'if (!message.transfer && holdsToLeader(core)) return false',
+    find: 'if (!message.transfer && hasRecentLeader(core)) return false',
     replace: '',
     harm: 'A removed node, or one that receives no messages, ends the leadership of a working leader again and again.',
   },
@@ -131,7 +131,7 @@ export const raftElectionMutants: readonly Mutant[] = [
     file: `${src}/transfer.ts`,
     find: 'if (leader.progress.get(transfer.to)?.matchIndex !== lastId.index) return',
     replace: '',
-    and: [{ file: `${src}/election.ts`, find: 'if (holdsAll) campaign', replace: 'campaign' }],
+    and: [{ file: `${src}/election.ts`, find: 'if (hasAllEntries) campaign', replace: 'campaign' }],
     harm: 'The new node campaigns without the newest entries and loses. Meanwhile, the cluster has no leader.',
   },
   {

@@ -135,7 +135,7 @@ const FOLLOWED: readonly Step[] = [
   { kind: 'follow', role: 'box' },
 ]
 /** Half of these seeds go on like this. Random steps seldom leave a last copy alone for days. */
-const WENT_BACK: readonly Step[] = [
+const MAY_HAVE_LOST_CONTENT: readonly Step[] = [
   { kind: 'add', content: 'blue' },
   { kind: 'restore' },
   { kind: 'resume' },
@@ -223,7 +223,7 @@ function chooseSteps(seed: number, count: number): Step[] {
   // JSON drops the choices that are undefined.
   const steps = JSON.parse(JSON.stringify(sample(fc.oneof(...kinds), count))) as Step[]
   if (isObstructed) return [...OBSTRUCTED, ...steps]
-  if (seed % 20 === 14) return [...FOLLOWED, ...WENT_BACK, ...steps]
+  if (seed % 20 === 14) return [...FOLLOWED, ...MAY_HAVE_LOST_CONTENT, ...steps]
   if (seed % 20 === 18) return [...CROWDED, ...steps]
   if (seed % 5 !== 0) return isFollowed ? [...FOLLOWED, ...steps] : steps
 

@@ -29,10 +29,10 @@ export async function addRequest(
       return await pinOwn(owned, request, { isNew: true, ...options })
     }
 
-    const isAttempt = options.ifModifiedIndex === undefined
-    const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, isAttempt }
+    const retriesOnConflict = options.ifModifiedIndex === undefined
+    const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, retriesOnConflict }
     const written = await pinOwn(owned, strengthen(present, request), { ...options, ...condition })
-    if (written.outcome.kind !== 'conflict' || !isAttempt) return written
+    if (written.outcome.kind !== 'conflict' || !retriesOnConflict) return written
   }
 }
 

@@ -47,7 +47,7 @@ export async function writeIf<Options extends WriteOptions, Outcome extends { re
 
   const { records, revision } = await cluster.find([cid], { consistency: 'linearizable', signal })
   const [record] = records
-  const isForeign = record !== undefined && ownedBy(record, owner) === undefined
-  if (isForeign && ifModifiedIndex !== 0) return { outcome: { kind: 'conflict', modifiedIndex: 0 }, revision }
-  return await write(isForeign ? { ...options, ifModifiedIndex: record.modifiedIndex } : options)
+  const hasOnlyOtherOwners = record !== undefined && ownedBy(record, owner) === undefined
+  if (hasOnlyOtherOwners && ifModifiedIndex !== 0) return { outcome: { kind: 'conflict', modifiedIndex: 0 }, revision }
+  return await write(hasOnlyOtherOwners ? { ...options, ifModifiedIndex: record.modifiedIndex } : options)
 }

@@ -25,7 +25,7 @@ import {
 
 type Query = QueryOf<(typeof PINNING_SERVICE)['requests']['query']>
 
-interface Asked {
+interface ListOptions {
   readonly owner: string
   readonly query: Query
   readonly signal: AbortSignal
@@ -83,22 +83,22 @@ export class RequestLister {
    *
    * @throws {RefusedError} when the requests of one millisecond do not fit into a page.
    */
-  async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
-    const { owner, query, signal } = asked
+  async list(cluster: Cluster, view: PinsetView, options: ListOptions): Promise<RequestList> {
+    const { owner, query, signal } = options
     const { status = DEFAULT_STATUS } = query
-    if (ALL_STATUSES.every((each) => status.includes(each))) return await this.#read(cluster, view, asked, undefined)
+    if (ALL_STATUSES.every((each) => status.includes(each))) return await this.#read(cluster, view, options, undefined)
 
     const peers = await Array.fromAsync(this.#whole.peers({ signal }))
     // The other statuses change without a change of the situation.
     const isStable = status.every((each) => each === 'pinned') && peers.every(isSilentOrListing)
-    if (!isStable || countUnfinished(peers) <= FEW_COPIES) return await this.#read(cluster, view, asked, peers)
+    if (!isStable || countUnfinished(peers) <= FEW_COPIES) return await this.#read(cluster, view, options, peers)
 
     const question = [situationKey(view.revision, peers), owner, { ...query, cid: query.cid?.map(String) }]
     const key = hash('sha256', JSON.stringify(question))
     const known = this.#lists.get(key)
     if (known !== undefined) return known
 
-    const list = await this.#read(cluster, view, asked, peers)
+    const list = await this.#read(cluster, view, options, peers)
     this.#lists.set(key, list)
     return list
   }
@@ -107,10 +107,10 @@ export class RequestLister {
   async #read(
     cluster: Cluster,
     view: PinsetView,
-    asked: Asked,
+    options: ListOptions,
     peers: readonly PeerInfo[] | undefined,
   ): Promise<RequestList> {
-    const { owner, query, signal } = asked
+    const { owner, query, signal } = options
     const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = DEFAULT_STATUS } = query
     const basis = JSON.stringify([view.revision, owner, after, name, match, meta, status, cid?.map(String)])
     const keyOf = (beforeMs: number | undefined): string => hash('sha256', `${basis}${beforeMs}`)
@@ -124,14 +124,14 @@ export class RequestLister {
         ? ALL_FINISHED
         : await unfinishedPins(this.#whole, peers, { otherwisePins: countsAll ? total : 0, signal })
     const statuses =
-      unfinished === null || (await this.#needsAllocations(view, asked, unfinished)) ? null : unfinished.statuses
-    const exceptions = { statuses, replaced: await findReplaced(view, asked) }
+      unfinished === null || (await this.#needsAllocations(view, options, unfinished)) ? null : unfinished.statuses
+    const exceptions = { statuses, replaced: await findReplaced(view, options) }
 
-    const indexed = byIndex(view, asked, exceptions)
+    const indexed = byIndex(view, options, exceptions)
     const isEnough = statuses !== null && meta === undefined
-    const requests = isEnough ? indexed : byPin(cluster, view, indexed, asked, unfinished)
+    const requests = isEnough ? indexed : byPin(cluster, view, indexed, options, unfinished)
     const hasCounter = isEnough && !isSearch && status.includes('pinned')
-    const countdown = hasCounter ? countDown(view, asked, exceptions, total) : undefined
+    const countdown = hasCounter ? countDown(view, options, exceptions, total) : undefined
 
     const { count, page, next } = await readPage(requests, { limit, known, countdown })
     // The requests with the same time as `next` move to the next page.
@@ -148,7 +148,7 @@ export class RequestLister {
   }
 
   /** The status of a pin that only silent peers hold depends on its allocations, which no index has. */
-  async #needsAllocations(view: PinsetView, { owner, query }: Asked, unfinished: Unfinished): Promise<boolean> {
+  async #needsAllocations(view: PinsetView, { owner, query }: ListOptions, unfinished: Unfinished): Promise<boolean> {
     if (unfinished.silent.size === 0) return false
     // Such a search has few pins, which are quicker to read than the counts.
     if ((query.cid ?? query.name) !== undefined) return true
@@ -203,11 +203,11 @@ function isSilentOrListing(peer: PeerInfo): boolean {
  */
 async function* countDown(
   view: PinsetView,
-  asked: Asked,
+  options: ListOptions,
   exceptions: Exceptions,
   total: number,
 ): AsyncGenerator<undefined, number> {
-  const { owner, query, signal } = asked
+  const { owner, query, signal } = options
   const { before, after, status = DEFAULT_STATUS } = query
   let count = total
 
@@ -224,11 +224,11 @@ async function* countDown(
 
   for (const ids of exceptions.replaced.values()) count -= ids.size
   const unwanted = ALL_STATUSES.filter((each) => !status.includes(each))
-  for await (const _ of unfinishedRequests(view, asked, exceptions, unwanted)) count -= 1
+  for await (const _ of unfinishedRequests(view, options, exceptions, unwanted)) count -= 1
   return count
 }
 
-async function findReplaced(view: PinsetView, { owner, signal }: Asked): Promise<Exceptions['replaced']> {
+async function findReplaced(view: PinsetView, { owner, signal }: ListOptions): Promise<Exceptions['replaced']> {
   const replaced = new Map<number, Set<string>>()
   for await (const request of view.requests({ by: 'successor' }, { signal })) {
     if (request.owner !== owner) continue
@@ -243,7 +243,7 @@ async function findReplaced(view: PinsetView, { owner, signal }: Asked): Promise
 /** The requests of the owner for the unfinished pins with these statuses, without the replaced requests. */
 async function* unfinishedRequests(
   view: PinsetView,
-  { owner, signal }: Asked,
+  { owner, signal }: ListOptions,
   { statuses }: Exceptions,
   wanted: readonly RequestStatus[],
 ): AsyncGenerator<IndexedRequest> {
@@ -280,11 +280,15 @@ function nameFilter({ name, match = 'exact' }: Query): (name: string) => boolean
 /**
  * The requests with the wanted time, name and CID, and also with the wanted status if the unfinished pins are known.
  */
-async function* byIndex(view: PinsetView, asked: Asked, exceptions: Exceptions): AsyncGenerator<IndexedRequest> {
-  const { query } = asked
+async function* byIndex(
+  view: PinsetView,
+  options: ListOptions,
+  exceptions: Exceptions,
+): AsyncGenerator<IndexedRequest> {
+  const { query } = options
   const { before = Infinity, after = -Infinity } = query
   const hasName = nameFilter(query)
-  for await (const request of await candidates(view, asked, exceptions)) {
+  for await (const request of await candidates(view, options, exceptions)) {
     const { createdMs } = request
     if (createdMs >= before || createdMs <= after || !hasName(request.name)) continue
     if (isListed(request, query, exceptions)) yield request
@@ -294,10 +298,10 @@ async function* byIndex(view: PinsetView, asked: Asked, exceptions: Exceptions):
 /** Reads the smallest index that has all wanted requests, the newest first. */
 async function candidates(
   view: PinsetView,
-  asked: Asked,
+  options: ListOptions,
   exceptions: Exceptions,
 ): Promise<AsyncIterable<IndexedRequest> | readonly IndexedRequest[]> {
-  const { owner, query, signal } = asked
+  const { owner, query, signal } = options
   const { cid, name, match = 'exact', before, after, status = DEFAULT_STATUS } = query
   if (cid !== undefined) {
     const records = await view.find([...new Map(cid.map((each) => [each.toString(), each])).values()])
@@ -305,7 +309,7 @@ async function candidates(
     return requests.filter((request) => request.owner === owner).toSorted((a, b) => b.createdMs - a.createdMs)
   }
   if (exceptions.statuses !== null && !status.includes('pinned')) {
-    const requests = await Array.fromAsync(unfinishedRequests(view, asked, exceptions, status))
+    const requests = await Array.fromAsync(unfinishedRequests(view, options, exceptions, status))
     return requests.sort((a, b) => b.createdMs - a.createdMs || Buffer.from(a.name).compare(Buffer.from(b.name)))
   }
 
@@ -322,7 +326,7 @@ async function* byPin(
   cluster: Cluster,
   view: PinsetView,
   requests: AsyncIterable<IndexedRequest>,
-  { query: { meta = {}, status = DEFAULT_STATUS }, signal }: Asked,
+  { query: { meta = {}, status = DEFAULT_STATUS }, signal }: ListOptions,
   unfinished: Unfinished | null,
 ): AsyncGenerator<IndexedRequest> {
   const wanted = Object.entries(meta)

@@ -117,9 +117,9 @@ async function byPeer(view: PinsetView, cluster: Cluster, caller: Caller): Promi
 
     const { shards } = await cluster.status(pin.cid, { local: true, signal })
     for (const line of lines) {
-      const held = shards?.holders.find(({ peerId }) => peerId === line.peerId)
-      if (held === undefined) line.pins -= 1
-      line.bytes += (held?.bytes ?? 0) - pin.bytes
+      const holder = shards?.holders.find(({ peerId }) => peerId === line.peerId)
+      if (holder === undefined) line.pins -= 1
+      line.bytes += (holder?.bytes ?? 0) - pin.bytes
     }
   }
   return lines

@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream'
 
 const JOINED_CHARACTERS = 16_384
 /** Limit of the text that is held back. Enough for the results of 400,000 files. */
-const HELD_CHARACTERS = 64 * 1024 * 1024
+const MAX_CORKED_CHARACTERS = 64 * 1024 * 1024
 
 /**
  * A stream for `reply.send()`. It joins the texts of one turn of the event loop, because a write to a socket takes
@@ -11,7 +11,7 @@ const HELD_CHARACTERS = 64 * 1024 * 1024
  */
 export class ResponseStream extends PassThrough {
   /** While this function returns true, texts are held back, up to 64 Mi characters. */
-  isHeld = (): boolean => false
+  isCorked = (): boolean => false
   #text = ''
   #isScheduled = false
   #wake = (): void => {}
@@ -30,13 +30,13 @@ export class ResponseStream extends PassThrough {
     }
 
     this.#text += item
-    if (this.#text.length >= JOINED_CHARACTERS) this.#flushUnlessHeld()
+    if (this.#text.length >= JOINED_CHARACTERS) this.#flushUnlessCorked()
     if (this.#isScheduled) return
 
     this.#isScheduled = true
     setImmediate(() => {
       this.#isScheduled = false
-      this.#flushUnlessHeld()
+      this.#flushUnlessCorked()
     })
   }
 
@@ -61,8 +61,8 @@ export class ResponseStream extends PassThrough {
     this.end()
   }
 
-  #flushUnlessHeld(): void {
-    if (this.#text.length > HELD_CHARACTERS || !this.isHeld()) this.#flush()
+  #flushUnlessCorked(): void {
+    if (this.#text.length > MAX_CORKED_CHARACTERS || !this.isCorked()) this.#flush()
   }
 
   #flush(): void {

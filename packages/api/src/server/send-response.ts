@@ -187,7 +187,7 @@ async function sendLines(
 
   const body = new ResponseStream()
   const hasProxy = isProxied(raw)
-  body.isHeld = () => hasProxy && route?.stream === 'upload' && !raw.complete
+  body.isCorked = () => hasProxy && route?.stream === 'upload' && !raw.complete
   if (heartbeat) sendHeartbeats(reply, body, framing.heartbeat, init)
   if (isLate) body.append(framing.heartbeat)
 

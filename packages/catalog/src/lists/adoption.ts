@@ -198,11 +198,11 @@ export class Adoption {
     // The first block of UnixFS declares the size. To measure it, Kubo reads all blocks.
     for (const needs of ['root', 'size'] as const) {
       const open = surveyed.filter(({ request }) => !sizes.has(request))
-      for (const [holder, held] of Map.groupBy(open, ({ holders }) => holders[0])) {
+      for (const [holder, ofHolder] of Map.groupBy(open, ({ holders }) => holders[0])) {
         if (holder === undefined) continue
 
         // As a raw block, the content of a direct pin has no links.
-        const roots = held.map(({ request: { cid, mode } }) =>
+        const roots = ofHolder.map(({ request: { cid, mode } }) =>
           mode === 'direct' ? CID.createV1(RAW, cid.multihash) : cid,
         )
         const { results } = await askStat(this.#components.rpc, holder, roots, {
@@ -210,7 +210,7 @@ export class Adoption {
           timeoutMs: SIZE_TIMEOUT_MS,
           signal,
         })
-        for (const [at, { request }] of held.entries()) {
+        for (const [at, { request }] of ofHolder.entries()) {
           const bytes = results[at]?.bytes ?? results[at]?.estimatedBytes
           if (bytes !== undefined) sizes.set(request, bytes)
         }

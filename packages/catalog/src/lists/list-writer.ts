@@ -3,7 +3,7 @@ import {
   type AdoptionReport,
   type Committed,
   type Consensus,
-  type DecidedName,
+  type NameUpdate,
   InvalidRequestError,
   type ListedChange,
   type ListedPin,
@@ -98,13 +98,13 @@ export class ListWriter<Request extends ListedPin> {
     let result: GroupResult<Request> = { recorded: 0, changed: 0, revision: 0, refused: group.refused }
     try {
       const surveyed = await adoption.survey(group.taken, { signal })
-      const held = group.taken.map((request, at) => ({ ...request, holders: surveyed[at]?.holders }))
-      const written = await this.#record(Group.of(held))
+      const withHolders = group.taken.map((request, at) => ({ ...request, holders: surveyed[at]?.holders }))
+      const written = await this.#record(Group.of(withHolders))
       result = { ...written, refused: [...group.refused, ...written.refused] }
       if ('failure' in result) return result
 
       const refused = new Set(written.refused.map(({ request }) => request))
-      const accepted = surveyed.filter((_, at) => !refused.has(held[at] as (typeof held)[number]))
+      const accepted = surveyed.filter((_, at) => !refused.has(withHolders[at] as (typeof withHolders)[number]))
       const eachCid = [...new Map(accepted.map((each) => [cidKey(each.request.cid), each])).values()]
       return { ...result, adoption: await adoption[dryRun ? 'report' : 'adopt'](eachCid, result.revision, { signal }) }
     } catch (failure) {
@@ -467,7 +467,7 @@ interface WrittenLines<Request extends ListedPin> extends Written {
 }
 
 /** Only the names of these requests, because a command has a limited size. */
-function namesOf(requests: readonly PinRequest[], names: readonly DecidedName[]): readonly DecidedName[] {
+function namesOf(requests: readonly PinRequest[], names: readonly NameUpdate[]): readonly NameUpdate[] {
   const keys = new Set(requests.map(nameKey))
   return names.filter((name) => keys.has(nameKey(name)))
 }

@@ -3,7 +3,7 @@
  * without versions, and it needs `merge` for a name whose settings may belong to other content.
  */
 import type {
-  DecidedName,
+  NameUpdate,
   ListedPin,
   NameSettings,
   OwnedName,
@@ -18,7 +18,7 @@ import { countVersions } from '../versions/read-name.ts'
 /** Each needs about 100 bytes of memory. The later versions of further names need `merge`. */
 const MAX_CREATED_NAMES = 1_000_000
 
-interface Line {
+interface LineChange {
   readonly request: ListedPin
   /** What the line would write. */
   readonly wanted: PinRequest
@@ -26,7 +26,7 @@ interface Line {
   readonly isNew: boolean
 }
 
-export interface DecidedLines<Change extends Line> {
+export interface DecidedLines<Change extends LineChange> {
   /** With the settings of their names. */
   readonly accepted: readonly Change[]
   readonly refused: readonly (Change & { readonly reason: string })[]
@@ -34,7 +34,7 @@ export interface DecidedLines<Change extends Line> {
   readonly names: readonly ListedName[]
 }
 
-interface ListedName extends DecidedName {
+interface ListedName extends NameUpdate {
   /** This list gives the name its settings, or has done so. */
   readonly isOwn: boolean
 }
@@ -49,7 +49,7 @@ export class ListedNames {
   }
 
   /** Divides the lines into those that their names allow, and those that they refuse. Writes nothing. */
-  async decide<Change extends Line>(view: PinsetView, changes: readonly Change[]): Promise<DecidedLines<Change>> {
+  async decide<Change extends LineChange>(view: PinsetView, changes: readonly Change[]): Promise<DecidedLines<Change>> {
     const names = await this.#read(view, changes)
     const overfull = await this.#findOverfull(view, names, changes)
 
@@ -70,14 +70,14 @@ export class ListedNames {
   }
 
   /** Call this with the requests that the log has recorded. The list may then add more versions to its own names. */
-  remember({ names }: DecidedLines<Line>, recorded: readonly PinRequest[]): void {
+  remember({ names }: DecidedLines<LineChange>, recorded: readonly PinRequest[]): void {
     const own = new Set(names.filter(({ isOwn }) => isOwn).map(nameKey))
     for (const key of recorded.map(nameKey)) {
       if (own.has(key) && this.#created.size < MAX_CREATED_NAMES) this.#created.add(key)
     }
   }
 
-  #mayMerge({ request, isNew }: Line, { settings }: ListedName, isOverfull: boolean): boolean {
+  #mayMerge({ request, isNew }: LineChange, { settings }: ListedName, isOverfull: boolean): boolean {
     const { merge = false, replace = false } = this.#options
     if (settings?.visibility === 'public') return merge
 
@@ -90,7 +90,7 @@ export class ListedNames {
   async #findOverfull(
     view: PinsetView,
     names: ReadonlyMap<string, ListedName>,
-    lines: readonly Line[],
+    lines: readonly LineChange[],
   ): Promise<Set<string>> {
     const { merge = false, replace = false, signal } = this.#options
     const overfull = new Set<string>()
@@ -109,7 +109,7 @@ export class ListedNames {
   }
 
   /** The names that have settings in the pinset or in the list, by `nameKey`. */
-  async #read(view: PinsetView, lines: readonly Line[]): Promise<Map<string, ListedName>> {
+  async #read(view: PinsetView, lines: readonly LineChange[]): Promise<Map<string, ListedName>> {
     const { signal } = this.#options
     const present = await findSettings(view, lines.map(nameOf))
 
@@ -130,7 +130,7 @@ export class ListedNames {
   }
 }
 
-function nameOf({ wanted: { owner = '', name } }: Line): OwnedName {
+function nameOf({ wanted: { owner = '', name } }: LineChange): OwnedName {
   return { owner, name }
 }
 

@@ -32,7 +32,7 @@ import { applyRetention, checkFirstRetention } from './retention.ts'
 
 type Options = VersionWriteOptions &
   PinWriteOptions &
-  Pick<LogPinOptions, 'isAttempt'> &
+  Pick<LogPinOptions, 'retriesOnConflict'> &
   Pick<ReadOptions, 'minRevision'>
 
 /**
@@ -81,7 +81,7 @@ async function attemptPin(
   }
 
   try {
-    const attempt = { ...options, isAttempt: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
+    const attempt = { ...options, retriesOnConflict: true, ifModifiedIndex: needsNoRead ? ifModifiedIndex : 0 }
     return await components.record(given, attempt)
   } catch (error) {
     // The cluster may have too few peers for its default, but enough for the copies of this name or CID.
@@ -111,7 +111,7 @@ async function pinFromOwnState(
 
   try {
     const ifModifiedIndex = read.record?.modifiedIndex ?? 0
-    return await attemptVersion(components, view, read, { ...options, ifModifiedIndex, isAttempt: true })
+    return await attemptVersion(components, view, read, { ...options, ifModifiedIndex, retriesOnConflict: true })
   } catch (error) {
     if (error instanceof RefusedError || error instanceof InvalidRequestError) return undefined
     throw error
@@ -148,8 +148,8 @@ export async function writeVersion(
     const unmet = findUnmetCondition(read, options)
     if (unmet !== undefined && options.idempotencyKey === undefined) return { outcome: unmet, revision: view.revision }
 
-    const isAttempt = options.isAttempt === true || unmet === undefined
-    const written = await attemptVersion(components, view, read, { ...options, isAttempt })
+    const retriesOnConflict = options.retriesOnConflict === true || unmet === undefined
+    const written = await attemptVersion(components, view, read, { ...options, retriesOnConflict })
     const isFinal = unmet !== undefined || isRepetition(written.revision, read, options)
     if (written.outcome.kind !== 'conflict' || isFinal) return written
     minRevision = written.revision

@@ -91,7 +91,7 @@ function unquoted(word: string): string {
 }
 
 /** All that may come after these words. The caller picks those that begin with the `current` word. */
-async function suggestions(context: Context, line: Line, current: string): Promise<readonly Suggestion[]> {
+async function suggestions(context: Context, line: CommandLine, current: string): Promise<readonly Suggestion[]> {
   const { command, parents, option, position, target } = line
   if (option !== undefined) return await valuesOf(option.argChoices, option.flags, context, { ...target, current })
 
@@ -111,7 +111,7 @@ async function suggestions(context: Context, line: Line, current: string): Promi
   return argument ? await valuesOf(argument.argChoices, `<${argument.name()}>`, context, { ...target, current }) : []
 }
 
-interface Line {
+interface CommandLine {
   readonly command: Parser
   readonly parents: readonly Parser[]
   /** The option whose value comes next. */
@@ -121,7 +121,7 @@ interface Line {
   readonly target: Pick<GlobalOptions, 'data' | 'api' | 'owner'>
 }
 
-function readWords(program: Parser, words: readonly string[]): Line {
+function readWords(program: Parser, words: readonly string[]): CommandLine {
   let command = program
   const parents: Parser[] = []
   let option: Option | undefined
@@ -154,7 +154,7 @@ async function valuesOf(
   choices: readonly string[] | undefined,
   placeholder: string,
   context: Context,
-  { current, owner, ...target }: Line['target'] & { readonly current: string },
+  { current, owner, ...target }: CommandLine['target'] & { readonly current: string },
 ): Promise<readonly Suggestion[]> {
   if (choices !== undefined) return choices.map((value) => ({ value, description: '' }))
   if (placeholder.endsWith('<setting>')) {

@@ -68,7 +68,7 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   const cids = await Promise.all(pins.map(async (pin) => (await names.findWhole(pin)).cid))
 
   // The check skips a copy that is still arriving. So the count comes first, and holds if no check fails.
-  const held = await countSoundCopies(context, cids, willBeChecked)
+  const sound = await countSoundCopies(context, cids, willBeChecked)
 
   context.progress.show('reading the content on all peers')
   const peers = await client.verifyContent(cids)
@@ -81,15 +81,15 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
     const { details } = await countSoundCopies(context, cids, (peer) => checked.has(peer.peerId) && hasCopy(peer))
     throw refusal(failure, details)
   }
-  if (held.lacking > 0) {
+  if (sound.lacking > 0) {
     throw refusal(
-      `${countText(held.lacking, 'pin has', 'pins have')} too few sound copies; keep your own files. \`pinset status\` shows what the peers lack; verify again when they have it`,
-      held.details,
+      `${countText(sound.lacking, 'pin has', 'pins have')} too few sound copies; keep your own files. \`pinset status\` shows what the peers lack; verify again when they have it`,
+      sound.details,
     )
   }
 
-  const subject = held.pins === 1 ? 'the pin has' : `each of ${countText(held.pins, 'pin')} has at least`
-  if (held.pins > 0) context.note(`${subject} ${countText(held.fewest, 'sound copy', 'sound copies')}`)
+  const subject = sound.pins === 1 ? 'the pin has' : `each of ${countText(sound.pins, 'pin')} has at least`
+  if (sound.pins > 0) context.note(`${subject} ${countText(sound.fewest, 'sound copy', 'sound copies')}`)
 }
 
 /** The check repairs a damaged copy, or fails. But the status shows only the weakest of several unfinished shards. */

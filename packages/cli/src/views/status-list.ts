@@ -6,7 +6,7 @@ import {
   countCopies,
   countText,
   FAILED_STATUSES,
-  heldShardsText,
+  shardHolderText,
   isAllocatedTo,
   nameOf,
   type PinCopies,
@@ -107,11 +107,11 @@ async function printPeerTable(context: Context, info: GlobalPinInfo): Promise<vo
     allocations: holders?.map(({ peerId }) => peerId) ?? info.allocations,
   })
 
-  const heldText = ({ peerId, status }: PinInfo): string => {
-    const held = holders?.find((holder) => holder.peerId === peerId)
-    return held === undefined || status === 'cluster_error' ? '' : heldShardsText(held)
+  const holderText = ({ peerId, status }: PinInfo): string => {
+    const shardHolder = holders?.find((holder) => holder.peerId === peerId)
+    return shardHolder === undefined || status === 'cluster_error' ? '' : shardHolderText(shardHolder)
   }
-  const columns = [...PEER_COLUMNS, { title: '', least: 20, cell: holders ? heldText : copyText }]
+  const columns = [...PEER_COLUMNS, { title: '', least: 20, cell: holders ? holderText : copyText }]
 
   const copies = countCopies(info)
   const cid = info.cid.toString()

@@ -54,9 +54,11 @@ export async function summarizeCopies(
   const isOneMissing = members.some(({ peerId, mayBeAway }) => isSilent(peerId) && !mayBeAway)
 
   await using view = await consensus.state({ signal })
-  const heldBy = ({ peerId, mayBeAway }: Member): number =>
+  const countPinsOn = ({ peerId, mayBeAway }: Member): number =>
     view.assignedTo(peerId).allocated + (mayBeAway ? 0 : view.assignedTo(peerId).everywhere)
-  const silentPeers = members.flatMap((member) => (isSilent(member.peerId) && heldBy(member) > 0 ? member.peerId : []))
+  const silentPeers = members.flatMap((member) =>
+    isSilent(member.peerId) && countPinsOn(member) > 0 ? member.peerId : [],
+  )
   const counts: Counts = { ...NO_PROBLEMS, total: view.count, silentPeers, isExact: true }
   if (view.allocatedPeers.some((id) => !members.some(({ peerId }) => peerId === id))) counts.hasRemovedHolder = true
 

@@ -15,6 +15,6 @@ export async function countPins(
 ): Promise<{ readonly total: number; readonly here: PinCounts }> {
   await using view = await components.consensus.state(options)
   const { allocated, everywhere } = view.assignedTo(peerId)
-  const held = allocated + everywhere
-  return { total: view.count - view.shardCount, here: await components.tracker.counts(held, view.count - held) }
+  const assigned = allocated + everywhere
+  return { total: view.count - view.shardCount, here: await components.tracker.counts(assigned, view.count - assigned) }
 }

@@ -9,7 +9,7 @@ import * as z from 'zod'
 
 import { actor, optional } from './fields.ts'
 import {
-  decidedName,
+  nameUpdate,
   encodePinsetRequest,
   manyPins,
   pinsetRequest,
@@ -23,10 +23,10 @@ export const commandCodec = createCodec(
   pb.PinsetCommand,
   z.object({
     request: pinsetRequest,
-    idempotency: z.object({ key: idempotencyKey, fingerprint: field.hash, isAttempt: z.boolean() }).nullable(),
+    idempotency: z.object({ key: idempotencyKey, fingerprint: field.hash, retriesOnConflict: z.boolean() }).nullable(),
     ifModifiedIndex: logField.index.nullable(),
     ifNameUnchangedSince: logField.index.nullable(),
-    names: field.list(decidedName, PIN_MANY_LIMITS.maxPins),
+    names: field.list(nameUpdate, PIN_MANY_LIMITS.maxPins),
     allowsNewerVersions: optional(z.boolean()),
     actor,
     isNew: z.boolean(),
@@ -49,7 +49,7 @@ export function toCommand(request: PinsetRequest, options: LogPinOptions & PinMa
   }
   if (request.kind.endsWith('-many') || request.kind === 'rename') checkMany(listCids(request))
 
-  const { names = [], allowsNewerVersions, original, isAttempt = false, holder, isPlanned } = options
+  const { names = [], allowsNewerVersions, original, retriesOnConflict = false, holder, isPlanned } = options
   const conditions = { ifModifiedIndex, ifNameUnchangedSince, names, allowsNewerVersions }
   const isOnePin = request.kind === 'pin' || (request.kind === 'pin-many' && request.pins.length === 1)
   const shards = isOnePin ? options.shards?.map(shardToRequest) : undefined
@@ -64,7 +64,7 @@ export function toCommand(request: PinsetRequest, options: LogPinOptions & PinMa
     isNew: false,
   }
   const fingerprint = computeFingerprint(asked ?? command)
-  return { ...command, idempotency: { key: parseIdempotencyKey(key), fingerprint, isAttempt } }
+  return { ...command, idempotency: { key: parseIdempotencyKey(key), fingerprint, retriesOnConflict } }
 }
 
 /** The CIDs that a request may change, without their shards. */

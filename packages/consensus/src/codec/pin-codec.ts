@@ -252,7 +252,7 @@ export const nameSettings = z.object({
   replicationFactorMax: replicationFactor,
   renamedFrom: optional(name),
 })
-export const decidedName = z.object({ owner, name, settings: optional(nameSettings), versions: field.int() })
+export const nameUpdate = z.object({ owner, name, settings: optional(nameSettings), versions: field.int() })
 
 const reference = z.object({ table: field.text({ max: 32 }), key: field.text({ max: 1024 }) })
 const to = field.text({ min: 1, max: PIN_LIMITS.maxNameBytes })

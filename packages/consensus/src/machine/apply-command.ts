@@ -42,7 +42,7 @@ export function applyCommand(
       const outcome = changeOne(pins, request, command)
       reportRemovals(pins, extensions, context)
 
-      const isFinal = outcome.kind !== 'conflict' || idempotency?.isAttempt !== true
+      const isFinal = outcome.kind !== 'conflict' || idempotency?.retriesOnConflict !== true
       if (idempotency !== null && isFinal) PIN_KEYS.remember(rows, idempotency, index, outcome)
       return outcome
     }

@@ -2,14 +2,14 @@
  * The settings of names. A name with settings accepts only writes that were decided from its present row. So no API,
  * and no peer that is behind, can go around the settings. The row counts the versions, and goes with the last one.
  */
-import type { DecidedName, NameSettings, OwnedName, StoredRequest } from '@pinset/interface'
+import type { NameUpdate, NameSettings, OwnedName, StoredRequest } from '@pinset/interface'
 import { haveSameSettings, nameKey } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { ApplyContext, Table } from '@pinset/replica'
 import { hash } from 'node:crypto'
 
 import type { PinsetCommand } from '../codec/command-codec.ts'
-import { decidedName, type LoggedRequest, nameSettings } from '../codec/pin-codec.ts'
+import { nameUpdate, type LoggedRequest, nameSettings } from '../codec/pin-codec.ts'
 import {
   hasListChanged,
   hashName,
@@ -26,7 +26,7 @@ const MAX_KEY_BYTES = 1024
 const settingsRow = createCodec(
   'settings row',
   pb.Name,
-  decidedName.extend({ settings: nameSettings, versions: field.int({ min: 1 }) }),
+  nameUpdate.extend({ settings: nameSettings, versions: field.int({ min: 1 }) }),
 )
 export type SettingsRow = ValueOf<typeof settingsRow>
 
@@ -44,7 +44,7 @@ export class NameWriter {
   readonly #context: ApplyContext
   readonly #counter: VersionCounter
   /** Those of the command's names for which the decision of the writer is still right. */
-  readonly #current: readonly DecidedName[]
+  readonly #current: readonly NameUpdate[]
   /** The hashes of the names without settings that a list has changed. */
   readonly #listed: number[] = []
 
@@ -149,7 +149,7 @@ export class NameWriter {
   }
 
   /** See `NameConditions.allowsNewerVersions`. */
-  #canAppend(name: DecidedName, since: number): boolean {
+  #canAppend(name: NameUpdate, since: number): boolean {
     const { request, allowsNewerVersions = false } = this.#command
     if (!allowsNewerVersions || request.kind !== 'pin' || !this.#isNextVersion(request.pin)) return false
     return haveSameSettings(name.settings, this.settingsOf(name)) && this.#counter.canAppend(request.pin, since)
@@ -165,7 +165,7 @@ export class NameWriter {
     return since !== null && readNameIndex(this.#context.rows, name) > since
   }
 
-  #isCurrent(name: DecidedName): boolean {
+  #isCurrent(name: NameUpdate): boolean {
     const since = this.#command.ifNameUnchangedSince
     if (since === null) return false
     if (this.#hasChanged(name)) return this.#canAppend(name, since)
@@ -176,6 +176,6 @@ export class NameWriter {
   }
 }
 
-function findName(names: readonly DecidedName[], { owner, name }: OwnedName): DecidedName | undefined {
+function findName(names: readonly NameUpdate[], { owner, name }: OwnedName): NameUpdate | undefined {
   return names.find((each) => each.name === name && each.owner === owner)
 }

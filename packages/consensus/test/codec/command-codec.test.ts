@@ -64,7 +64,7 @@ const conditions = {
     fc.record({
       key: fc.nat(100).map((number) => keyOf(START_MS, number)),
       fingerprint: fc.uint8Array({ minLength: 32, maxLength: 32 }),
-      isAttempt: fc.boolean(),
+      retriesOnConflict: fc.boolean(),
     }),
   ),
   ifModifiedIndex: fc.option(fc.maxSafeNat()),
@@ -151,7 +151,7 @@ describe('commandCodec', () => {
           encode(
             pinOp(1, {
               ...at,
-              idempotency: { key: new Uint8Array(16), fingerprint: new Uint8Array(32), isAttempt: false },
+              idempotency: { key: new Uint8Array(16), fingerprint: new Uint8Array(32), retriesOnConflict: false },
             }),
           ),
       ],

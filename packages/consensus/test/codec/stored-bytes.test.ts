@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 
 import { toHex } from '../../../replica/src/codec/fields.ts'
 import { decodeMembershipEntry } from '../../../replica/src/codec/membership-codec.ts'
-import { ORIGINS } from '../../../replica/src/state/origins.ts'
+import { SUBMITTERS } from '../../../replica/src/state/submitters.ts'
 import { commandCodec, toCommand } from '../../src/codec/command-codec.ts'
 import type { PinsetRequest } from '../../src/codec/pin-codec.ts'
 import { PIN_KEYS } from '../../src/machine/idempotency-table.ts'
@@ -36,7 +36,7 @@ describe('stored bytes', () => {
       PINS.encode({ requests: [{ ...pin, bytes: undefined }], allocations: [peer('a')], bytes: 7, modifiedIndex: 5 }),
       '0a2401701220000000000000000000000000000000000000000000000000000000000000000112a6012202c3a92801320175380042070a02313012016242060a01391201614a2401701220000000000000000000000000000000000000000000000000000000000000000252022f6f7a016f800180d095ffbc31880102a00101aa014c626166796265696161616161616161616161616161616161616161616161616161616161616161616161616161616161616161616161616161616d2d3031323334353637383961626364656618052201612807',
     ],
-    ['an origin row', ORIGINS.encode({ lowWater: 4, offsets: [2] }), '0804120102'],
+    ['a submitter row', SUBMITTERS.encode({ lowWater: 4, offsets: [2] }), '0804120102'],
     [
       'the totals',
       TOTALS.encode({

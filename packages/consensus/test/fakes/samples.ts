@@ -28,7 +28,7 @@ export interface Operation extends Envelope {
 export interface KeyedRequest {
   readonly key: Uint8Array
   readonly fingerprint: Uint8Array
-  readonly isAttempt: boolean
+  readonly retriesOnConflict: boolean
 }
 
 export function cidOf(number: number): CID {
@@ -121,5 +121,5 @@ export function unpinOp(pin: number | CID, envelope: Envelope, selector: Omit<Re
 
 /** A request with an idempotency key. The same `print` means the same request. */
 export function idempotency(number: number, timeMs = START_MS, print = 1): KeyedRequest {
-  return { key: keyOf(timeMs, number), fingerprint: new Uint8Array(32).fill(print), isAttempt: false }
+  return { key: keyOf(timeMs, number), fingerprint: new Uint8Array(32).fill(print), retriesOnConflict: false }
 }

@@ -116,7 +116,7 @@ function operationOf(plan: OperationPlan, timeMs: number): Operation {
   // The key's number says what it is used for, more or less: most repetitions have the same fingerprint.
   const fingerprint = new Uint8Array(32).fill(plan.unpin ? 1 : 2)
   const idempotency =
-    key === null ? null : { key: keyOf(START_MS + key * 7 * MINUTE, key), fingerprint, isAttempt: false }
+    key === null ? null : { key: keyOf(START_MS + key * 7 * MINUTE, key), fingerprint, retriesOnConflict: false }
   const at = envelope(serial, { origin, storageId, lowWater, ifModifiedIndex, isNew, idempotency, timeMs })
   const { owner, bytes, allocatedPeers: allocations } = plan
   const cids = [cidOf(cid), cidOf(cid + 1)]

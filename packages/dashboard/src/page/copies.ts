@@ -3,7 +3,7 @@ import type { GlobalPinInfo, MemberStatus, PinInfo } from '@pinset/interface'
 import {
   bytesText,
   countCopies,
-  heldShardsText,
+  shardHolderText,
   isAllocatedTo,
   nameOf,
   SAFE_COPIES,
@@ -81,9 +81,9 @@ export function copyOn(member: MemberStatus, pin: Allocated, info: GlobalPinInfo
   const peers = info.peers.map((peer) => withOwnShards(peer, info))
   const copy = describeCopy(member, { allocations }, { ...info, peers })
 
-  const held = holders.find(({ peerId }) => peerId === member.peerId)
-  if (held === undefined || copy.mark === 'off' || copy.mark === 'failed') return copy
-  return { ...copy, text: heldShardsText(held) }
+  const holder = holders.find(({ peerId }) => peerId === member.peerId)
+  if (holder === undefined || copy.mark === 'off' || copy.mark === 'failed') return copy
+  return { ...copy, text: shardHolderText(holder) }
 }
 
 function describeCopy(member: MemberStatus, pin: Allocated, info: GlobalPinInfo | undefined): Copy {

@@ -57,14 +57,14 @@ export interface Known {
 export function summaryOf({ status: { members, ...rest }, peers, copies, departures }: Known): Summary {
   const status = { ...rest, members: byName(members.filter((member) => member.reachable || !isSpare(member))) }
   const off = status.members.filter(({ reachable }) => !reachable)
-  const reported = countHeldPins(status, peers)
+  const reported = countStoredPins(status, peers)
   // Machines count each shard as a pin.
-  const held = { ...reported, count: copies?.total ?? reported.count }
+  const stored = { ...reported, count: copies?.total ?? reported.count }
 
   return (
     describeBlock(status) ??
     describeUnreachablePins(status, peers, copies) ??
-    (off.length > 0 ? describeMissingMachines(status, off, held, copies) : undefined) ??
+    (off.length > 0 ? describeMissingMachines(status, off, stored, copies) : undefined) ??
     describeStuckMachines(status) ??
     (status.leader === null ? ELECTION : undefined) ??
     describeSilentMachine(status, peers) ??
@@ -74,11 +74,11 @@ export function summaryOf({ status: { members, ...rest }, peers, copies, departu
     (departures?.hasUnreachablePins === true ? LOST_CONTENT : undefined) ??
     (copies?.hasRemovedHolder === true ? REMOVED_HOLDER : undefined) ??
     describeFullDisks(status, peers) ??
-    (copies === undefined ? CONNECTING : describeIncompletePins(members, held, copies)) ??
+    (copies === undefined ? CONNECTING : describeIncompletePins(members, stored, copies)) ??
     (findHold(status) === undefined ? undefined : ON_HOLD) ??
-    describeSharedNode(held) ??
-    describeOnlyMachine(members, held, copies) ??
-    describeCompletePins(status, held, departures?.tolerates)
+    describeSharedNode(stored) ??
+    describeOnlyMachine(members, stored, copies) ??
+    describeCompletePins(status, stored, departures?.tolerates)
   )
 }
 
@@ -266,14 +266,14 @@ export function isAlmostFull(storage: IpfsStorage | null): boolean {
 }
 
 /** What the machines that answer say about their pins. */
-interface HeldPins {
+interface StoredPins {
   readonly count: number
   /** Some pins are not on every machine, because nobody wants that. */
   readonly isSpread: boolean
-  readonly machines: readonly Held[]
+  readonly machines: readonly MachinePins[]
 }
 
-interface Held extends PeerOnNode {
+interface MachinePins extends PeerOnNode {
   readonly name: string
   readonly missing: number
   readonly failed: number
@@ -281,7 +281,7 @@ interface Held extends PeerOnNode {
   readonly totalBytes: number | undefined
 }
 
-function countHeldPins({ members }: ClusterStatus, peers: Known['peers']): HeldPins {
+function countStoredPins({ members }: ClusterStatus, peers: Known['peers']): StoredPins {
   const known = members.flatMap((member) => {
     const info = member.reachable ? peers.get(member.peerId) : undefined
     if (info === undefined || info.pins === null) return []
@@ -308,7 +308,7 @@ function countHeldPins({ members }: ClusterStatus, peers: Known['peers']): HeldP
 function describeMissingMachines(
   { members, quorum }: ClusterStatus,
   off: readonly MemberStatus[],
-  { count, isSpread, machines }: HeldPins,
+  { count, isSpread, machines }: StoredPins,
   copies: Known['copies'],
 ): Summary {
   const names = machinesText(off.map(nameOf))
@@ -344,7 +344,7 @@ function describeMissingMachines(
 /** The case that some pins are not everywhere where they should be. */
 function describeIncompletePins(
   members: readonly MemberStatus[],
-  { machines }: HeldPins,
+  { machines }: StoredPins,
   copies: CopyCounts,
 ): Summary | undefined {
   const waiting = machines.filter(({ missing }) => missing > 0)
@@ -392,7 +392,7 @@ function describeIncompletePins(
   }
 }
 
-function describeSharedNode({ machines }: HeldPins): Summary | undefined {
+function describeSharedNode({ machines }: StoredPins): Summary | undefined {
   const [sharing] = findSharedNodes(machines)
   if (sharing === undefined) return undefined
 
@@ -403,7 +403,7 @@ function describeSharedNode({ machines }: HeldPins): Summary | undefined {
 /** The case that all other machines are away. */
 function describeOnlyMachine(
   members: readonly MemberStatus[],
-  { count }: HeldPins,
+  { count }: StoredPins,
   copies: Known['copies'],
 ): Summary | undefined {
   const [here, ...others] = members.filter(({ reachable }) => reachable).map(nameOf)
@@ -425,7 +425,7 @@ const INVITE = 'To survive a broken disk, add two more machines: `pinset invite`
 
 function describeCompletePins(
   status: ClusterStatus,
-  { count, isSpread }: HeldPins,
+  { count, isSpread }: StoredPins,
   tolerates: Departures['tolerates'] | undefined,
 ): Summary {
   const { members } = status

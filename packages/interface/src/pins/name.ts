@@ -36,7 +36,7 @@ export const NO_SETTINGS: NameSettings = Object.freeze({
 })
 
 /** A name that the caller has read before its write, with the settings that the write gives to it. */
-export interface DecidedName extends OwnedName {
+export interface NameUpdate extends OwnedName {
   /** The settings after the write. Missing: none. */
   readonly settings?: NameSettings | undefined
   /** The number of versions before the write. It matters only if the name gets its first settings. */
@@ -54,7 +54,7 @@ export interface NameConditions {
    */
   readonly ifNameUnchangedSince?: number | undefined
   /** The names that were read at `ifNameUnchangedSince`. A write into any other name with settings is a conflict. */
-  readonly names?: readonly DecidedName[] | undefined
+  readonly names?: readonly NameUpdate[] | undefined
   /**
    * Relaxes `ifNameUnchangedSince`, so that several callers can add versions to one name at the same time.
    *

@@ -43,7 +43,7 @@ export interface UploadFacts extends ContentLocation {
 /** The options that the log stores with a request. */
 export interface LogPinOptions extends PinWriteOptions, NameConditions, Omit<UploadFacts, 'paths'> {
   /** The caller retries after a conflict. So a conflict is not stored as the result for `idempotencyKey`. */
-  readonly isAttempt?: boolean | undefined
+  readonly retriesOnConflict?: boolean | undefined
 }
 
 /** The options for the visibility gate: those for the log, and those from which it decides. */

@@ -381,7 +381,7 @@ export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
    */
   pin(
     request: PinRequest & Omit<VersionOptions, 'ifNewest'>,
-    options?: PinWriteOptions & VersionWriteOptions & Pick<LogPinOptions, 'isAttempt'>,
+    options?: PinWriteOptions & VersionWriteOptions & Pick<LogPinOptions, 'retriesOnConflict'>,
   ): Promise<Committed<PinOutcome>>
   /**
    * Pins many CIDs, with much less work than single calls. Consecutive requests with equal options are batched into one

@@ -126,7 +126,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
     this.#call('copies', { owner: this.#owner, pins: pins.map(toNodePin) }, options)
 
   readonly apply: IpfsConnector['apply'] = async ({ access, pins = [], unpins = [], fetches = [] }, options = {}) => {
-    const { sources = [], speculativeBytes, onProgress, onSearch, signal } = options
+    const { holderNodes = [], speculativeBytes, onProgress, onSearch, signal } = options
     if (this.#owner === '' && pins.length + fetches.length > 0) throw noCluster()
 
     const applied = Promise.withResolvers<AppliedBatch['pinned']>()
@@ -143,7 +143,7 @@ export class BuiltInConnector extends NodeContent implements IpfsConnector {
 
     const changes = { access, pins: pins.map(toNodePin), unpins, fetches: fetches.map(toFetchedPin) }
     const { stallMs } = this.limits
-    const request = { ...changes, owner: this.#owner, revision: this.#revision, sources, speculativeBytes, stallMs }
+    const request = { ...changes, owner: this.#owner, revision: this.#revision, holderNodes, speculativeBytes, stallMs }
     const fetched = this.#call('apply', request, { signal }, report)
     fetched.catch(applied.reject)
     return { pinned: await applied.promise, unpinned: unpins.map(() => 'unpinned'), fetched }

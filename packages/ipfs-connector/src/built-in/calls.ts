@@ -86,7 +86,7 @@ export interface NodeCalls {
       readonly pins: readonly NodePin[]
       readonly unpins: readonly CID[]
       readonly fetches: readonly NodePin[]
-      readonly sources: readonly string[]
+      readonly holderNodes: readonly string[]
       readonly speculativeBytes?: number | undefined
       readonly stallMs: number
     },

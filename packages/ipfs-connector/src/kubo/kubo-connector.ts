@@ -266,7 +266,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
     return { pinned, unpinned, fetched: Promise.resolve(await this.#copies.pinStored(fetches, options)) }
   }
 
-  /** Kubo asks all its neighbours, so `sources` only spares the gateways. */
+  /** Kubo asks all its neighbours, so `holderNodes` only spares the gateways. */
   async #fetch(pins: readonly FetchedPin[], options: FetchOptions): Promise<readonly Fetched[]> {
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
@@ -337,7 +337,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
   }
 
   async #fetchOne(pin: FetchedPin, options: FetchOptions, signal: AbortSignal): Promise<CompleteCopy> {
-    const { sources = [], onProgress, onSearch } = options
+    const { holderNodes = [], onProgress, onSearch } = options
     const { cid, mode, name, origins = [] } = pin
     const { pins } = this.#parts
     signal.throwIfAborted()
@@ -357,7 +357,7 @@ export class KuboConnector extends NodeContent implements IpfsConnector, IpfsRpc
       run: async (running) => {
         const fetching = { onProgress, originErrors, signal: running }
         // Each member has the first block of a shard, so this says nothing about its other blocks.
-        const isAtMember = sources.length > 0 && pin.shardOf === undefined
+        const isAtMember = holderNodes.length > 0 && pin.shardOf === undefined
         const failures = isAtMember ? [] : await importFromGateways(this.#parts, this.gateways, pin, fetching)
         for (const failure of failures) onFailure(failure)
         return await this.#copies.fetch(pin, fetching)

@@ -200,7 +200,7 @@ export class KuboCopies {
 
       const copy = toCopy(await this.#known(pin, options))
       const isOnlyListed = copy.state === 'complete' && copy.checkedMs === 0 && verified !== undefined
-      return isOnlyListed ? { ...copy, ...verified, isInDoubt: true as const } : copy
+      return isOnlyListed ? { ...copy, ...verified, needsRecheck: true as const } : copy
     })
   }
 

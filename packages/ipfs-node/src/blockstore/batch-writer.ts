@@ -6,7 +6,7 @@ import { setTimeout } from 'node:timers/promises'
 
 import { NodeError } from '../errors.ts'
 import type { BlockDisk, NewBlock } from './block-disk.ts'
-import type { Source } from './block-index.ts'
+import type { BlockProvenance } from './block-index.ts'
 import type { DiskCheck } from './disk-check.ts'
 import type { StoreSpace } from './store-space.ts'
 import { isStalled, type Transfers, type TransferState } from './transfers.ts'
@@ -61,7 +61,7 @@ export class BatchWriter {
   }
 
   /** See `Transfer.put`. */
-  async put(transfer: TransferState, cid: CID, bytes: Uint8Array, source?: Source): Promise<void> {
+  async put(transfer: TransferState, cid: CID, bytes: Uint8Array, provenance?: BlockProvenance): Promise<void> {
     throwIfFailed(transfer)
     if (bytes.byteLength > MAX_BLOCK_BYTES) {
       throw new NodeError(`block ${cid.toString()} is over 2MiB: big blocks can't be exchanged with other peers`)
@@ -69,7 +69,7 @@ export class BatchWriter {
 
     this.#batch ??= this.#nextBatch()
     const batch = this.#batch
-    batch.blocks.push({ cid, bytes, source, transfer })
+    batch.blocks.push({ cid, bytes, provenance, transfer })
     batch.bytes += bytes.byteLength + WAITING_BYTES
     transfer.receivedBytes += bytes.byteLength
     transfer.written = batch.promise
@@ -139,7 +139,7 @@ export class BatchWriter {
     try {
       await disk.write(blocks, (ids) => {
         for (const [at, { transfer }] of blocks.entries()) {
-          if (transfer.kind !== 'fetch') transfer.held.add(ids[at] as number)
+          if (transfer.kind !== 'fetch') transfer.inUse.add(ids[at] as number)
         }
       })
     } catch (err) {

@@ -12,7 +12,15 @@ import type { CID } from 'multiformats/cid'
 import { stat } from 'node:fs/promises'
 import pLimit from 'p-limit'
 
-import { BlockIndex, cidOfRow, INLINE, type PackRow, type Source, SOURCES, type StoredRow } from './block-index.ts'
+import {
+  BlockIndex,
+  cidOfRow,
+  INLINE,
+  type PackRow,
+  type BlockProvenance,
+  PROVENANCE_RANKS,
+  type StoredRow,
+} from './block-index.ts'
 import type { Database } from './database.ts'
 import { endOf, type Location, packBytes, PackFiles } from './pack-files.ts'
 
@@ -29,7 +37,7 @@ const MOVE_BYTES = 1 << 20
 const MOVE_BLOCKS = 1024
 const DATE_RESOLUTION_MS = 2_000
 
-export type NewBlock = Block & { readonly source?: Source | undefined }
+export type NewBlock = Block & { readonly provenance?: BlockProvenance | undefined }
 
 export class BlockDisk {
   readonly index: BlockIndex
@@ -149,7 +157,7 @@ export class BlockDisk {
           const location = block.cid.multihash.code === IDENTITY ? INLINE : unused.get(key)
           unused.delete(key)
           const id = this.index.add(block.cid, location, linksOf(block))
-          if (block.source !== undefined) this.index.raiseSource(id, SOURCES[block.source])
+          if (block.provenance !== undefined) this.index.raiseProvenance(id, PROVENANCE_RANKS[block.provenance])
           return id
         })
       })

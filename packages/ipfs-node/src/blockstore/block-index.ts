@@ -35,13 +35,13 @@ export interface BlockRow {
   readonly checkedMs: number
   /** When the block last arrived or lost its pin, by `Database.nowMs`. Its lease counts from then. */
   readonly leasedMs: number
-  /** See `SOURCES`. The highest value among the rows of a multihash counts. */
-  readonly source: number
+  /** See `PROVENANCE_RANKS`. The highest value among the rows of a multihash counts. */
+  readonly provenance: number
 }
 
 /** Who has sent the bytes of a block. 0: a member, or nobody knows, as after a rebuild of the index. */
-export const SOURCES = { uploaded: 1, foreign: 2 } as const
-export type Source = keyof typeof SOURCES
+export const PROVENANCE_RANKS = { uploaded: 1, foreign: 2 } as const
+export type BlockProvenance = keyof typeof PROVENANCE_RANKS
 
 export type StoredRow = BlockRow & Location
 
@@ -157,9 +157,9 @@ export class BlockIndex {
     return id
   }
 
-  /** Records one of `SOURCES`, unless the row has a higher one. */
-  raiseSource(id: number, source: number): void {
-    this.#db.run('UPDATE blocks SET source = ? WHERE id = ? AND source < ?', source, id, source)
+  /** Records one of `PROVENANCE_RANKS`, unless the row has a higher one. */
+  raiseProvenance(id: number, provenance: number): void {
+    this.#db.run('UPDATE blocks SET provenance = ? WHERE id = ? AND provenance < ?', provenance, id, provenance)
   }
 
   /**
@@ -247,7 +247,7 @@ export class BlockIndex {
     const others = this.#rows(row.multihash)
     for (const other of others) {
       if (!isStored(other)) this.#change(other, { pack, start, length, isDamaged })
-      this.raiseSource(other.id, row.source)
+      this.raiseProvenance(other.id, row.provenance)
     }
     if (others.length > 0) return false
 
@@ -381,15 +381,15 @@ export class BlockIndex {
   /** A fast path of `add` for a new block without links. Undefined if `add` has to take the slow path. */
   #addNewLeaf({ multihash, code }: CID, location: Location): number | undefined {
     const sql =
-      'SELECT id, source, (codec = ? AND pack IS NULL AND pending = 1) AS isReserved FROM blocks WHERE multihash = ?'
-    const rows = this.#db.all<Record<'id' | 'isReserved' | 'source', number>>(sql, code, multihash.bytes)
+      'SELECT id, provenance, (codec = ? AND pack IS NULL AND pending = 1) AS isReserved FROM blocks WHERE multihash = ?'
+    const rows = this.#db.all<Record<'id' | 'isReserved' | 'provenance', number>>(sql, code, multihash.bytes)
     if (rows.some(({ isReserved }) => isReserved === 0)) return undefined
 
     const { pack, start, length } = location
     // For `REPLACE`, SQLite first copies each page, so that it can undo the statement.
     const verb = rows.length === 0 ? 'INSERT OR FAIL' : 'REPLACE'
     const { lastInsertRowid: id } = this.#db.run(
-      `${verb} INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, leasedMs, source,
+      `${verb} INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, leasedMs, provenance,
         isLinked, pending) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, 0)`,
       rows[0]?.id ?? this.#db.nextId(),
       multihash.bytes,
@@ -400,7 +400,7 @@ export class BlockIndex {
       length,
       Date.now(),
       this.#db.nowMs(),
-      rows[0]?.source ?? 0,
+      rows[0]?.provenance ?? 0,
     )
     if (rows.length > 0) this.#propagate(id, -1)
     return id

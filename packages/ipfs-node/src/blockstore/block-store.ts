@@ -16,7 +16,7 @@ import pLimit from 'p-limit'
 
 import { BatchWriter, type BatchWriterInit } from './batch-writer.ts'
 import { BlockDisk } from './block-disk.ts'
-import { type BlockIndex, type Source, SOURCES, type StoredRow } from './block-index.ts'
+import { type BlockIndex, type BlockProvenance, PROVENANCE_RANKS, type StoredRow } from './block-index.ts'
 import { Database } from './database.ts'
 import { DiskCheck } from './disk-check.ts'
 import { StoreSpace, type StoreSpaceInit } from './store-space.ts'
@@ -42,7 +42,7 @@ export interface Transfer {
    * @throws {NoSpaceError} when an earlier block did not fit.
    * @throws {Error} when an earlier write has failed, or other fetches need the room.
    */
-  put(cid: CID, bytes: Uint8Array, source?: Source): Promise<void>
+  put(cid: CID, bytes: Uint8Array, provenance?: BlockProvenance): Promise<void>
   /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
   flush(): Promise<void>
   /** Announces the size of an upload. If it cannot fit, nothing is deleted for it. */
@@ -187,7 +187,7 @@ export class BlockStore {
     const { transfers, writer } = this
     const transfer = transfers.begin(roots)
     return {
-      put: (cid, bytes, source) => writer.put(transfer, cid, bytes, source),
+      put: (cid, bytes, provenance) => writer.put(transfer, cid, bytes, provenance),
       flush: () => writer.flush(transfer),
       expect(totalBytes) {
         transfer.claim = { kind: 'expected', totalBytes }
@@ -210,12 +210,12 @@ export class BlockStore {
   /** Records that outsiders have these blocks. They may be stored already, or arrive later. */
   markForeign(cids: readonly CID[]): void {
     this.db.batch(() => {
-      for (const cid of cids) this.index.raiseSource(this.index.reserve(cid).id, SOURCES.foreign)
+      for (const cid of cids) this.index.raiseProvenance(this.index.reserve(cid).id, PROVENANCE_RANKS.foreign)
     })
   }
 
   /** Whether a running transfer needs this row. */
-  isHeld(row: RowKeys): boolean {
+  isInUse(row: RowKeys): boolean {
     return this.transfers.findHolders(row).some(({ failure }) => failure?.kind !== 'no-space')
   }
 

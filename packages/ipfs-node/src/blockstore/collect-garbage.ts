@@ -373,7 +373,7 @@ function planStep(store: BlockStore, next: NextLease): Planned[] {
     if (block === undefined) break
     db.run(DEQUEUE, block.leasedMs, block.id)
     plan.push(block)
-    if (store.isHeld(block)) continue
+    if (store.isInUse(block)) continue
 
     bytes += block.length + SECTION_HEAD_BYTES
     const children = block.codec === RAW ? [] : db.all<{ child: number }>(UNLINK, block.id)
@@ -399,7 +399,7 @@ function deletePlanned(
     db.run(DEQUEUE, leasedMs, id)
     const row = db.get<BlockRow>(`SELECT * FROM blocks WHERE id = ? AND ${IS_UNREFERENCED}`, id)
     if (row === undefined) continue
-    if (row.leasedMs > leasedMs || store.isHeld(row)) {
+    if (row.leasedMs > leasedMs || store.isInUse(row)) {
       step.hasSkipped = true
       continue
     }

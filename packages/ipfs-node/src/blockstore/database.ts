@@ -15,7 +15,7 @@ import { setImmediate } from 'node:timers/promises'
 import { NodeError } from '../errors.ts'
 
 /** An index with another number is rebuilt. */
-const FORMAT = 6
+const FORMAT = 7
 const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE;
   PRAGMA auto_vacuum = INCREMENTAL;
@@ -54,7 +54,7 @@ const SCHEMA = `
     checkedMs INTEGER NOT NULL DEFAULT 0,
     leasedMs INTEGER NOT NULL DEFAULT 0,
     hadPin INTEGER NOT NULL DEFAULT 0,
-    source INTEGER NOT NULL DEFAULT 0,
+    provenance INTEGER NOT NULL DEFAULT 0,
     UNIQUE (multihash, codec)
   );
   CREATE INDEX IF NOT EXISTS blocksByPack ON blocks (pack, start) WHERE pack IS NOT NULL;

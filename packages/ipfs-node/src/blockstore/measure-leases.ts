@@ -12,7 +12,7 @@ export type Leased = Pick<BlockRow, 'id' | 'multihash' | 'codec'> & { readonly b
 export interface MeasuredStore {
   readonly db: Database
   /** This block and the blocks below it do not count. */
-  isHeld(row: Leased): boolean
+  isInUse(row: Leased): boolean
 }
 
 interface MeasureOptions {
@@ -62,7 +62,7 @@ export async function sumLeases(
 
   for await (const pending of leases) {
     for (let block = pending.pop(); block !== undefined; block = pending.pop()) {
-      if (store.isHeld(block)) continue
+      if (store.isInUse(block)) continue
       bytes += block.bytes
       if (bytes >= options.maxBytes) return bytes
 

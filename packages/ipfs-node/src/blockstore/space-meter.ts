@@ -11,7 +11,7 @@ import { HAS_ONLY_LEASE, LEASED, type Leased, type MeasuredStore, sumLeases } fr
 interface Store extends MeasuredStore {
   readonly index: BlockIndex
   /** What the running fetches have stored. */
-  countHeldBytes(): number
+  countBytesInUse(): number
 }
 
 /** A report waits this long for a new count. A later result goes into the next report. */
@@ -42,7 +42,7 @@ export class SpaceMeter {
   async count(maxBytes: number): Promise<number> {
     const { db, index } = this.#store
     const pinChanges = db.get('SELECT count FROM pinChanges')
-    const state = JSON.stringify([pinChanges, index.counts.deletedBytes, this.#store.countHeldBytes()])
+    const state = JSON.stringify([pinChanges, index.counts.deletedBytes, this.#store.countBytesInUse()])
     const usedBytes = index.usage().bytes
     // In the same state, all new blocks are reclaimable, such as the top of a refused pin.
     if (state === this.#kept?.state) return Math.max(0, usedBytes - this.#kept.bytes)

@@ -72,8 +72,8 @@ export class StoreSpace {
       db,
       index: disk.index,
       // The peer reports only the rest of a running fetch as coming, so the part that has arrived is not reclaimable.
-      isHeld: (row) => transfers.findHolders(row).some(isBegunFetch),
-      countHeldBytes: () =>
+      isInUse: (row) => transfers.findHolders(row).some(isBegunFetch),
+      countBytesInUse: () =>
         transfers.list().reduce((sum, each) => sum + (isBegunFetch(each) ? each.writtenBytes : 0), 0),
     })
   }

@@ -27,7 +27,7 @@ export interface TransferState {
   kind: 'fetch' | 'upload' | 'part'
   readonly roots: readonly CID[]
   /** These blocks and all below them are kept: the multihashes of the roots for a fetch, otherwise ids of rows. */
-  readonly held: Set<number | string>
+  readonly inUse: Set<number | string>
   /** By `Database.nowMs`. */
   readonly beganMs: number
   claim: Claim
@@ -67,7 +67,7 @@ export class Transfers {
     const transfer: TransferState = {
       kind: roots.length > 0 ? 'fetch' : 'upload',
       roots,
-      held: new Set(roots.map(({ multihash }) => multihashKey(multihash))),
+      inUse: new Set(roots.map(({ multihash }) => multihashKey(multihash))),
       beganMs: this.#db.nowMs(),
       claim: { kind: 'unsized' },
       receivedBytes: 0,
@@ -132,7 +132,7 @@ export class Transfers {
 
   /** Whether this row is the root of a fetch that has just failed for lack of space. */
   hasNotFitted({ multihash }: RowKeys): boolean {
-    return this.#failed?.held.has(multihashKey({ bytes: multihash })) === true
+    return this.#failed?.inUse.has(multihashKey({ bytes: multihash })) === true
   }
 
   /** The ids of the rows of the transfer that has just failed for lack of space. For a fetch, these are its roots. */
@@ -144,11 +144,11 @@ export class Transfers {
   findHolders({ id, multihash }: RowKeys): TransferState[] {
     if (this.#running.size === 0) return []
     const key = multihashKey({ bytes: multihash })
-    return [...this.#running].filter(({ held }) => held.has(id) || held.has(key))
+    return [...this.#running].filter(({ inUse }) => inUse.has(id) || inUse.has(key))
   }
 
-  #listRows({ kind, held, roots }: TransferState): number[] {
-    const ids = kind === 'fetch' ? roots.map((cid) => this.#index.find(cid)?.id) : [...held]
+  #listRows({ kind, inUse, roots }: TransferState): number[] {
+    const ids = kind === 'fetch' ? roots.map((cid) => this.#index.find(cid)?.id) : [...inUse]
     return ids.filter((id) => typeof id === 'number')
   }
 

@@ -15,7 +15,7 @@ import { allocate, LARGE_BYTES, release } from '@pinset/resources'
 import type { CID } from 'multiformats/cid'
 
 import { Session } from '../bitswap/wants.ts'
-import type { Source } from '../blockstore/block-index.ts'
+import type { BlockProvenance } from '../blockstore/block-index.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { Location } from '../blockstore/pack-files.ts'
 import type { IpfsNode } from '../node.ts'
@@ -168,7 +168,7 @@ async function storeCar(
   store: BlockStore,
   transfer: Transfer,
   car: AsyncIterable<Uint8Array>,
-  source: Source,
+  provenance: BlockProvenance,
 ): Promise<ImportStats> {
   const stats = { blocks: 0, blockBytes: 0 }
   for await (const { cid, bytes } of (await readCar(car)).blocks) {
@@ -183,7 +183,7 @@ async function storeCar(
     stats.blockBytes += bytes.byteLength
     // `put` replaces a stored block only if its damage is known.
     if (store.size(cid) !== undefined) await store.checkBlocks([cid])
-    await transfer.put(cid, bytes, source)
+    await transfer.put(cid, bytes, provenance)
     if (bytes.byteLength < LARGE_BYTES) continue
 
     transfer.flush().then(

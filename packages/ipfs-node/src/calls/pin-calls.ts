@@ -53,22 +53,22 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'apply'> {
       call.send({ pinned: hasPins ? await inOrder(() => changePins(node, request, call.signal)) : [] })
       if (fetches.length === 0) return []
 
-      const { owner, sources, speculativeBytes, stallMs } = request
+      const { owner, holderNodes, speculativeBytes, stallMs } = request
       return await node.pins.addMany(
         fetches.map((pin) => toPin(pin, owner)),
-        { signal: call.signal, sources, speculativeBytes, progress, stallMs },
+        { signal: call.signal, holderNodes, speculativeBytes, progress, stallMs },
       )
     },
   }
 }
 
-function updatePermits({ access }: IpfsNode, { fetches, sources }: CallRequest<'apply'>): void {
+function updatePermits({ access }: IpfsNode, { fetches, holderNodes }: CallRequest<'apply'>): void {
   for (const { cid, visibility, size } of fetches) {
     // Neither a listing nor a report tells the node that a pin is private.
     if (visibility === 'private') access.revokePermit(cid)
 
     // A member may send a part and stop. Then nobody could tell that this part is no upload. A batch has no sizes.
-    const mayNeedPermit = visibility === undefined && size !== undefined && sources.length > 0
+    const mayNeedPermit = visibility === undefined && size !== undefined && holderNodes.length > 0
     if (mayNeedPermit && !access.mayAskOutsiders(cid, cid)) void access.requestSearch(cid, cid)
   }
 }

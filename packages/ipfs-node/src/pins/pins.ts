@@ -24,7 +24,7 @@ import { raceSignal } from 'race-signal'
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import type { Gateways } from '../bitswap/gateways.ts'
 import { Session } from '../bitswap/wants.ts'
-import { SOURCES } from '../blockstore/block-index.ts'
+import { PROVENANCE_RANKS } from '../blockstore/block-index.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { DagTransfer } from '../dag-transfer/dag-transfer.ts'
 import type { Origins } from '../routing/origins.ts'
@@ -39,12 +39,12 @@ const ASK_ORIGINS_MS = 2_000
 const SEARCH_STORED_MS = 5_000
 const PROVE_AGAIN_MS = 10_000
 const FOUND = new Error('a member has the block')
-const WHOLE_COPY = `SELECT dagBytes AS bytes, checkedMs, length, source FROM blocks
+const WHOLE_COPY = `SELECT dagBytes AS bytes, checkedMs, length, provenance FROM blocks
   WHERE multihash = ? AND codec = ? AND pending = 0`
-const DIRECT_COPY = `SELECT length AS bytes, checkedMs, length, source FROM blocks
+const DIRECT_COPY = `SELECT length AS bytes, checkedMs, length, provenance FROM blocks
   WHERE multihash = ? AND codec = ? AND +pack IS NOT NULL AND NOT isDamaged`
 
-type CopyRow = CompleteCopy & { readonly length: number; readonly source: number }
+type CopyRow = CompleteCopy & { readonly length: number; readonly provenance: number }
 
 /** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
@@ -69,7 +69,7 @@ export interface PinProgress {
 export interface FetchOptions {
   readonly signal: AbortSignal
   /** The ids of members that have just said that they have the first blocks. They are asked first. */
-  readonly sources?: readonly string[] | undefined
+  readonly holderNodes?: readonly string[] | undefined
   /** See `ApplyOptions.speculativeBytes`. */
   readonly speculativeBytes?: number | undefined
   /** Updated while blocks are fetched. */
@@ -122,15 +122,15 @@ export class Pins {
     )
     if (row === undefined) return undefined
 
-    const { bytes, checkedMs, length, source } = row
+    const { bytes, checkedMs, length, provenance } = row
     if (needsReport !== true) return { bytes, checkedMs }
-    const knowsProvenance = source === SOURCES.uploaded || source === SOURCES.foreign
+    const knowsProvenance = provenance === PROVENANCE_RANKS.uploaded || provenance === PROVENANCE_RANKS.foreign
     return { bytes, checkedMs, isExact: bytes === length, knowsProvenance }
   }
 
   /**
    * Fetches missing and damaged blocks, then pins. Give one pin of any size, or many small ones. The small pins that
-   * `sources` have share their requests, their write and their sync. Each other pin looks for its blocks by itself.
+   * `holderNodes` have share their requests, their write and their sync. Each other pin looks for its blocks by itself.
    *
    * @param options.stallMs - the open pins fail when no block has come for this time. Default: two minutes.
    * @returns a result for each pin.
@@ -140,7 +140,7 @@ export class Pins {
     pins: readonly PinToAdd[],
     options: FetchOptions & { readonly stallMs?: number },
   ): Promise<(Fetched | undefined)[]> {
-    const { sources = [], speculativeBytes, progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
+    const { holderNodes = [], speculativeBytes, progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
     const stalled = new AbortController()
     const timer = setTimeout(() => stalled.abort(new NotArrivedError(`came for ${stallMs / 1000} s`)), stallMs)
     const signal = AbortSignal.any([options.signal, stalled.signal])
@@ -151,12 +151,13 @@ export class Pins {
       progress.bytes += bytes
       if (!signal.aborted) timer.refresh()
     }
-    const call = { signal, sources, speculativeBytes, progress, onBlock }
+    const call = { signal, holderNodes, speculativeBytes, progress, onBlock }
     try {
       if (speculativeBytes !== undefined) return await this.#addTogether(pins, call)
 
       // After a failure, each pin tries again and gets its own error.
-      const copies = pins.length > 1 && sources.length > 0 ? await this.#addTogether(pins, call).catch(() => []) : []
+      const copies =
+        pins.length > 1 && holderNodes.length > 0 ? await this.#addTogether(pins, call).catch(() => []) : []
       const results = await Promise.all(pins.map(async (pin, at) => copies[at] ?? (await this.#addAlone(pin, call))))
       options.signal.throwIfAborted()
       return results
@@ -240,7 +241,7 @@ export class Pins {
     using transfer = store.begin(...pins.map(({ cid }) => cid))
     for (const [isRecursive, group] of Map.groupBy(pins, (pin) => pin.isRecursive)) {
       const roots = group.map(({ cid }) => cid)
-      await dagTransfer?.pull(roots, new Set(call.sources), { ...call, transfer, isDirect: !isRecursive })
+      await dagTransfer?.pull(roots, new Set(call.holderNodes), { ...call, transfer, isDirect: !isRecursive })
     }
 
     const copies = await this.addPresent(pins, call)
@@ -334,7 +335,7 @@ export class Pins {
 
     if (isRecursive) {
       // No gateway has the list of a shard.
-      const isAtMember = shardOf !== undefined || Boolean(fetch.sources?.length)
+      const isAtMember = shardOf !== undefined || Boolean(fetch.holderNodes?.length)
       using _ = isAtMember ? undefined : gateways?.expect(root, origins)
       await this.#prepare(root, size, fetch)
       await this.#pull(root, fetch)
@@ -356,10 +357,10 @@ export class Pins {
    */
   async #prepare(root: CID, size: ExpectedSize | undefined, fetch: Fetch): Promise<void> {
     const { store, bitswap } = this.#components
-    const { sources = [] } = fetch
+    const { holderNodes = [] } = fetch
     using transfer = store.begin()
     transfer.makeOptional()
-    if (sources.length === 0) await this.#findSource(root, { ...fetch, transfer })
+    if (holderNodes.length === 0) await this.#findSource(root, { ...fetch, transfer })
     await transfer.flush()
     if (size === undefined) return
 
@@ -402,11 +403,11 @@ export class Pins {
    */
   async #pull(root: CID, fetch: Fetch): Promise<void> {
     const { store, dagTransfer, gateways } = this.#components
-    const { transfer, session, sources = [] } = fetch
+    const { transfer, session, holderNodes = [] } = fetch
     // A transfer that has worked continues when its source is back.
     const pull = async (from: ReadonlySet<string>): Promise<CID | undefined> =>
       (await dagTransfer?.pull([root], from, fetch)) === 'interrupted' ? store.index.missing(root, 1)[0] : undefined
-    let next = sources.length > 0 ? ((await pull(new Set(sources))) ?? root) : await pull(session.havers)
+    let next = holderNodes.length > 0 ? ((await pull(new Set(holderNodes))) ?? root) : await pull(session.havers)
     while (next !== undefined && !store.isComplete(root)) {
       await this.#findSource(next, fetch)
       await transfer.flush()

@@ -49,7 +49,7 @@ export class Reprovider {
 
   /** Announces a new pin in the background. If the queue is full, the pin waits for the next round. */
   announce(cid: CID): void {
-    if (this.#limit.pendingCount >= MAX_WAITING || !this.#isHeld(cid)) return
+    if (this.#limit.pendingCount >= MAX_WAITING || !this.#isStored(cid)) return
     void this.#limit(() => this.#provide(cid))
   }
 
@@ -57,7 +57,7 @@ export class Reprovider {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
   }
 
-  #isHeld(cid: CID): boolean {
+  #isStored(cid: CID): boolean {
     const { table, tops } = this.#components
     return table.get(cid) !== undefined || tops.hasRoot(cid)
   }
@@ -69,7 +69,7 @@ export class Reprovider {
     try {
       // A new shard may need the links of its root to be public.
       await tops.settle()
-      if (!access.isPublic(cid) || !this.#isHeld(cid)) return
+      if (!access.isPublic(cid) || !this.#isStored(cid)) return
 
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(TIMEOUT_MS)])
       try {

@@ -14,14 +14,14 @@ const WINDOW_UPDATE = 1
  *
  * The muxer must hand over one whole frame at a time. The patch removes itself at the first other write.
  */
-export function holdWindowUpdates(connection: MessageStream, windowBytes: number): void {
+export function deferWindowUpdates(connection: MessageStream, windowBytes: number): void {
   const send = connection.send.bind(connection)
-  const heldBack = new Map<number, number>()
+  const deferred = new Map<number, number>()
 
   connection.send = (frame) => {
     if (!isOneFrame(frame)) {
       connection.send = send
-      for (const [stream, bytes] of heldBack) send(createWindowUpdate(stream, bytes))
+      for (const [stream, bytes] of deferred) send(createWindowUpdate(stream, bytes))
       return send(frame)
     }
 
@@ -32,15 +32,15 @@ export function holdWindowUpdates(connection: MessageStream, windowBytes: number
     const header = new DataView(frame.buffer, frame.byteOffset)
     const flags = header.getUint16(2)
     const stream = header.getUint32(4)
-    const bytes = header.getUint32(8) + (heldBack.get(stream) ?? 0)
+    const bytes = header.getUint32(8) + (deferred.get(stream) ?? 0)
 
     // An update with flags opens or closes the stream, so it must be sent.
     if (flags === 0 && bytes < windowBytes / 2) {
-      heldBack.set(stream, bytes)
+      deferred.set(stream, bytes)
       return true
     }
 
-    heldBack.delete(stream)
+    deferred.delete(stream)
     header.setUint32(8, bytes)
     return send(frame)
   }

@@ -49,20 +49,20 @@ export function shardsText({ complete, total, missing, missingBytes }: ShardCoun
 }
 
 /** For example `3 of its 4 shards, 1.2 GB`. */
-export function heldShardsText({ complete, total, arrivedBytes }: ShardHolder): string {
+export function shardHolderText({ complete, total, arrivedBytes }: ShardHolder): string {
   return `${complete} of its ${countText(total, 'shard')}, ${bytesText(arrivedBytes)}`
 }
 
 /** For a sharded pin: the status of all shards of this peer, instead of the weakest shard. */
 export function withOwnShards(peer: PinInfo, { shards }: Pick<GlobalPinInfo, 'shards'>): PinInfo {
-  const held = shards?.holders.find(({ peerId }) => peerId === peer.peerId)
-  if (held === undefined || peer.status === 'cluster_error') return peer
+  const holder = shards?.holders.find(({ peerId }) => peerId === peer.peerId)
+  if (holder === undefined || peer.status === 'cluster_error') return peer
 
-  const progress = { blocks: peer.progress?.blocks ?? 0, bytes: held.arrivedBytes, totalBytes: held.bytes }
+  const progress = { blocks: peer.progress?.blocks ?? 0, bytes: holder.arrivedBytes, totalBytes: holder.bytes }
   if (FETCHING_STATUSES.includes(peer.status)) return { ...peer, progress }
 
   const { copy: _, ...rest } = peer
-  return held.complete === held.total ? { ...rest, status: 'pinned' } : { ...rest, status: 'pin_queued', progress }
+  return holder.complete === holder.total ? { ...rest, status: 'pinned' } : { ...rest, status: 'pin_queued', progress }
 }
 
 /**

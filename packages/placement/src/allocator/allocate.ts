@@ -91,15 +91,18 @@ export function allocate(request: Unit, members: readonly Candidate[]): readonly
   if (request.needsNamedPeers === true && present.length === 0) checkNamedPeers(request, candidates)
 
   const isNamed = ({ peerId }: Candidate): boolean => present.includes(peerId) || userAllocations.includes(peerId)
-  const fit = candidates.filter((each) => problemOf(each, request) === null || (isNamed(each) && mayStay(each)))
-  if (fit.length < min) throw tooFewPeers(request, candidates)
+  const eligible = candidates.filter(
+    (each) => problemOf(each, request) === null || (isNamed(each) && countsAsHolder(each)),
+  )
+  if (eligible.length < min) throw tooFewPeers(request, candidates)
 
-  const held = fit.filter(({ peerId }) => present.includes(peerId))
-  const kept = fit.filter(isNamed)
-  const suitable = countNodes(held) < min ? fit.filter((each) => isNamed(each) || mayFit(each, request)) : kept
+  const current = eligible.filter(({ peerId }) => present.includes(peerId))
+  const kept = eligible.filter(isNamed)
+  const suitable = countNodes(current) < min ? eligible.filter((each) => isNamed(each) || mayFit(each, request)) : kept
 
   const count = Math.max(min, Math.min(suitable.length, max))
-  const chosen = count === suitable.length ? suitable : choose(request, count < suitable.length ? suitable : fit, count)
+  const chosen =
+    count === suitable.length ? suitable : choose(request, count < suitable.length ? suitable : eligible, count)
   return chosen.map(({ peerId }) => peerId).sort()
 }
 
@@ -190,7 +193,7 @@ function problemOf(candidate: Candidate, request: Unit): string | null {
 function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void {
   const named = candidates.filter(({ peerId }) => request.userAllocations.includes(peerId))
   const problems = named.flatMap((each) => {
-    const mayReturn = mayStay(each) && each.isUnwritable !== true
+    const mayReturn = countsAsHolder(each) && each.isUnwritable !== true
     const problem = problemOf(mayReturn ? { ...each, problem: null } : each, request)
     return problem === null ? [] : `${nameOf(each)}: ${problem}`
   })
@@ -202,7 +205,7 @@ function checkNamedPeers(request: Unit, candidates: readonly Candidate[]): void 
 }
 
 /** Whether the copies of this member count. */
-export function mayStay({ problem, isLost }: Candidate): boolean {
+export function countsAsHolder({ problem, isLost }: Candidate): boolean {
   return problem === null || !isLost
 }
 
@@ -222,8 +225,8 @@ function mayFit(candidate: Candidate, request: Unit): boolean {
 }
 
 /** Chooses one peer after the other, because each chosen peer counts for the next choice. */
-function choose(request: Unit, fit: readonly Candidate[], count: number): readonly Candidate[] {
-  const sorted = fit.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1))
+function choose(request: Unit, eligible: readonly Candidate[], count: number): readonly Candidate[] {
+  const sorted = eligible.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1))
   const rest = score(request, sorted)
 
   const chosen: Candidate[] = []
@@ -280,17 +283,17 @@ function isBefore(a: readonly number[], b: readonly number[]): boolean {
  * Small pins are also spread by rendezvous hashing, weighted by capacity, so that all peers share the work of a burst.
  * A pin of unknown size reserves no space, so its chance for a peer is only proportional to the free space.
  */
-function score({ cid, bytes }: Unit, fit: readonly Candidate[]): Map<Candidate, number> {
+function score({ cid, bytes }: Unit, eligible: readonly Candidate[]): Map<Candidate, number> {
   const draw = ({ peerId }: Candidate): number => -Math.log(fractionOf(cid, peerId))
-  const usualFree = averageOf(fit.map(({ freeBytes }) => freeBytes)) ?? 1
-  const usualCapacity = averageOf(fit.map(({ capacityBytes }) => capacityBytes))
+  const usualFree = averageOf(eligible.map(({ freeBytes }) => freeBytes)) ?? 1
+  const usualCapacity = averageOf(eligible.map(({ capacityBytes }) => capacityBytes))
   if (bytes === undefined || usualCapacity === undefined) {
-    return new Map(fit.map((each) => [each, (each.freeBytes ?? usualFree) / draw(each)]))
+    return new Map(eligible.map((each) => [each, (each.freeBytes ?? usualFree) / draw(each)]))
   }
 
   const isLarge = bytes > usualFree * LARGE_SHARE
   return new Map(
-    fit.map((each) => {
+    eligible.map((each) => {
       const capacityBytes = Math.max(1, each.capacityBytes ?? usualCapacity)
       const { loadBytes = capacityBytes - (each.freeBytes ?? usualFree) } = each
       const chance = isLarge ? 0 : SHARE_STEP * Math.log(capacityBytes / draw(each))
@@ -316,7 +319,7 @@ export function hashToFraction(weak: number): number {
 
 function tooFewPeers(request: Unit, candidates: readonly Candidate[]): RefusedError {
   const { cid, min, present, root } = request
-  const isKept = (each: Candidate): boolean => present.includes(each.peerId) && mayStay(each)
+  const isKept = (each: Candidate): boolean => present.includes(each.peerId) && countsAsHolder(each)
   const working = candidates.filter((each) => each.problem === null || isKept(each))
   const lacksRoom = working.length >= min
   if (lacksRoom && root?.bytes !== undefined) {

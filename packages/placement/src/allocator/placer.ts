@@ -8,7 +8,7 @@ import type { CID } from 'multiformats/cid'
 import { addLoad, type Candidate, type Unit, withoutQueue } from './allocate.ts'
 import type { Candidates } from './candidates.ts'
 import { type MovePlan, type MoveRules, planMove, toMovingUnit } from './plan-move.ts'
-import { type Decision, type Demand, plan, type Shares, works } from './plan.ts'
+import { type Decision, type Demand, plan, type Shares, isHealthy } from './plan.ts'
 import { sum } from './sum.ts'
 import { RESERVATION_MS, UploadReservations } from './upload-reservations.ts'
 import { lackingBytes, subtractReserved } from './version-groups.ts'
@@ -260,7 +260,7 @@ function countKeptCopies(demand: Demand, decision: Decision): number {
 
 function toEmpty(candidate: Candidate): Candidate {
   const { loadBytes = 0, problem } = candidate
-  return { ...addLoad(candidate, -loadBytes), problem: works(candidate) ? null : problem }
+  return { ...addLoad(candidate, -loadBytes), problem: isHealthy(candidate) ? null : problem }
 }
 
 function explainWaitingBytes(candidates: readonly Candidate[]): string {

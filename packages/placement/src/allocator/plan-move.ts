@@ -3,7 +3,7 @@ import type { PeerId, Pin, PinRecord } from '@pinset/interface'
 import { allocationsOf, canBeSharded, rootsOfShard } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { type Candidate, mayStay, type Unit, withoutQueue } from './allocate.ts'
+import { type Candidate, countsAsHolder, type Unit, withoutQueue } from './allocate.ts'
 import { type Decision, MIN_SHARD_BYTES, plan, type Shares } from './plan.ts'
 import type { VersionGroup } from './version-groups.ts'
 
@@ -67,7 +67,7 @@ export function planMove(unit: Unit, rules: MoveRules, members: readonly Candida
 
   // Add the copies that fit. Lost peers stay allocated, so that the next repair finds the pin.
   const allocated = members.filter(({ peerId }) => unit.present.includes(peerId))
-  for (let min = unit.min - 1; min > allocated.filter(mayStay).length; min -= 1) {
+  for (let min = unit.min - 1; min > allocated.filter(countsAsHolder).length; min -= 1) {
     const fewer = planWhole({ min })
     if (fewer.kind !== 'placed') continue
 

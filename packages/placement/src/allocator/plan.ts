@@ -10,7 +10,7 @@ import {
   countLackingBytes,
   countReclaimableBytes,
   hasRoom,
-  mayStay,
+  countsAsHolder,
   type Unit,
 } from './allocate.ts'
 import { sum } from './sum.ts'
@@ -80,7 +80,7 @@ function leavesFullPeer(unit: Unit, chosen: readonly PeerId[], members: readonly
   const minBytes = Math.min(...chosen.map(pinnedOn)) + MAX_REPEATED_SHARE * bytes
 
   return members
-    .filter((each) => works(each) && !chosen.includes(each.peerId) && pinnedOn(each.peerId) > minBytes)
+    .filter((each) => isHealthy(each) && !chosen.includes(each.peerId) && pinnedOn(each.peerId) > minBytes)
     .some((each) => each.isFull === true || !hasRoom(each, unit))
 }
 
@@ -98,7 +98,7 @@ function planWhole(unit: Unit, members: readonly Candidate[]): Decision {
   } catch (error) {
     if (!(error instanceof RefusedError)) throw error
 
-    const working = members.filter((each) => works(each) || keeps(each, unit))
+    const working = members.filter((each) => isHealthy(each) || keeps(each, unit))
     return { kind: 'refused', reason: error.message, lacks: working.length < unit.min ? 'peers' : 'room' }
   }
 }
@@ -132,7 +132,7 @@ interface Disk {
 
 function listDisks(unit: Unit, members: readonly Candidate[]): readonly Disk[] {
   return members
-    .filter((member) => works(member) || keeps(member, unit))
+    .filter((member) => isHealthy(member) || keeps(member, unit))
     .map((member) => {
       const lackingBytes = keeps(member, unit) ? 0 : countLackingBytes(member, unit)
       return { member, ownBytes: (unit.bytes ?? 0) - lackingBytes, maxBytes: countUsableBytes(member, lackingBytes) }
@@ -178,7 +178,7 @@ function placeInOrder(units: readonly Unit[], ordered: readonly Unit[], members:
 
   // The stored copies get their room before any further copy, so that no shard has to leave the peer that has it.
   const stored = new Map(units.map((unit) => [unit, new Map<PeerId, number>()]))
-  for (const member of members.filter((each) => mayStay(each) && each.isUnwritable !== true)) {
+  for (const member of members.filter((each) => countsAsHolder(each) && each.isUnwritable !== true)) {
     let unpinnedBytes = countReclaimableBytes(member)
     for (const unit of units.filter(({ related }) => related?.includes(member.peerId))) {
       const bytes = Math.min(countLackingBytes(member, unit), unpinnedBytes)
@@ -281,18 +281,18 @@ export function findMaxBytes(copies: number, members: readonly Candidate[]): num
 
 /** The size of a shard that suits these machines. */
 export function chooseShardBytes(members: readonly Candidate[]): number {
-  const capacities = members.flatMap((each) => (works(each) ? (each.capacityBytes ?? []) : []))
+  const capacities = members.flatMap((each) => (isHealthy(each) ? (each.capacityBytes ?? []) : []))
   const averageBytes = capacities.length === 0 ? Infinity : sum(capacities, Number) / capacities.length
   return Math.floor(Math.max(MIN_SHARD_BYTES, Math.min(MAX_SHARD_BYTES, averageBytes / SHARDS_PER_MEMBER)))
 }
 
 /** Whether this member is healthy. It may be full. */
-export function works({ problem, isFull, isLost }: Candidate): boolean {
+export function isHealthy({ problem, isFull, isLost }: Candidate): boolean {
   return problem === null || (isFull === true && !isLost)
 }
 
 function keeps(member: Candidate, { present }: Unit): boolean {
-  return present.includes(member.peerId) && mayStay(member)
+  return present.includes(member.peerId) && countsAsHolder(member)
 }
 
 /** The highest value from 0 to `max` that passes the test, by bisection. */

@@ -8,8 +8,8 @@ import type { PeerId, Pin, RebalancePlan } from '@pinset/interface'
 import { allocationsOf, cidKey } from '@pinset/model'
 import { pause } from '@pinset/resources'
 
-import { averageOf, type Candidate, HEADER_SHARE, mayStay } from './allocate.ts'
-import { plan, works } from './plan.ts'
+import { averageOf, type Candidate, HEADER_SHARE, countsAsHolder } from './allocate.ts'
+import { plan, isHealthy } from './plan.ts'
 import { lackingBytes, type VersionGroup } from './version-groups.ts'
 
 /** A move must leave its target emptier than its source was, by this part of the source's share. */
@@ -32,7 +32,7 @@ interface Disk {
 }
 
 /** The options and the current allocations of a unit. Single pins share equal objects, to save memory. */
-interface Origin {
+interface Baseline {
   readonly pin: Pin
   readonly group: VersionGroup | undefined
   readonly avoided: Set<PeerId>
@@ -47,7 +47,7 @@ interface Origin {
 /** What moves as a whole: a pin, or a group of versions. */
 interface Unit {
   readonly key: string | VersionGroup
-  readonly origin: Origin
+  readonly baseline: Baseline
   readonly bytes: number | undefined
   holders: readonly Disk[]
 }
@@ -66,17 +66,19 @@ export class Rebalancer {
   /** The members that get no pins now, but are not lost. */
   readonly #unavailable: readonly PeerId[]
   readonly #units: Unit[] = []
-  readonly #origins = new Map<string | VersionGroup, Origin>()
-  /** Origins whose holders are known to follow the rules of `allocate`. */
-  readonly #correct = new Set<Origin>()
+  readonly #baselines = new Map<string | VersionGroup, Baseline>()
+  /** Baselines whose holders are known to follow the rules of `allocate`. */
+  readonly #correct = new Set<Baseline>()
   readonly #moves = new Map<Unit['key'], readonly PeerId[]>()
   /** The assumed size of a pin that has none. */
   #usualBytes = 1
 
   constructor(candidates: readonly Candidate[]) {
-    this.#unavailable = candidates.filter((each) => !works(each) && mayStay(each)).map(({ peerId }) => peerId)
+    this.#unavailable = candidates
+      .filter((each) => !isHealthy(each) && countsAsHolder(each))
+      .map(({ peerId }) => peerId)
 
-    const usable = candidates.filter(works)
+    const usable = candidates.filter(isHealthy)
     const usualCapacity = averageOf(usable.map(({ capacityBytes }) => capacityBytes)) ?? 1
     this.#disks = usable.map((candidate, position) => ({
       candidate,
@@ -92,9 +94,9 @@ export class Rebalancer {
   add(pin: Pin, group?: VersionGroup, avoided: readonly PeerId[] = []): void {
     const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = pin
     const allocations = allocationsOf(pin)
-    const originKey = group ?? [min, max, userAllocations, allocations, avoided].join('/')
-    const known = this.#origins.get(originKey)
-    const origin = known ?? {
+    const baselineKey = group ?? [min, max, userAllocations, allocations, avoided].join('/')
+    const known = this.#baselines.get(baselineKey)
+    const baseline = known ?? {
       pin,
       group,
       avoided: new Set(),
@@ -104,14 +106,14 @@ export class Rebalancer {
       holders: [],
     }
     if (known === undefined || group !== undefined) {
-      this.#origins.set(originKey, origin)
-      this.#addToOrigin(origin, allocations, avoided)
+      this.#baselines.set(baselineKey, baseline)
+      this.#addToBaseline(baseline, allocations, avoided)
     }
     if (known !== undefined && group !== undefined) return
 
     const { bytes } = group ?? pin
     if (allocations.length > 0) {
-      this.#units.push({ key: group ?? cidKey(cid), origin, bytes, holders: origin.holders })
+      this.#units.push({ key: group ?? cidKey(cid), baseline, bytes, holders: baseline.holders })
     } else if (max === -1 && pin.placement.kind !== 'shards') {
       for (const disk of this.#disks) disk.loadBytes += bytes ?? 0
     }
@@ -121,7 +123,7 @@ export class Rebalancer {
   async plan(signal?: AbortSignal): Promise<RebalancePlan> {
     this.#usualBytes = averageOf(this.#units.map(({ bytes }) => bytes)) ?? 1
     await visit(this.#units, signal, (unit) => {
-      unit.holders = unit.origin.holders
+      unit.holders = unit.baseline.holders
       for (const disk of unit.holders) this.#count(unit, disk, 1)
     })
 
@@ -145,12 +147,12 @@ export class Rebalancer {
     return planned === undefined || planned.join() === allocations.toSorted().join() ? undefined : planned
   }
 
-  #addToOrigin(origin: Origin, allocations: readonly PeerId[], avoided: readonly PeerId[]): void {
-    origin.pins += 1
-    addTo(origin.placements, allocations.toSorted().join(), 1)
-    for (const peerId of allocations) addTo(origin.pinsOn, peerId, 1)
-    for (const peerId of avoided) origin.avoided.add(peerId)
-    origin.holders = this.#disks.filter(({ candidate }) => origin.pinsOn.has(candidate.peerId))
+  #addToBaseline(baseline: Baseline, allocations: readonly PeerId[], avoided: readonly PeerId[]): void {
+    baseline.pins += 1
+    addTo(baseline.placements, allocations.toSorted().join(), 1)
+    for (const peerId of allocations) addTo(baseline.pinsOn, peerId, 1)
+    for (const peerId of avoided) baseline.avoided.add(peerId)
+    baseline.holders = this.#disks.filter(({ candidate }) => baseline.pinsOn.has(candidate.peerId))
   }
 
   /**
@@ -160,22 +162,23 @@ export class Rebalancer {
    *   as it is.
    */
   #applyRules(unit: Unit): boolean {
-    const { origin, holders } = unit
-    if (this.#correct.has(origin)) return true
-    if (origin.group?.isUncompared === true) {
-      this.uncomparedPins += origin.pins
+    const { baseline, holders } = unit
+    if (this.#correct.has(baseline)) return true
+    if (baseline.group?.isUncompared === true) {
+      this.uncomparedPins += baseline.pins
       return false
     }
 
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = origin.pin
-    if (userAllocations.some((peerId) => origin.pinsOn.has(peerId) && this.#unavailable.includes(peerId))) return false
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = baseline.pin
+    if (userAllocations.some((peerId) => baseline.pinsOn.has(peerId) && this.#unavailable.includes(peerId)))
+      return false
 
-    const allowed = this.#disks.filter(({ candidate }) => !origin.avoided.has(candidate.peerId))
+    const allowed = this.#disks.filter(({ candidate }) => !baseline.avoided.has(candidate.peerId))
     const fitting = allowed.filter((disk) => this.#hasRoom(unit, disk, HEADER_SHARE))
     const candidates = fitting.map(({ candidate, loadBytes }) => ({ ...candidate, problem: null, loadBytes }))
     const mostComplete = holders
       .filter((disk) => fitting.includes(disk))
-      .sort((a, b) => lackingShare(origin, a) - lackingShare(origin, b))
+      .sort((a, b) => lackingShare(baseline, a) - lackingShare(baseline, b))
     const related = peerIdsOf(mostComplete.slice(0, max))
 
     const asked = { cid, min, max, userAllocations, present: [], related, bytes: 0 }
@@ -183,11 +186,11 @@ export class Rebalancer {
     if (decision.kind !== 'placed') return false
 
     const [chosen = []] = decision.peers
-    if (chosen.length < max && chosen.length < countMostCopies(origin, allowed)) return false
+    if (chosen.length < max && chosen.length < countMostCopies(baseline, allowed)) return false
 
     const next = fitting.filter(({ candidate }) => chosen.includes(candidate.peerId))
     if (chosen.join() !== peerIdsOf(holders).join()) this.#assign(unit, next)
-    else if (fitting.length === allowed.length) this.#correct.add(origin)
+    else if (fitting.length === allowed.length) this.#correct.add(baseline)
     return true
   }
 
@@ -223,7 +226,7 @@ export class Rebalancer {
 
   /** Replaces one holder, the fullest if possible. The planner chooses among the disks that would be better. */
   #findBetterHolders(unit: Unit, limits: Limits): readonly Disk[] | undefined {
-    const { cid, userAllocations } = unit.origin.pin
+    const { cid, userAllocations } = unit.baseline.pin
     const bytes = this.#bytesOf(unit)
     const copies = unit.holders.length
 
@@ -265,12 +268,12 @@ export class Rebalancer {
       const closeness = closenessToOthers(disk)
       const isBetter = closeness === maxCloseness ? shareOf(disk, bytes) < maxShare : closeness < maxCloseness
       if (!isBetter || unit.holders.includes(disk)) return false
-      return !unit.origin.avoided.has(disk.candidate.peerId) && this.#hasRoom(unit, disk, SPARE_SHARE)
+      return !unit.baseline.avoided.has(disk.candidate.peerId) && this.#hasRoom(unit, disk, SPARE_SHARE)
     })
   }
 
   #hasRoom(unit: Unit, disk: Disk, spareShare: number): boolean {
-    const neededBytes = this.#bytesOf(unit) * lackingShare(unit.origin, disk)
+    const neededBytes = this.#bytesOf(unit) * lackingShare(unit.baseline, disk)
     const leftBytes = unit.holders.includes(disk) ? disk.freeBytes : disk.freeBytes - neededBytes
     return neededBytes === 0 || leftBytes >= spareShare * disk.capacityBytes
   }
@@ -278,7 +281,7 @@ export class Rebalancer {
   /** The holders of some versions will not get the others, so they need no room for them. */
   #leaveAlone(unit: Unit): void {
     for (const disk of unit.holders) {
-      const bytes = this.#bytesOf(unit) * lackingShare(unit.origin, disk)
+      const bytes = this.#bytesOf(unit) * lackingShare(unit.baseline, disk)
       disk.loadBytes -= bytes
       disk.freeBytes += bytes
     }
@@ -293,7 +296,7 @@ export class Rebalancer {
   #count(unit: Unit, disk: Disk, sign: 1 | -1): void {
     const bytes = sign * this.#bytesOf(unit)
     disk.loadBytes += bytes
-    disk.freeBytes -= bytes * lackingShare(unit.origin, disk)
+    disk.freeBytes -= bytes * lackingShare(unit.baseline, disk)
   }
 
   #bytesOf({ bytes = this.#usualBytes }: Unit): number {
@@ -303,20 +306,20 @@ export class Rebalancer {
   async #recordMoves(units: readonly Unit[], signal: AbortSignal | undefined): Promise<RebalancePlan> {
     const totals = { pins: 0, copies: 0, bytes: 0, unknownSizes: 0 }
     const changes = new Map<PeerId, number>()
-    await visit(units, signal, ({ key, origin, bytes, holders }) => {
+    await visit(units, signal, ({ key, baseline, bytes, holders }) => {
       const allocations = peerIdsOf(holders)
-      const pins = origin.pins - (origin.placements.get(allocations.join()) ?? 0)
+      const pins = baseline.pins - (baseline.placements.get(allocations.join()) ?? 0)
       if (pins === 0) return
 
       this.#moves.set(key, allocations)
-      const copies = allocations.reduce((sum, peerId) => sum + origin.pins - (origin.pinsOn.get(peerId) ?? 0), 0)
+      const copies = allocations.reduce((sum, peerId) => sum + baseline.pins - (baseline.pinsOn.get(peerId) ?? 0), 0)
       totals.pins += pins
       totals.copies += copies
       if (bytes === undefined) totals.unknownSizes += copies
-      else totals.bytes += Math.round(holders.reduce((sum, disk) => sum + bytes * lackingShare(origin, disk), 0))
+      else totals.bytes += Math.round(holders.reduce((sum, disk) => sum + bytes * lackingShare(baseline, disk), 0))
 
-      for (const peerId of allocations) addTo(changes, peerId, origin.pins)
-      for (const [peerId, held] of origin.pinsOn) addTo(changes, peerId, -held)
+      for (const peerId of allocations) addTo(changes, peerId, baseline.pins)
+      for (const [peerId, count] of baseline.pinsOn) addTo(changes, peerId, -count)
     })
     return { ...totals, changes: [...changes].flatMap(([peerId, pins]) => (pins === 0 ? [] : { peerId, pins })) }
   }
@@ -334,14 +337,14 @@ function shareOf({ loadBytes, capacityBytes }: Disk, addedBytes: number): number
 }
 
 /** The part of the bytes that this disk would have to fetch. Each missing pin needs at least one byte. */
-function lackingShare({ group, pins, pinsOn }: Origin, { candidate: { peerId } }: Disk): number {
+function lackingShare({ group, pins, pinsOn }: Baseline, { candidate: { peerId } }: Disk): number {
   const missingPins = pins - (pinsOn.get(peerId) ?? 0)
   if (group === undefined || missingPins === 0) return missingPins
   return Math.max(missingPins, lackingBytes(group, peerId)) / Math.max(1, group.bytes)
 }
 
 /** The highest number of copies that one of the pins has on these disks. */
-function countMostCopies({ placements }: Origin, disks: readonly Disk[]): number {
+function countMostCopies({ placements }: Baseline, disks: readonly Disk[]): number {
   const peerIds = peerIdsOf(disks)
   const count = (joined: string): number => peerIds.filter((peerId) => joined.split(',').includes(peerId)).length
   return [...placements.keys()].reduce((most, joined) => Math.max(most, count(joined)), 0)

@@ -10,7 +10,7 @@ import { type Clock, delay } from '@pinset/replica/internal'
 
 import { addLoad, type Candidate, roomsText, withoutQueue } from './allocate.ts'
 import { isWorthCutting, planMove, toMovingUnit } from './plan-move.ts'
-import { works } from './plan.ts'
+import { isHealthy } from './plan.ts'
 import { sum } from './sum.ts'
 import { type GroupSearch, subtractReserved, type VersionGroup } from './version-groups.ts'
 
@@ -41,7 +41,7 @@ export async function findRemovalRefusal(
   const { loadBytes = Infinity } = candidates.find((each) => each.peerId === peerId) ?? {}
   const maxBytes = Math.min(loadBytes, await readAllocatedBytes(components.consensus, peerId))
   const fitsAll = ({ roomBytes = Infinity }: Candidate): boolean => roomBytes >= maxBytes
-  const others = candidates.filter(works)
+  const others = candidates.filter(isHealthy)
   if (others.every(fitsAll)) return undefined
 
   const roomy = others.filter(fitsAll).map((each) => each.peerId)

@@ -312,8 +312,8 @@ function toGroup(pins: readonly Pin[], addedBytes: ReadonlyMap<Pin, number>): Ve
   const lacking = new Map<PeerId, number>()
   for (const pin of pins) {
     for (const peerId of allocationsOf(pin)) {
-      const heldBytes = (lacking.has(peerId) ? addedBytes.get(pin) : pin.bytes) ?? 0
-      lacking.set(peerId, Math.max(0, (lacking.get(peerId) ?? bytes) - heldBytes))
+      const storedBytes = (lacking.has(peerId) ? addedBytes.get(pin) : pin.bytes) ?? 0
+      lacking.set(peerId, Math.max(0, (lacking.get(peerId) ?? bytes) - storedBytes))
     }
   }
   return { bytes, lacking }

@@ -63,9 +63,9 @@ export class RemovalCheck {
       const pins = records.flatMap(({ pin, modifiedIndex }) =>
         modifiedIndex > this.#coveredRevision && isAllocatedTo(pin, this.#peerId) ? pin : [],
       )
-      const held = this.#isDead ? pins : await this.#selectHeld(pins, await lacking.upTo(last), signal)
+      const stored = this.#isDead ? pins : await this.#selectStored(pins, await lacking.upTo(last), signal)
 
-      const dependencies = held.map((pin) => ({ pin, release: this.#release, needsOneCopy: this.#isDead }))
+      const dependencies = stored.map((pin) => ({ pin, release: this.#release, needsOneCopy: this.#isDead }))
       const verdicts = await verifyCopies(this.#components, dependencies, { without: this.#peerId, signal })
       const waiting = verdicts.filter(({ kind }) => kind === 'checking' || (kind === 'lacking' && !this.#isDead))
       if (waiting.length > 0) {
@@ -92,7 +92,7 @@ export class RemovalCheck {
    * @param unfinished - if its IPFS node does not work, complete pins have the status `pin_error` too. So only this
    *   list tells what it lacks.
    */
-  async #selectHeld(pins: readonly Pin[], unfinished: readonly CID[], signal?: AbortSignal): Promise<readonly Pin[]> {
+  async #selectStored(pins: readonly Pin[], unfinished: readonly CID[], signal?: AbortSignal): Promise<readonly Pin[]> {
     const keys = new Set(unfinished.map(cidKey))
     const cids = pins.flatMap(({ cid }) => (keys.has(cidKey(cid)) ? cid : []))
     const { results: infos } = await askStatus(this.#components.rpc, this.#peerId, cids, { signal })

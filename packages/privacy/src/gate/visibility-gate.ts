@@ -27,7 +27,7 @@ import { awaitsProvenance, bothVersionsOf, ownedBy, visibilityOf } from '@pinset
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
-import type { Finding, PrivateContent } from '../provenance/private-content.ts'
+import type { ProvenanceResult, PrivateContent } from '../provenance/private-content.ts'
 import { clusterVisibility } from './content-visibility.ts'
 import { SecretFiles, type SecretFilesComponents } from './secret-files.ts'
 
@@ -157,14 +157,14 @@ export class VisibilityGate {
     const asked = open.map(({ cid }) => cid)
     const findings = await privateContent.ask(asked, { signal })
     for (const [index, { cid, at }] of open.entries()) {
-      verdicts[at] = await this.#judgeBlock(cid, findings[index] as Finding, { signal })
+      verdicts[at] = await this.#judgeBlock(cid, findings[index] as ProvenanceResult, { signal })
     }
     return verdicts.map((verdict) => verdict ?? 'doubtful')
   }
 
   async #judgeBlock(
     cid: Pin['cid'],
-    { provenance, isStored, isCertain }: Finding,
+    { provenance, isStored, isCertain }: ProvenanceResult,
     options: AbortOptions,
   ): Promise<Verdict> {
     if (provenance === 'foreign') return 'outside'

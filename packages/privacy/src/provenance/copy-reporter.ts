@@ -23,7 +23,7 @@ import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
-import type { Finding, PrivateContent } from './private-content.ts'
+import type { ProvenanceResult, PrivateContent } from './private-content.ts'
 
 export interface CopyReporterComponents {
   readonly consensus: Pick<Consensus, 'find' | 'isDiverged' | 'logUpdates'>
@@ -161,7 +161,7 @@ export class CopyReporter implements Startable {
 
     const open = records.filter((record) => !verdicts.has(record))
     const findings = await privateContent.ask(listCids(open), { asksKubos: true, signal })
-    for (const [at, record] of open.entries()) verdicts.set(record, judgeRoot(findings[at] as Finding))
+    for (const [at, record] of open.entries()) verdicts.set(record, judgeRoot(findings[at] as ProvenanceResult))
     return verdicts
   }
 
@@ -227,7 +227,7 @@ function toReport({ cid, mode }: Pin, provenance: PinUpdate['provenance'], bytes
   return { cid, bytes, provenance, ifMode: mode }
 }
 
-function judgeRoot({ provenance, isCertain, isOnKubo }: Finding): Verdict {
+function judgeRoot({ provenance, isCertain, isOnKubo }: ProvenanceResult): Verdict {
   if (provenance === 'uploaded') return 'uploaded'
   if (provenance === 'foreign' || provenance === 'exposed') return 'unproven'
   if (provenance === 'unknown' || !isCertain) return undefined

@@ -23,7 +23,7 @@ export interface PrivateContentComponents {
 }
 
 /** What the members that respond know about one block. */
-export interface Finding {
+export interface ProvenanceResult {
   /** The strongest value of any built-in node. */
   readonly provenance: Provenance
   /** A built-in node has its bytes. */
@@ -34,7 +34,7 @@ export interface Finding {
 }
 
 interface AskOptions extends AbortOptions {
-  /** A Kubo knows no provenance, and needs a request for each CID. So only `Finding.isOnKubo` needs this. */
+  /** A Kubo knows no provenance, and needs a request for each CID. So only `ProvenanceResult.isOnKubo` needs this. */
   readonly asksKubos?: boolean
 }
 
@@ -49,7 +49,7 @@ export class PrivateContent {
   readonly #poll = new QuickPoll(RESPONSE_MS)
   readonly #oneAtATime = pLimit(1)
   /** The last batch, while it waits. */
-  #batch: { readonly cids: CID[]; readonly findings: Promise<readonly Finding[]> } | undefined
+  #batch: { readonly cids: CID[]; readonly findings: Promise<readonly ProvenanceResult[]> } | undefined
 
   constructor(components: PrivateContentComponents, { isKeptHere }: Pick<PrivateContent, 'isKeptHere'>) {
     this.#components = components
@@ -65,8 +65,8 @@ export class PrivateContent {
    * Returns one finding for each CID, in order. Calls that wait at the same time share their requests. Throws only when
    * the signal is aborted.
    */
-  async ask(cids: readonly CID[], { asksKubos = false, signal }: AskOptions): Promise<readonly Finding[]> {
-    const findings: Finding[] = []
+  async ask(cids: readonly CID[], { asksKubos = false, signal }: AskOptions): Promise<readonly ProvenanceResult[]> {
+    const findings: ProvenanceResult[] = []
     for (const page of splitList(cids, MAX_CIDS_ASKED)) {
       const asking = asksKubos ? this.#askMembers(page, { asksKubos }) : this.#joinBatch(page)
       findings.push(...(await raceSignal(asking, signal)))
@@ -109,7 +109,7 @@ export class PrivateContent {
     })
   }
 
-  async #joinBatch(page: readonly CID[]): Promise<readonly Finding[]> {
+  async #joinBatch(page: readonly CID[]): Promise<readonly ProvenanceResult[]> {
     if (this.#batch === undefined || this.#batch.cids.length + page.length > MAX_CIDS_ASKED) {
       const cids: CID[] = []
       const findings = this.#oneAtATime(() => {
@@ -123,7 +123,7 @@ export class PrivateContent {
     return (await this.#batch.findings).slice(end - page.length, end)
   }
 
-  async #askMembers(cids: readonly CID[], { asksKubos = false }: AskOptions): Promise<readonly Finding[]> {
+  async #askMembers(cids: readonly CID[], { asksKubos = false }: AskOptions): Promise<readonly ProvenanceResult[]> {
     const { consensus, rpc } = this.#components
     const { members, peerId: self } = consensus.status()
     const peerIds = members.flatMap(({ peerId }) => (asksKubos || !this.#isKubo(peerId) ? peerId : []))
@@ -146,7 +146,7 @@ export class PrivateContent {
   }
 }
 
-function combine(stats: readonly DagStat[]): Omit<Finding, 'isCertain'> {
+function combine(stats: readonly DagStat[]): Omit<ProvenanceResult, 'isCertain'> {
   const holders = stats.filter(({ has }) => has !== 'nothing')
   return {
     provenance: PROVENANCES.find((each) => stats.some(({ provenance }) => provenance === each)) ?? 'unknown',

@@ -10,12 +10,12 @@ import type { Entry } from '@pinset/raft'
 import * as z from 'zod'
 
 import type { StateMachine } from '../state-machine.ts'
-import { origin, type RequestId, timeMs } from './fields.ts'
+import { submitter, type RequestId, timeMs } from './fields.ts'
 import { type Idempotency, idempotencyKey } from './idempotency-key.ts'
 import { LOG_LIMITS, UpgradeRequiredError } from './limits.ts'
 import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.ts'
 
-/** Commands of one origin, each with its serial. */
+/** Commands of one submitter, each with its serial. */
 export interface CommandGroup<Command> extends Omit<RequestId, 'serial'> {
   readonly serials: readonly number[]
   readonly commands: readonly Command[]
@@ -45,7 +45,7 @@ const { maxBatchBytes, maxBatchCommands, maxCommandBytes, maxOpenRequests } = LO
 
 const commandKey = z.object({ serial: field.int({ min: 1 }), key: idempotencyKey, fingerprint: field.hash })
 
-export const commandGroup = origin
+export const commandGroup = submitter
   .extend({
     serials: field.list(field.int({ min: 1 }), maxBatchCommands),
     commands: field.list(field.bytes({ max: maxCommandBytes }), maxBatchCommands),

@@ -20,9 +20,9 @@ export const addresses = field.list(address, LOG_LIMITS.maxAddressesPerMember)
 
 /** A peer id, as a plain text. */
 const plainPeerId: z.ZodType<string, string> = peerId
-export const origin = z.object({ peerId: plainPeerId, storageId, startedMs: timeMs, lowWater: field.int() })
+export const submitter = z.object({ peerId: plainPeerId, storageId, startedMs: timeMs, lowWater: field.int() })
 
-export const requestId = origin.extend({ serial: field.int({ min: 1 }) }).check((context) => {
+export const requestId = submitter.extend({ serial: field.int({ min: 1 }) }).check((context) => {
   const { serial, lowWater } = context.value
   const max = lowWater + LOG_LIMITS.maxSerialWindow
   if (serial <= lowWater || serial > max) {

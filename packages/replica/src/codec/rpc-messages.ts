@@ -47,7 +47,7 @@ export const leaderResponse = field.oneof({
   /** The membership is already as requested, at this revision. */
   unchanged: ['revision', index],
   /** Nothing was proposed. Ask again, or ask another peer. */
-  'not-now': ['detail', detail],
+  retry: ['detail', detail],
   /** Nothing was proposed. The same request will be refused again. */
   refused: ['error', refusal],
   /** There was no response. The request may be in the log. */
@@ -58,7 +58,7 @@ export type LeaderResponse = ValueOf<typeof leaderResponse>
 /** Turn an error of the leader, or of the call to the leader, into a response. */
 export function errorToResponse(error: Error): LeaderResponse {
   if (error instanceof OverloadedError || error instanceof NotAdmittedError || error instanceof NoLeaderError) {
-    return { kind: 'not-now', detail: error.message }
+    return { kind: 'retry', detail: error.message }
   }
   if (error instanceof InvalidRequestError || error instanceof RefusedError || error instanceof NotFoundError) {
     return { kind: 'refused', error }

@@ -7,7 +7,7 @@ import type { AppendEntries, Message, NodeId } from '@pinset/raft'
 import type { Clock } from '../ports.ts'
 
 /** A caller usually sends its next write within this time. */
-const HOLD_MS = 5
+const DELAY_MS = 5
 /** After a peer has forwarded a write, it gets reports at once for this long. */
 const AWAITED_MS = 1000
 
@@ -36,7 +36,7 @@ export class CommitNotices {
 
     // A newer notice says everything that an older one does, so it replaces it.
     this.#delayed.set(notice.to, notice)
-    this.#cancel ??= this.#clock.setTimer(HOLD_MS, () => {
+    this.#cancel ??= this.#clock.setTimer(DELAY_MS, () => {
       this.#cancel = null
       for (const delayed of this.#take()) this.#send(delayed)
     })

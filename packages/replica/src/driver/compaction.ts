@@ -50,13 +50,13 @@ export class Compaction {
   /** The compaction that is due, if any. Pass it to the core after the state is synced. */
   take(): CompactInput | undefined {
     const { compactAfterEntries, compactAfterBytes, trailingEntries } = this.#limits
-    const held = this.#appliedIndex - this.#baseIndex
-    if (held <= compactAfterEntries && this.#bytesSinceBase <= compactAfterBytes) return undefined
+    const entries = this.#appliedIndex - this.#baseIndex
+    if (entries <= compactAfterEntries && this.#bytesSinceBase <= compactAfterBytes) return undefined
 
     // Keep at most half: a log of a few large entries would not become smaller otherwise.
-    const trailing = Math.min(trailingEntries, Math.floor(held / 2))
+    const trailing = Math.min(trailingEntries, Math.floor(entries / 2))
     this.#baseIndex = this.#appliedIndex - trailing
-    this.#bytesSinceBase = Math.floor((this.#bytesSinceBase * trailing) / held)
+    this.#bytesSinceBase = Math.floor((this.#bytesSinceBase * trailing) / entries)
     return { kind: 'compact', index: this.#baseIndex, forcedIndex: this.#forcedIndex }
   }
 }

@@ -20,7 +20,7 @@ export type ProgressReport = readonly { readonly peerId: PeerId; readonly obstac
 type ReportedKind = 'unreadable' | 'snapshot-failed'
 
 /** What the records need of a `RaftRuntime`. */
-interface Own {
+interface Dependencies {
   readonly peerId: PeerId
   readonly leader: PeerId | null
   readonly appliedIndex: number
@@ -62,14 +62,14 @@ const OBSTACLE_OF_HEALTH: Partial<Record<Health, Obstacle>> = {
 }
 
 export class MemberProgress {
-  readonly #own: Own
+  readonly #own: Dependencies
   readonly #dialer: Pick<Dialer, 'sinceHeardMs'>
   readonly #reported = new Map<ReportedKind, Obstacle>()
   #facts = new Map<PeerId, Facts>()
   /** Since when this peer knows the leader of this term. */
   #led = { term: 0, sinceMs: 0 }
 
-  constructor(own: Own, dialer: Pick<Dialer, 'sinceHeardMs'>) {
+  constructor(own: Dependencies, dialer: Pick<Dialer, 'sinceHeardMs'>) {
     this.#own = own
     this.#dialer = dialer
   }

@@ -38,7 +38,7 @@ import { withPeerId } from './peer-address.ts'
 /** A member must be silent for so many election timeouts before a new peer takes its place. */
 const SILENT_ELECTION_TIMEOUTS = 5
 
-const NOT_LEADER: LeaderResponse = { kind: 'not-now', detail: 'this peer does not lead' }
+const NOT_LEADER: LeaderResponse = { kind: 'retry', detail: 'this peer does not lead' }
 
 interface ChangeRequest {
   readonly change: MembershipChange
@@ -114,7 +114,7 @@ export class MembershipChanges {
     // Raft allows one change at a time. So wait for the last one, and then decide on its result.
     const { newest } = peerset
     if (!(await conditions.until(() => this.#runtime.appliedIndex >= newest.index, { deadlineMs, signal }))) {
-      return { kind: 'not-now', detail: `the membership at ${newest.index} is not committed` }
+      return { kind: 'retry', detail: `the membership at ${newest.index} is not committed` }
     }
     if (peerset.newest.index !== newest.index) return 'again'
 
@@ -144,7 +144,7 @@ export class MembershipChanges {
     if (dropped === null) return decision.isReplacement ? 'first-step-done' : { kind: 'taken' }
     if (dropped.reason === 'not-leader' || dropped.reason === 'halted') return NOT_LEADER
 
-    if (clock.nowMs() >= deadlineMs) return { kind: 'not-now', detail: dropped.detail }
+    if (clock.nowMs() >= deadlineMs) return { kind: 'retry', detail: dropped.detail }
     await delay(clock, retryDelayMs, signal)
     return 'again'
   }

@@ -27,7 +27,7 @@ import { delay } from '../waiting.ts'
 import { groupByPeer } from './peer-address.ts'
 
 /** What the joiner uses of the replica. */
-type Own = Pick<RaftRuntime, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt' | 'machine'>
+type Dependencies = Pick<RaftRuntime, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt' | 'machine'>
 
 /** A peer that has responded at one of its addresses. */
 interface Contact {
@@ -42,7 +42,7 @@ const PATIENT_MEMBERSHIP = { ...CONSENSUS_METHODS.membership, timeoutMs: 5_000 }
 const NO_TICKET = new Uint8Array(0)
 
 export class Joiner {
-  readonly #runtime: Own
+  readonly #runtime: Dependencies
   readonly #rpc: Rpc
   readonly #self: () => Newcomer
   readonly #onBound: (record: AdmissionRecord) => void
@@ -54,7 +54,7 @@ export class Joiner {
   readonly #problems = new Map<MultiaddrText, string>()
   #invitation: JoinInit | undefined
 
-  constructor(runtime: Own, rpc: Rpc, self: () => Newcomer, onBound: (record: AdmissionRecord) => void) {
+  constructor(runtime: Dependencies, rpc: Rpc, self: () => Newcomer, onBound: (record: AdmissionRecord) => void) {
     this.#runtime = runtime
     this.#rpc = rpc
     this.#self = self

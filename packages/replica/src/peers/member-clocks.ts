@@ -17,7 +17,7 @@ const TOLERANCE_MS = 10_000
 export class MemberClocks {
   readonly #runtime: Pick<RaftRuntime, 'peerId' | 'clock' | 'peerset' | 'logger'>
   /** For each peer: its time when this peer's monotonic clock was 0. */
-  readonly #origins = new Map<PeerId, number>()
+  readonly #offsetsMs = new Map<PeerId, number>()
   readonly #steadyMs: (() => number) | undefined
   #isWrong = false
 
@@ -28,7 +28,7 @@ export class MemberClocks {
 
   /** Another member has just said what time it is, in Unix milliseconds. */
   heard(peer: PeerId, wallMs: number): void {
-    this.#origins.set(peer, wallMs - this.#runtime.clock.nowMs())
+    this.#offsetsMs.set(peer, wallMs - this.#runtime.clock.nowMs())
   }
 
   /** Unix milliseconds. */
@@ -70,9 +70,9 @@ export class MemberClocks {
 
     const times: number[] = []
     for (const voter of peers) {
-      const originMs = this.#origins.get(voter.peerId)
+      const offsetMs = this.#offsetsMs.get(voter.peerId)
       if (voter.peerId === peerId) times.push(ownMs)
-      else if (originMs !== undefined) times.push(Math.round(originMs + sinceMs))
+      else if (offsetMs !== undefined) times.push(Math.round(offsetMs + sinceMs))
     }
     times.sort((a, b) => a - b)
 

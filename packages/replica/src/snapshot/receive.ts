@@ -33,7 +33,7 @@ interface SnapshotReceptionComponents {
   /** While a transfer brings a chunk in this time, no other sender may replace it. */
   readonly patienceMs: number
   /** How long a broken transfer can be resumed. */
-  readonly holdMs: number
+  readonly resumeMs: number
 }
 
 interface Reception {
@@ -248,12 +248,12 @@ export class SnapshotReception {
 
   /** Report the failure. Keep the received rows for a while, so that the transfer can be resumed. */
   #failed(reception: Reception, reason: Error): void {
-    const { logger, input, clock, holdMs } = this.#components
+    const { logger, input, clock, resumeMs } = this.#components
     reception.stream = null
     logger.warn('the reception of a snapshot broke off', { index: reception.snapshot.index, err: reason })
     input({ kind: 'snapshotReceiveFailed', snapshot: reception.snapshot })
 
-    const keepMs = reception.progress === 'damaged' ? 0 : holdMs
+    const keepMs = reception.progress === 'damaged' ? 0 : resumeMs
     reception.cancelExpiry = clock.setTimer(keepMs, () => this.#discard(reception))
   }
 

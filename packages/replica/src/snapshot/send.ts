@@ -28,7 +28,7 @@ interface SnapshotSenderComponents {
   /** Uniform in [0, 1). */
   readonly random: () => number
   /** How long a snapshot stays open without progress. */
-  readonly holdMs: number
+  readonly resumeMs: number
 }
 
 interface OpenSnapshot {
@@ -203,13 +203,13 @@ export class SnapshotSender {
     this.#components.input({ kind: 'snapshotSent', to, received: false })
   }
 
-  /** Close the snapshot if no new chunk is sent for `holdMs`. */
+  /** Close the snapshot if no new chunk is sent for `resumeMs`. */
   #closeLater(to: NodeId, open: OpenSnapshot): void {
     if (this.#open.get(to) !== open) return
 
-    const { clock, holdMs } = this.#components
+    const { clock, resumeMs } = this.#components
     open.cancelExpiry()
-    open.cancelExpiry = clock.setTimer(holdMs, () => this.#release(to, open))
+    open.cancelExpiry = clock.setTimer(resumeMs, () => this.#release(to, open))
   }
 
   /** A late caller passes its own snapshot, so that it does not close a newer one. */

@@ -10,7 +10,7 @@ import { parseNodeAddress, peerAt, type Transport } from '@pinset/transport'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { JoinInit } from '../settings.ts'
 import { isEmpty } from './found.ts'
-import { type Finding, nextStep, toTarget } from './founding-rule.ts'
+import { type ProbeResult, chooseBootstrapStep, toTarget } from './founding-rule.ts'
 import { MAX_LISTED_PEERS, parsePeerList } from './peer-list.ts'
 import { parsePreparedSecret, type PreparedSecret } from './prepared-secret.ts'
 
@@ -64,13 +64,13 @@ export function joinByList(components: Components, bootstrap: Bootstrap, onMayCr
     return bootstrap.peers
   })
 
-  let before: readonly Finding[] = []
+  let before: readonly ProbeResult[] = []
   let logged = { text: '', remindAtMs: 0 }
   const discover = async (signal: AbortSignal): Promise<readonly MultiaddrText[]> => {
     const round = await Promise.all(bootstrap.peers.map((address) => ask(address, components, bootstrap, signal)))
     signal.throwIfAborted()
 
-    const step = nextStep(transport.peerId, round, before, advise)
+    const step = chooseBootstrapStep(transport.peerId, round, before, advise)
     before = round
     if (step.kind === 'join') return step.addresses
     if (step.kind === 'found') {
@@ -96,8 +96,8 @@ async function ask(
   { transport, advise }: Components,
   { peers, secret }: Bootstrap,
   signal: AbortSignal,
-): Promise<Finding> {
-  const unknown = (problem: string): Finding => ({ kind: 'unknown', address, problem })
+): Promise<ProbeResult> {
+  const unknown = (problem: string): ProbeResult => ({ kind: 'unknown', address, problem })
   try {
     const peerId =
       parseNodeAddress(address).peerId ?? (await peerAt(address, secret, { signal, ...(advise && { advise }) }))

@@ -7,7 +7,7 @@ import { type Advise, explain, type MultiaddrText, type PeerId } from '@pinset/i
 import { isDeepStrictEqual } from 'node:util'
 
 /** What was found at one listed address. */
-export type Finding = { readonly address: MultiaddrText } & (
+export type ProbeResult = { readonly address: MultiaddrText } & (
   | { readonly kind: 'in-cluster'; readonly peerId: PeerId }
   /** The peer has never belonged to a cluster, and has the same list. */
   | { readonly kind: 'empty'; readonly peerId: PeerId; readonly storageId: string }
@@ -22,10 +22,15 @@ export type Step =
 /**
  * Returns whether this peer joins a cluster, creates one, or waits for another round.
  *
- * @param round - a finding for each listed address, in the order of the list.
+ * @param round - a result for each listed address, in the order of the list.
  * @param before - the round that had ended before this one began.
  */
-export function nextStep(self: PeerId, round: readonly Finding[], before: readonly Finding[], advise?: Advise): Step {
+export function chooseBootstrapStep(
+  self: PeerId,
+  round: readonly ProbeResult[],
+  before: readonly ProbeResult[],
+  advise?: Advise,
+): Step {
   const addresses = round.flatMap((each) => (each.kind === 'in-cluster' ? toTarget(each) : []))
   if (addresses.length > 0) return { kind: 'join', addresses }
 
@@ -76,7 +81,7 @@ export function toTarget({
   return address.endsWith(`/p2p/${peerId}`) ? address : `${address}/p2p/${peerId}`
 }
 
-function emptyPeers(round: readonly Finding[]): readonly PeerId[] {
+function emptyPeers(round: readonly ProbeResult[]): readonly PeerId[] {
   return round.flatMap((each) => (each.kind === 'empty' ? each.peerId : []))
 }
 

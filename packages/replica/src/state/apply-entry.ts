@@ -15,9 +15,9 @@ import type { AppliedState, Position } from './applied-state.ts'
 import { applyChecked, NOT_ASYNC } from './apply-checked.ts'
 import { COMMAND_KEYS, decodeOutcome, MAX_OUTCOME_BYTES, tryEncodeOutcome } from './command-keys.ts'
 import { extendChain } from './digests.ts'
-import { claimSerials } from './origins.ts'
 import { SKIPPED, skippedKey } from './skipped-commands.ts'
 import { changeStagedBackup } from './staged-backup.ts'
+import { claimSerials } from './submitters.ts'
 import { checkTableNames, InvalidRowError } from './tables.ts'
 
 const KEY_EXPIRED =
@@ -30,9 +30,9 @@ export type CommandResult<Outcome> =
   | { readonly kind: 'refused'; readonly cause: Error }
   /** Not applied: a command with the same idempotency key had this outcome. */
   | { readonly kind: 'known'; readonly outcome: Outcome; readonly revision: number }
-  /** Not applied: its serial was used before, or its origin has given it up. */
+  /** Not applied: its serial was used before, or its submitter has given it up. */
   | { readonly kind: 'repeated' }
-  /** Not applied: its origin is not a member with this database. */
+  /** Not applied: its submitter is not a member with this database. */
   | { readonly kind: 'not-member' }
 
 export interface AppliedEntry<Outcome> {
@@ -146,7 +146,7 @@ export function positionAfter(before: Position, { entry, content }: DecodedEntry
 /** Stores the outcome of a command with its idempotency key, or throws an `InvalidRowError`. */
 type Remember = (outcome: unknown) => void
 
-/** Calls `apply` for those commands of one origin that may take effect. */
+/** Calls `apply` for those commands of one submitter that may take effect. */
 function applyGroup<Command, Outcome>(
   group: CommandGroup<Command>,
   context: ApplyContext,
@@ -154,7 +154,7 @@ function applyGroup<Command, Outcome>(
 ): readonly CommandResult<Outcome>[] {
   const { membership, rows } = context
   const { peerId, storageId, commands, serials, keys } = group
-  // The leader has checked this too, but the origin may have been removed while its commands waited.
+  // The leader has checked this too, but the submitter may have been removed while its commands waited.
   const isMember = membership.members.some((member) => member.peerId === peerId && member.storageId === storageId)
   if (!isMember) return commands.map(() => ({ kind: 'not-member' }))
 

@@ -17,8 +17,8 @@ import type { IdentifiedRequest } from './requests.ts'
 
 const MAX_COMMANDS_PER_CALL = 500
 const MAX_CALLS = 4
-/** The bytes that name the origin of a call, at most. */
-const ORIGIN_BYTES = 256
+/** The bytes that name the submitter of a call, at most. */
+const SUBMITTER_BYTES = 256
 /** The bytes for the field number, the length and the serial of a command. */
 const COMMAND_OVERHEAD_BYTES = 12
 /** The further bytes of a command with an idempotency key, at most. */
@@ -30,7 +30,7 @@ interface Waiting extends CommandIds {
 }
 
 /** What takes requests when this peer leads. */
-interface Own<Command> {
+interface Dependencies<Command> {
   readonly peerId: PeerId
   readonly proposer: Pick<Proposer<Command>, 'submit'>
   readonly codec: Pick<EntryCodec<Command>, 'encodeCommand' | 'fromPending' | 'version' | 'versionOf'>
@@ -41,7 +41,7 @@ interface Own<Command> {
 export class Forwarder<Command> {
   readonly #rpc: Pick<Rpc, 'call'>
   readonly #scheduler: Scheduler
-  readonly #own: Own<Command>
+  readonly #own: Dependencies<Command>
   #leader: PeerId | null = null
   readonly #waiting: Waiting[] = []
   #calls = 0
@@ -49,7 +49,7 @@ export class Forwarder<Command> {
   #ending = new AbortController()
   #isScheduled = false
 
-  constructor(rpc: Pick<Rpc, 'call'>, scheduler: Scheduler, own: Own<Command>) {
+  constructor(rpc: Pick<Rpc, 'call'>, scheduler: Scheduler, own: Dependencies<Command>) {
     this.#rpc = rpc
     this.#scheduler = scheduler
     this.#own = own
@@ -72,7 +72,7 @@ export class Forwarder<Command> {
   /** End the calls to the present leader. Requests that were not sent yet certainly have no effect. */
   close(): void {
     this.#ending.abort()
-    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail: 'the leader has changed' })
+    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'retry', detail: 'the leader has changed' })
   }
 
   /** Changes are rare, so each one has its own call, and never waits behind commands. */
@@ -155,7 +155,7 @@ export class Forwarder<Command> {
 
 /** How many commands, from the first one, fit into one call. */
 export function countForOneCall(waiting: readonly Pick<Waiting, 'encoded' | 'idempotency'>[]): number {
-  let bytes = ORIGIN_BYTES
+  let bytes = SUBMITTER_BYTES
   for (const [count, { encoded, idempotency }] of waiting.entries()) {
     bytes += encoded.length + COMMAND_OVERHEAD_BYTES + (idempotency === undefined ? 0 : KEY_BYTES)
     if (count === MAX_COMMANDS_PER_CALL || bytes > LOG_LIMITS.maxBatchBytes) return count

@@ -19,7 +19,7 @@ import type { Key, PrepareContext, Table } from '../state-machine.ts'
 import { COMMAND_KEYS } from '../state/command-keys.ts'
 import { toRowId } from '../state/tables.ts'
 
-/** Tells the origin of a request what the leader has done with it. */
+/** Tells the submitter of a request what the leader has done with it. */
 export type Respond = (response: LeaderResponse) => void
 
 /** What goes into the log with a command. */
@@ -77,7 +77,7 @@ export class Proposer<Command> {
 
     const queued = this.#submitted.length + this.#preparing.size + this.#waiting.length
     if (queued >= limits.maxQueuedOperations) {
-      respond({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
+      respond({ kind: 'retry', detail: `${queued} operations wait on the leader` })
       return
     }
 
@@ -95,8 +95,8 @@ export class Proposer<Command> {
   /** Nothing more is proposed here. */
   close(detail: string): void {
     this.#closed = detail
-    for (const [, respond] of this.#submitted.splice(0)) respond({ kind: 'not-now', detail })
-    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail })
+    for (const [, respond] of this.#submitted.splice(0)) respond({ kind: 'retry', detail })
+    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'retry', detail })
   }
 
   /**
@@ -143,7 +143,7 @@ export class Proposer<Command> {
     }
   }
 
-  /** @throws {NoLeaderError} when this peer cannot read the committed state now. The origin then asks again. */
+  /** @throws {NoLeaderError} when this peer cannot read the committed state now. The submitter then asks again. */
   async #readCommitted<Value>(table: Table<Value>, keys: readonly Key[]): Promise<readonly (Value | undefined)[]> {
     const runtime = this.#runtime
     const { commitIndex } = runtime.status()
@@ -187,7 +187,7 @@ export class Proposer<Command> {
     for (const [respond, deadlineMs] of this.#preparing) {
       if (deadlineMs >= nowMs) return
       this.#preparing.delete(respond)
-      respond({ kind: 'not-now', detail: 'the state machine has not prepared the command in time' })
+      respond({ kind: 'retry', detail: 'the state machine has not prepared the command in time' })
     }
   }
 
@@ -261,11 +261,15 @@ export class Proposer<Command> {
 
   #propose(taken: readonly Taken<Command>[]): void {
     const { codec, driver, usedVersion } = this.#runtime
-    const byOrigin = groupByOrigin(taken)
+    const bySubmitter = groupBySubmitter(taken)
     const version = Math.max(usedVersion, ...taken.map((each) => each.version))
     const data = codec.encodeEntry(
-      { version, timeMs: this.#clocks.nowMs(), groups: byOrigin.map((group) => toGroup(group, ({ bytes }) => bytes)) },
-      byOrigin.map((group) => toGroup(group, ({ command }) => command)),
+      {
+        version,
+        timeMs: this.#clocks.nowMs(),
+        groups: bySubmitter.map((group) => toGroup(group, ({ bytes }) => bytes)),
+      },
+      bySubmitter.map((group) => toGroup(group, ({ command }) => command)),
     )
 
     const respondToAll = (response: LeaderResponse): void => {
@@ -276,7 +280,7 @@ export class Proposer<Command> {
         if (taken.some((each) => each.isAboutMemory)) this.#memoryChangedAt = index
         respondToAll(TAKEN)
       },
-      dropped: ({ detail }) => respondToAll({ kind: 'not-now', detail }),
+      dropped: ({ detail }) => respondToAll({ kind: 'retry', detail }),
     })
   }
 }
@@ -287,22 +291,22 @@ function toRefusal(cause: unknown): LeaderResponse {
   return response.kind === 'lost' ? { kind: 'refused', error: new RefusedError(response.detail, { cause }) } : response
 }
 
-/** An entry names each origin only once, because the name is longer than most commands. */
-function groupByOrigin<Command>(taken: readonly Taken<Command>[]): readonly (readonly Taken<Command>[])[] {
+/** An entry names each submitter only once, because the name is longer than most commands. */
+function groupBySubmitter<Command>(taken: readonly Taken<Command>[]): readonly (readonly Taken<Command>[])[] {
   const groups: [Taken<Command>, ...Taken<Command>[]][] = []
   for (const each of taken) {
-    const group = groups.find(([first]) => isSameOrigin(first.requestId, each.requestId))
+    const group = groups.find(([first]) => isSameSubmitter(first.requestId, each.requestId))
     if (group === undefined) groups.push([each])
     else group.push(each)
   }
   return groups
 }
 
-function isSameOrigin(a: RequestId, b: RequestId): boolean {
+function isSameSubmitter(a: RequestId, b: RequestId): boolean {
   return a.peerId === b.peerId && a.storageId === b.storageId && a.startedMs === b.startedMs
 }
 
-/** @param requests - of one origin, at least one. */
+/** @param requests - of one submitter, at least one. */
 export function toGroup<Request extends CommandIds, Command>(
   requests: readonly Request[],
   toCommand: (request: Request) => Command,

@@ -278,7 +278,7 @@ export class Requests<Command> {
     if (hasEnded) return
 
     // The response to an older attempt can rule this attempt out. Only the newest attempt decides what happens next.
-    if (response.kind === 'not-now' || response.kind === 'refused') pending.attemptsInDoubt -= 1
+    if (response.kind === 'retry' || response.kind === 'refused') pending.attemptsInDoubt -= 1
     if (attempt !== pending.attempt) return
 
     switch (response.kind) {
@@ -290,7 +290,7 @@ export class Requests<Command> {
       case 'refused':
         this.#handleRefusal(pending, response.error)
         return
-      case 'not-now':
+      case 'retry':
       case 'lost':
         this.#retryLater(pending, response.detail)
     }

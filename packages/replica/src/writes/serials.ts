@@ -3,7 +3,7 @@ import { invariant } from '@pinset/raft'
 
 import type { ReplicaStorage } from '../ports.ts'
 import type { RaftRuntime } from '../raft-runtime.ts'
-import { highestSerial, originKey, ORIGINS } from '../state/origins.ts'
+import { highestSerial, submitterKey, SUBMITTERS } from '../state/submitters.ts'
 
 /** Three hours of 100 000 requests per second. 2^53 serials last for eight million starts. */
 const SERIALS_PER_BLOCK = 2 ** 30
@@ -67,7 +67,9 @@ export class Serials {
  */
 export async function resumeSerials(runtime: RaftRuntime, serials: Serials): Promise<void> {
   const { peerId, storage, applier, driver } = runtime
-  const [row] = await applier.state.getMany(ORIGINS, [originKey({ peerId, storageId: storage.identity.storageId })])
+  const [row] = await applier.state.getMany(SUBMITTERS, [
+    submitterKey({ peerId, storageId: storage.identity.storageId }),
+  ])
   await serials.reserveAbove(highestSerial(row)).catch((err: unknown) => {
     if (driver.haltCause === null) throw err
   })

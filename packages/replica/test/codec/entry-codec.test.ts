@@ -8,8 +8,8 @@ import { notes, writeEntry } from '../support/notes-machine.ts'
 import { commandsEntry, DECODED_OR_REFUSED, entryOf, requestId, START_MS } from '../support/samples.ts'
 
 const codec = new EntryCodec(notes)
-const origin = { peerId: 'a', storageId: 's1', startedMs: 5, lowWater: 2 }
-const group = { ...origin, serials: [3, 4], commands: [Uint8Array.of(1), Uint8Array.of(2, 3)] }
+const submitter = { peerId: 'a', storageId: 's1', startedMs: 5, lowWater: 2 }
+const group = { ...submitter, serials: [3, 4], commands: [Uint8Array.of(1), Uint8Array.of(2, 3)] }
 const content = { version: 1, timeMs: START_MS, groups: [group] }
 
 describe('EntryCodec', () => {
@@ -47,10 +47,10 @@ describe('EntryCodec', () => {
   })
 
   it('encodeEntry() refuses what no peer would decode', () => {
-    const large = { ...origin, serials: [3], commands: [new Uint8Array(LOG_LIMITS.maxCommandBytes)] }
+    const large = { ...submitter, serials: [3], commands: [new Uint8Array(LOG_LIMITS.maxCommandBytes)] }
     for (const groups of [
       [{ ...group, serials: [3] }],
-      [{ ...origin, serials: [], commands: [] }],
+      [{ ...submitter, serials: [], commands: [] }],
       [{ ...group, startedMs: -1 }],
       Array.from({ length: 8 }, () => large),
     ]) {

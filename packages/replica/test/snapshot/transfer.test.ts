@@ -68,7 +68,7 @@ function setUpReceiver() {
     stallMs: 10_000,
     patienceMs: 3_000,
     offer: (_, response) => response(core.accepts),
-    holdMs: 1_000,
+    resumeMs: 1_000,
   })
   const accepted = async (message: InstallSnapshot): Promise<{ resumeAfter: Uint8Array; sink: SnapshotSink }> => {
     const response = await reception.offer(message)
@@ -305,7 +305,7 @@ function setUpSender() {
   const bench = filledBench()
   const sender = new SnapshotSender({
     id: 'a',
-    holdMs: 1_000,
+    resumeMs: 1_000,
     openSnapshot: async () => {
       handles.opened += 1
       const snapshot = await bench.store.snapshot()

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import type { RequestId } from '../../src/codec/fields.ts'
 import { LOG_LIMITS, UpgradeRequiredError } from '../../src/codec/limits.ts'
 import { checkStateVersion } from '../../src/state/apply-entry.ts'
-import { highestSerial, originKey, ORIGINS } from '../../src/state/origins.ts'
+import { highestSerial, submitterKey, SUBMITTERS } from '../../src/state/submitters.ts'
 import { NotesBench } from '../support/notes-machine.ts'
 import { entryOf, member, requestId } from '../support/samples.ts'
 
@@ -15,11 +15,11 @@ function setUp() {
     const [entry] = bench.run(...ids.map((id) => [id, { key: 'last', value: `${id.peerId}${id.serial}` }] as const))
     return entry?.groups.flatMap(([, results]) => results.map(({ kind }) => kind)) ?? []
   }
-  const readOrigin = () => {
-    const key = Buffer.from(originKey(requestId(1)))
-    return ORIGINS.decode(bench.store.get({ table: ORIGINS.name, key }) as Uint8Array, key)
+  const readSubmitter = () => {
+    const key = Buffer.from(submitterKey(requestId(1)))
+    return SUBMITTERS.decode(bench.store.get({ table: SUBMITTERS.name, key }) as Uint8Array, key)
   }
-  return { bench, run, readOrigin }
+  return { bench, run, readSubmitter }
 }
 
 describe('applyEntry', () => {
@@ -31,38 +31,38 @@ describe('applyEntry', () => {
   })
 
   it('forgets serials up to the low-water mark, and applies no late copy of them', () => {
-    const { run, readOrigin } = setUp()
+    const { run, readSubmitter } = setUp()
     run(requestId(1), requestId(4))
     run(requestId(3, { lowWater: 2 }))
-    expect(readOrigin()).toEqual({ lowWater: 2, offsets: [2, 1] })
+    expect(readSubmitter()).toEqual({ lowWater: 2, offsets: [2, 1] })
     expect(run(...[1, 2, 4, 6].map((serial) => requestId(serial)))).toEqual([...Array(3).fill('repeated'), 'applied'])
   })
 
   it('never takes the low-water mark back', () => {
-    const { run, readOrigin } = setUp()
+    const { run, readSubmitter } = setUp()
     run(requestId(9, { lowWater: 8 }))
     run(requestId(10, { lowWater: 3 }))
     expect(run(requestId(7))).toEqual(['repeated'])
-    expect(highestSerial(readOrigin())).toBe(10)
+    expect(highestSerial(readSubmitter())).toBe(10)
   })
 
-  it('remembers as many serials as an origin may have open, and no entry can have more', () => {
-    const { run, readOrigin } = setUp()
+  it('remembers as many serials as a submitter may have open, and no entry can have more', () => {
+    const { run, readSubmitter } = setUp()
     const { maxOpenRequests } = LOG_LIMITS
     for (let first = 1; first <= maxOpenRequests; first += 512) {
       run(...Array.from({ length: 512 }, (_, at) => requestId(first + at)))
     }
-    expect(readOrigin().offsets).toHaveLength(maxOpenRequests)
+    expect(readSubmitter().offsets).toHaveLength(maxOpenRequests)
     expect(() => run(requestId(maxOpenRequests + 1))).toThrow('above the low-water mark')
     expect(run(requestId(maxOpenRequests + 1, { lowWater: 1 }))).toEqual(['applied'])
   })
 
-  it('keeps origins apart, by peer and by database', () => {
+  it('keeps submitters apart, by peer and by database', () => {
     const ids = [requestId(1), requestId(1, { peerId: 'b' }), requestId(2, { storageId: 's2' })]
     expect(setUp().run(...ids)).toEqual(['applied', 'applied', 'not-member'])
   })
 
-  it('applies nothing of an origin that was removed, and each command once after it is added again', () => {
+  it('applies nothing of a submitter that was removed, and each command once after it is added again', () => {
     const { bench, run } = setUp()
     const ids = [1, 2].map((serial) => requestId(serial, { peerId: 'b' }))
     run(...ids.slice(1))

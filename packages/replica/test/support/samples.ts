@@ -82,6 +82,10 @@ export function commandsEntry(
   commands: readonly (readonly [RequestId, Uint8Array])[],
   { timeMs = START_MS, version = 1 } = {},
 ): Entry {
-  const groups = commands.map(([{ serial, ...origin }, bytes]) => ({ ...origin, serials: [serial], commands: [bytes] }))
+  const groups = commands.map(([{ serial, ...submitter }, bytes]) => ({
+    ...submitter,
+    serials: [serial],
+    commands: [bytes],
+  }))
   return entryOf(index, 'operations', batch.encode({ version, timeMs, groups }).slice())
 }

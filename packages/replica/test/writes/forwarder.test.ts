@@ -25,6 +25,6 @@ describe('Forwarder', () => {
     forwarder.send(peer('b'), request, ({ kind }) => responses.push(kind))
     expect(responses).toEqual([])
     forwarder.send(peer('c'), request, () => {})
-    expect(responses).toEqual(['not-now'])
+    expect(responses).toEqual(['retry'])
   })
 })

@@ -50,7 +50,7 @@ describe('Proposer', () => {
   it('takes no request for now when too many are being prepared', () => {
     const { submit, responses } = setUp(2)
     for (const number of [1, 2, 3]) submit(number)
-    expect(responses).toEqual([null, null, { kind: 'not-now', detail: '2 operations wait on the leader' }])
+    expect(responses).toEqual([null, null, { kind: 'retry', detail: '2 operations wait on the leader' }])
   })
 
   it('gives up a preparation that takes too long, and takes the next request', () => {
@@ -58,7 +58,7 @@ describe('Proposer', () => {
     submit(1)
     clock.advance(1001)
     submit(2)
-    expect(responses).toEqual([{ kind: 'not-now', detail: expect.stringContaining('not prepared') }, null])
+    expect(responses).toEqual([{ kind: 'retry', detail: expect.stringContaining('not prepared') }, null])
   })
 
   it('prepares no command with a state that is too old', async () => {
@@ -67,7 +67,7 @@ describe('Proposer', () => {
     clock.advance(1000)
     conditions.check()
     await new Promise((resolve) => setImmediate(resolve))
-    expect(responses).toEqual([{ kind: 'not-now', detail: 'the leader has not applied its log yet' }])
+    expect(responses).toEqual([{ kind: 'retry', detail: 'the leader has not applied its log yet' }])
   })
 
   it('refuses a request of a peer or a database that is not a member', () => {

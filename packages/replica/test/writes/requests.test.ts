@@ -77,8 +77,8 @@ describe('Requests', () => {
     result: CommandResult<unknown> = APPLIED,
     other = {},
   ): void {
-    const { serial, ...origin } = (sending as Sending).request.requestId
-    const group = { ...origin, ...other, serials: [serial], commands: [null] }
+    const { serial, ...submitter } = (sending as Sending).request.requestId
+    const group = { ...submitter, ...other, serials: [serial], commands: [null] }
     requests.applied([{ index, groups: [[group, [result]]], membership: null }])
   }
 
@@ -86,7 +86,7 @@ describe('Requests', () => {
     const ended = write(1)
     apply(sent[0], 7)
     expect(await ended).toMatchObject({ revision: 7 })
-    sent.at(-1)?.respond({ kind: 'not-now', detail: 'too late' })
+    sent.at(-1)?.respond({ kind: 'retry', detail: 'too late' })
     expect(requests.count).toBe(0)
   })
 
@@ -105,7 +105,7 @@ describe('Requests', () => {
 
   it('says that nothing has changed only when no attempt can be in a log', async () => {
     const [never, maybe] = [write(1), write(2)]
-    sent[0]?.respond({ kind: 'not-now', detail: 'busy' })
+    sent[0]?.respond({ kind: 'retry', detail: 'busy' })
     sent[1]?.respond({ kind: 'taken' })
     leader = null
     clock.advance(1000)

@@ -21,7 +21,12 @@ describe('a follow', async () => {
   }
 
   async function accept(name: string, revision: number, sequence: string): Promise<string> {
-    const seen = { records: [{ name: 'k51', sequence, expiresMs: 1 }], values: [], history: '', wentBack: false }
+    const seen = {
+      records: [{ name: 'k51', sequence, expiresMs: 1 }],
+      values: [],
+      history: '',
+      mayHaveLostContent: false,
+    }
     const { outcome } = await consensus.logChange(FOLLOW_EXTENSION, { kind: 'see', name, revision, seen })
     return outcome.kind
   }

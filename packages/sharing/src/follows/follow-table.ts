@@ -27,7 +27,7 @@ export interface Seen {
   /** Changes when the source is restored, recovered or replaced. May be `NO_HISTORY`. */
   readonly history: string
   /** The source may have lost content, so the follow removes nothing. */
-  readonly wentBack: boolean
+  readonly mayHaveLostContent: boolean
 }
 
 /** The stored history of a source that is not a Pinset cluster, or has not been read yet. */
@@ -84,7 +84,7 @@ const seen = z.object({
   records: field.list(record, FOLLOW_LIMITS.maxRecords),
   values: field.list(id, FOLLOW_LIMITS.maxValues),
   history: field.text({ max: 64 }),
-  wentBack: z.boolean(),
+  mayHaveLostContent: z.boolean(),
 })
 const proof = z.object({
   records: field.list(record.extend({ bytes: field.bytes({ max: MAX_RECORD_BYTES }) }), FOLLOW_LIMITS.maxProofRecords),
@@ -131,8 +131,8 @@ export function rowKey(name: string, id: string): string {
   return `${name}/${id}`
 }
 
-/** `wentBack` is set at first, because an earlier follow with this name may have left the last copies of pins. */
-const NOTHING_SEEN: Seen = { records: [], values: [], history: NO_HISTORY, wentBack: true }
+/** `mayHaveLostContent` is set at first, because an earlier follow with this name may have left the last copies of pins. */
+const NOTHING_SEEN: Seen = { records: [], values: [], history: NO_HISTORY, mayHaveLostContent: true }
 const DONE = { kind: 'done' } as const
 
 /** The result of a poll is refused if the follow has changed since this poll began. */
@@ -181,8 +181,8 @@ function addFollow(
   { rows, index }: ApplyContext,
 ): ChangeOutcome {
   const seen = rows.get(FOLLOWS, follow.name)?.seen ?? NOTHING_SEEN
-  const wentBack = seen.wentBack && !isConfirmed
-  rows.set(FOLLOWS, follow.name, { ...follow, revision: index, seen: { ...seen, wentBack } })
+  const mayHaveLostContent = seen.mayHaveLostContent && !isConfirmed
+  rows.set(FOLLOWS, follow.name, { ...follow, revision: index, seen: { ...seen, mayHaveLostContent } })
 
   setQuota(rows, followOwner(follow), { maxBytes: follow.maxBytes || null, maxPins: follow.maxPins || null })
   return DONE

@@ -104,15 +104,15 @@ async function measure({ peer, signal }: Poll, parts: Parts): Promise<Measuremen
   for (const member of peer.consensus.status().members.filter(({ reachable }) => reachable)) {
     const cids = Array.from(unmeasured, ({ cid }) => cid)
     const { results } = await askStatus(peer.rpc, member.peerId, cids, { signal })
-    const held = [...unmeasured].filter((_, at) => results[at] !== undefined && hasCopy(results[at]))
-    if (held.length === 0) continue
+    const stored = [...unmeasured].filter((_, at) => results[at] !== undefined && hasCopy(results[at]))
+    if (stored.length === 0) continue
 
     const onError = (error: unknown): void => {
       problem = `${nameOf(member)}: ${messageOf(error)}`
     }
-    const heldCids = held.map(({ cid }) => cid)
-    for (const { roots, bytes } of (await askOverlap(peer.rpc, member.peerId, heldCids, { onError, signal })) ?? []) {
-      const measured = roots.flatMap((root) => held[root] ?? [])
+    const storedCids = stored.map(({ cid }) => cid)
+    for (const { roots, bytes } of (await askOverlap(peer.rpc, member.peerId, storedCids, { onError, signal })) ?? []) {
+      const measured = roots.flatMap((root) => stored[root] ?? [])
       for (const part of measured) unmeasured.delete(part)
 
       const pins = new Set(measured.flatMap((part) => part.pins))

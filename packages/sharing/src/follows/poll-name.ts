@@ -51,7 +51,7 @@ export async function pollName(poll: Poll): Promise<void> {
   await keepProof(poll, cid, records, blocks)
 
   // After the source went back, all versions stay.
-  const settings = { keep: poll.seen.wentBack ? 0 : follow.keep, source: withoutQuery(follow.source) }
+  const settings = { keep: poll.seen.mayHaveLostContent ? 0 : follow.keep, source: withoutQuery(follow.source) }
   if (isNewest && newest?.keep === settings.keep && newest.source === settings.source) {
     await copyVersion(poll, cid, source.getBlock, { isNew: false })
     return
@@ -151,7 +151,12 @@ async function acceptValue(poll: Poll, cid: CID, found: readonly NameRecord[], i
   // Without a history, a restore looks like a deliberate rollback. So any earlier value means "went back".
   const isEarlier = history === undefined && !isNewest && poll.seen.values.indexOf(cidText(cid)) > 0
   const values = [...new Set([cidText(cid), ...poll.seen.values])].slice(0, FOLLOW_LIMITS.maxValues)
-  await poll.see({ records, values, history: history ?? NO_HISTORY, wentBack: poll.seen.wentBack || isEarlier })
+  await poll.see({
+    records,
+    values,
+    history: history ?? NO_HISTORY,
+    mayHaveLostContent: poll.seen.mayHaveLostContent || isEarlier,
+  })
 }
 
 function explainQuota(cause: unknown): never {

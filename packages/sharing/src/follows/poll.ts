@@ -37,7 +37,7 @@ const REASONS = new Map<string, string>([
   [QUOTA_REFUSALS.pins, OVER_PINS],
   [QUOTA_REFUSALS.bytes, OVER_BYTES],
 ])
-const WENT_BACK =
+const MAY_HAVE_LOST_CONTENT =
   'the source was restored or replaced, or went back, or an earlier follow has left pins, so nothing is removed. Copy back what the source lacks, or accept the loss: repeat `pinset follow` with --replace'
 
 /** One poll of one follow. Its writes to the follow's tables throw `RefusedError` after a change of the follow. */
@@ -77,7 +77,7 @@ export class Poll {
   /** The problems that did not end the poll, as texts for people. */
   get problems(): readonly string[] {
     return [
-      this.#seen.wentBack && WENT_BACK,
+      this.#seen.mayHaveLostContent && MAY_HAVE_LOST_CONTENT,
       this.#skipped > 0 && `cannot copy ${countText(this.#skipped, 'pin')}: ${this.#firstSkipped}`,
       this.unfitting !== undefined &&
         `0 of ${countText(this.unfitting, 'pin')} fit into the quota of the follow; raise its --max-bytes`,
@@ -152,7 +152,7 @@ export class Poll {
   /** Notes that the source went back if its history has changed. Call this before the source can replace a pin. */
   async seeHistory(history: string = NO_HISTORY): Promise<void> {
     const isOther = this.#seen.history !== NO_HISTORY && history !== this.#seen.history
-    await this.see({ history, wentBack: this.#seen.wentBack || isOther })
+    await this.see({ history, mayHaveLostContent: this.#seen.mayHaveLostContent || isOther })
   }
 
   /** Commits what the poll has learned about the source. Writes nothing if nothing is new. */

@@ -24,8 +24,8 @@ export async function removeUnlisted(
 ): Promise<void> {
   const { name, revision, keepRemovedMs } = poll.follow
   // A source that lists all pins of the follow has lost none of them.
-  if (unlisted.length === 0) await poll.see({ wentBack: false })
-  const leaving = poll.seen.wentBack || keepRemovedMs === 0 ? [] : unlisted
+  if (unlisted.length === 0) await poll.see({ mayHaveLostContent: false })
+  const leaving = poll.seen.mayHaveLostContent || keepRemovedMs === 0 ? [] : unlisted
 
   const { passedMs, latestMs } = poll.peer.consensus.time()
   const dates = await readRows(poll, UNLISTED)
@@ -65,7 +65,7 @@ export function chooseEvictions(
   room: Amount,
   shared: readonly SharedGroup[],
 ): IndexedRequest[] {
-  if (poll.seen.wentBack) return []
+  if (poll.seen.mayHaveLostContent) return []
   if (poll.unmeasured !== undefined) return []
 
   const { copied = [], lacking = [] } = Object.groupBy(surplus.toReversed(), ({ record }) =>

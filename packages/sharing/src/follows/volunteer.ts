@@ -209,7 +209,7 @@ async function shrinkToQuota(poll: Poll, plan: Plan): Promise<void> {
 async function removeSurplus(poll: Poll, plan: Plan, surplus: readonly FoundRequest[]): Promise<void> {
   const unlisted = surplus.map(({ request }) => request).filter(({ cid }) => plan.unlisted.has(cidText(cid)))
   await removeUnlisted(poll, unlisted)
-  if (poll.seen.wentBack) return
+  if (poll.seen.mayHaveLostContent) return
 
   // A listed pin outside of the share is worth keeping, but not worth fetching.
   const lacking = surplus.filter(lacksCopy).map(({ request }) => request)

@@ -205,7 +205,7 @@ export class ServedVersions implements Startable {
     let fallback = own
     for (const [at, version] of newer.entries()) {
       const parts = (await this.#countShardCopies(version, silent)) ?? whole.slice(at, at + 1)
-      const hasEnoughCopies = version.createdMs === chosenMs ? mayStay : isSafe
+      const hasEnoughCopies = version.createdMs === chosenMs ? canKeepServing : isSafe
       if (parts.every(hasEnoughCopies)) return version
       if (parts.every(({ complete }) => complete > 0)) fallback ??= version
     }
@@ -261,7 +261,7 @@ export class ServedVersions implements Startable {
 }
 
 /** A site must not go back to an older version because one of its peers is lost or slow. */
-function mayStay({ complete, hasSilentHolder }: Copies): boolean {
+function canKeepServing({ complete, hasSilentHolder }: Copies): boolean {
   return complete > 0 || hasSilentHolder
 }
 

@@ -1,5 +1,5 @@
 /** Pins in CSV, with commas or semicolons. The header names the columns. */
-import { attempt, findForeignKeys, type Line, readForeignDate } from '@pinset/model'
+import { attempt, findThirdPartyKeys, type Line, readThirdPartyDate } from '@pinset/model'
 import { parse } from 'csv-parse/sync'
 
 import { listError, MAX_CHARACTERS } from './list-format.ts'
@@ -41,7 +41,7 @@ function createRowReader(header: string): (row: string) => string {
     row.includes('"') ? (attempt(() => parse(row, { delimiter, trim: true })[0]) ?? []) : row.split(delimiter)
 
   const names = split(header)
-  const keys = findForeignKeys(names)
+  const keys = findThirdPartyKeys(names)
   const visibilityKey = names.find((name) => name.trim().toLowerCase() === 'visibility')
   const places = [keys.cid, keys.name, keys.date, visibilityKey].map((key) => names.findIndex((name) => name === key))
 
@@ -52,7 +52,7 @@ function createRowReader(header: string): (row: string) => string {
     }
 
     const [cid, name, date, visibility = ''] = places.map((at) => values[at]?.trim())
-    const pin = { cid, name, timestamp: readForeignDate(date) }
+    const pin = { cid, name, timestamp: readThirdPartyDate(date) }
     // Other columns are ignored, but ignoring this one would publish the content.
     return JSON.stringify(/^private$/iu.test(visibility) ? { ...pin, visibility: 'private' } : pin)
   }

@@ -1,6 +1,6 @@
 /** Pins in JSON: one after the other, in an array, or in pages. A _page_ is an object around a list of pins. */
 import { InvalidRequestError } from '@pinset/interface'
-import { findForeignKeys, type Line } from '@pinset/model'
+import { findThirdPartyKeys, type Line } from '@pinset/model'
 import { JSONParser } from '@streamparser/json'
 
 import { LIST_KEYS, listError, MAX_CHARACTERS } from './list-format.ts'
@@ -141,5 +141,5 @@ function isPage(page: JsonObject): boolean {
 }
 
 function isPin(value: object): boolean {
-  return findForeignKeys(Object.keys(value)).cid !== undefined
+  return findThirdPartyKeys(Object.keys(value)).cid !== undefined
 }

@@ -1,5 +1,5 @@
 /** Finds the format of a list of pins by its first line. */
-import { findForeignKeys, type Line, readLineBatches } from '@pinset/model'
+import { findThirdPartyKeys, type Line, readLineBatches } from '@pinset/model'
 
 import { LIST_KEYS, listError, MAX_CHARACTERS } from './list-format.ts'
 
@@ -47,7 +47,7 @@ function hasCsvHeader(start: string): boolean {
   const [line = ''] = start.split('\n', 1)
   if (line.startsWith('{') || KUBO_LINE.test(line)) return false
 
-  return findForeignKeys(line.replaceAll('"', '').split(/[,;]/u)).cid !== undefined
+  return findThirdPartyKeys(line.replaceAll('"', '').split(/[,;]/u)).cid !== undefined
 }
 
 async function* readPlainLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Line[]> {

@@ -5,7 +5,7 @@ import type { PinErrorCode, PinMode, PinStatus } from '@pinset/interface'
 export type Desired = 'pin' | 'hand-over' | 'unpin'
 
 /** Where the content comes from. `node` is the IPFS node of a member, and nothing proves `bytes`. */
-export type Source =
+export type FetchSource =
   /** The node of this peer may store it. */
   | { readonly kind: 'own' }
   /** The members have to be asked. */
@@ -26,14 +26,14 @@ export interface BatchSource {
 }
 
 export type Stage =
-  | { readonly state: 'fetching'; readonly source: Source }
+  | { readonly state: 'fetching'; readonly source: FetchSource }
   /** No member has the content. */
   | { readonly state: 'searching' }
   /** The pin exceeds its quota, or needs this much space on the node. */
   | {
       readonly state: 'blocked'
       readonly neededBytes: number
-      readonly source: Source | undefined
+      readonly source: FetchSource | undefined
     }
   /** The copy is complete and has about these bytes, but the log lacks its report. */
   | {
@@ -113,7 +113,7 @@ export interface Row extends PinFacts {
 /** A row, or a complete copy that needs none and so has no stage. */
 export type KnownCopy = Omit<Row, 'stage'> & { readonly stage: Stage | undefined }
 
-/** The `askMs` of a row without a timer of its own. See `sources.ts`. */
+/** The `askMs` of a row without a timer of its own. See `content-locator.ts`. */
 export const NO_TIMER_MS = 2 ** 52
 /** Urgent work ranks as if it began this much later. */
 export const URGENT_MS = 2 ** 40
@@ -179,7 +179,7 @@ export function desiredOf({ stage }: KnownCopy): Desired {
   return stage?.state === 'unpinning' ? 'unpin' : 'pin'
 }
 
-export function sourceOf({ stage }: KnownCopy): Source | undefined {
+export function sourceOf({ stage }: KnownCopy): FetchSource | undefined {
   return stage !== undefined && 'source' in stage ? stage.source : undefined
 }
 
@@ -188,7 +188,7 @@ export function isArriving(row: Row): boolean {
   return row.stage.state === 'fetching' && statusOf(row) !== 'pin_error'
 }
 
-/** Whether a pin is still expected from somebody: it is not dormant. See `sources.ts`. */
+/** Whether a pin is still expected from somebody: it is not dormant. See `content-locator.ts`. */
 export function mayHaveSource({ stage, askMs }: Row): boolean {
   return stage.state === 'searching' ? askMs !== NO_TIMER_MS : 'source' in stage
 }

@@ -13,7 +13,7 @@ import {
   NO_TIMER_MS,
   type Row,
   type Absence,
-  type Source,
+  type FetchSource,
   sourceOf,
   type Stage,
   URGENT_MS,
@@ -37,7 +37,7 @@ export interface Changed {
 
 /** Something has come for which a row may wait. */
 type Woken = { readonly kind: 'woken' } & (
-  | { readonly reason: 'source'; readonly source: Source }
+  | { readonly reason: 'source'; readonly source: FetchSource }
   | { readonly reason: 'data' | 'space' | 'report' }
   /** A check has found the copy complete. */
   | { readonly reason: 'repair'; readonly mode: PinMode }
@@ -183,7 +183,7 @@ function beginAgain(row: Row, timing: Timing): Row {
   return change(row, { wanted: { ...row, desired: desiredOf(row) } }, timing)
 }
 
-function useSource(row: Row, source: Source): Row {
+function useSource(row: Row, source: FetchSource): Row {
   const absence = source.kind === 'batch' && source.isGuess === true ? row.absence : 'unknown'
   // The row gets a first turn, after the new pins.
   const dueMs = Math.min(row.dueMs, BEFORE_RETRIES - 1)

@@ -155,7 +155,10 @@ export class Attempts {
     }
   }
 
-  /** Without outsiders, a search only repeats the questions of `Sources`. So a long list of them gets only one slot. */
+  /**
+   * Without outsiders, a search only repeats the questions of `ContentLocator`. So a long list of them gets only one
+   * slot.
+   */
   #countSlots(step: AttemptStep): number {
     const { settings, store, watch } = this.#context
     if (step !== 'search' || !watch.isAlone) return settings.concurrency
@@ -289,7 +292,7 @@ export class Attempts {
     const node = memberNodeOf(row)
     const shardOf = await this.#findShardOf(job, signal)
     const [result] = await fetchPins(ipfs, [{ ...jobs.toMake(job), origins, visibility, oldVersion, size, shardOf }], {
-      sources: node === undefined ? [] : [node],
+      holderNodes: node === undefined ? [] : [node],
       onProgress,
       onSearch: (found) => {
         attempt.searched = found

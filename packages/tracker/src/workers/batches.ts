@@ -10,8 +10,8 @@ import { setImmediate } from 'node:timers/promises'
 
 import { type BatchSource, desiredOf, type Row, sourceOf } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
+import type { ContentLocator } from './content-locator.ts'
 import { BATCH_ROWS, completed, type Job, type JobContext, MISS, type Results } from './jobs.ts'
-import type { Sources } from './sources.ts'
 
 /** A batch that is ready for `IpfsCopies.apply`. */
 interface Download {
@@ -28,7 +28,7 @@ interface Running {
   reportedBytes: number
 }
 
-type BatchContext = JobContext & { readonly sources: Sources }
+type BatchContext = JobContext & { readonly locator: ContentLocator }
 
 const ALONE: CopyEvent = { kind: 'failed', reason: 'batch' }
 
@@ -88,14 +88,14 @@ export class Batches {
 
   /** The results for the jobs that cannot be in this batch. Reserves the quotas of the others. */
   async #refuse(due: readonly Job[]): Promise<ReadonlyMap<Job, CopyEvent | undefined>> {
-    const { quotas, sources, watch } = this.#context
+    const { quotas, locator, watch } = this.#context
     const refused = new Map<Job, CopyEvent | undefined>()
     const isGuess = due[0] !== undefined && sourceOfJob(due[0]).isGuess === true
 
     let { roomBytes = Infinity } = watch
     for (const job of due) {
       const source = sourceOfJob(job)
-      if (sources.doubted.has(source.node)) refused.set(job, MISS)
+      if (locator.doubted.has(source.node)) refused.set(job, MISS)
       else if ((source.isGuess === true) !== isGuess) refused.set(job, undefined)
       else if (source.bytes > roomBytes) refused.set(job, giveUp(job))
       else roomBytes -= source.bytes
@@ -123,7 +123,7 @@ export class Batches {
     const nodes = new Set(batch.map((job) => sourceOfJob(job).node))
 
     const options: ApplyOptions = {
-      sources: [...nodes],
+      holderNodes: [...nodes],
       speculativeBytes: isGuess ? sumBytes(batch) : undefined,
       onProgress: ({ bytes }) => {
         running.reportedBytes = bytes
@@ -219,7 +219,7 @@ export class Batches {
 
     const delivering = new Set(complete.map((job) => sourceOfJob(job).node))
     for (const { node } of batch.map(sourceOfJob)) {
-      if (!delivering.has(node)) this.#context.sources.doubted.add(node)
+      if (!delivering.has(node)) this.#context.locator.doubted.add(node)
     }
 
     const canSplit = arrivedBytes > 0 && batch.length > 1 && bytes > this.#maxBytes

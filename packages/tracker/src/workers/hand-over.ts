@@ -14,7 +14,7 @@ import { type Job, type JobContext, type Results, toFailure } from './jobs.ts'
 import { unpin } from './node-writer.ts'
 
 /** What the node has of a pin. A Kubo may have a whole pin that this peer has never checked. */
-type Held = 'verified' | 'unchecked' | 'incomplete'
+type CopyState = 'verified' | 'unchecked' | 'incomplete'
 
 const INCOMPLETE: CopyEvent = {
   kind: 'failed',
@@ -41,8 +41,8 @@ export async function handOver(context: JobContext, signal: AbortSignal): Promis
 
 async function decide(context: JobContext, batch: readonly Job[], signal: AbortSignal): Promise<Results> {
   const { consensus, watch } = context
-  const held = await keepStored(context, batch, signal)
-  const dependencies = [...held].map(([{ pin, row }, copy]) => ({
+  const stored = await keepStored(context, batch, signal)
+  const dependencies = [...stored].map(([{ pin, row }, copy]) => ({
     pin,
     release: { id: row.changedMs, ageMs: () => Math.max(0, Date.now() - row.changedMs) },
     needsOneCopy: copy === 'incomplete' && !hadCopy(row) && !isKeptWhole(row),
@@ -58,7 +58,7 @@ async function decide(context: JobContext, batch: readonly Job[], signal: AbortS
 
   const events = new Map<Job, CopyEvent | undefined>()
   const released: Job[] = []
-  for (const [at, [job, copy]] of [...held].entries()) {
+  for (const [at, [job, copy]] of [...stored].entries()) {
     const verdict = verdicts[at]
     // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
     if (verdict?.nodes.has(identity.id) === true) continue
@@ -87,7 +87,7 @@ async function keepStored(
   { ipfs }: JobContext,
   batch: readonly Job[],
   signal: AbortSignal,
-): Promise<ReadonlyMap<Job, Held>> {
+): Promise<ReadonlyMap<Job, CopyState>> {
   const pins = batch.map(({ pin: { cid, mode, name }, row }) => ({ cid, mode, name, isDamaged: row.damage !== 'none' }))
   let copies = await ipfs.copies(pins, { signal })
 
@@ -108,16 +108,16 @@ async function keepStored(
     { signal },
   )
 
-  const held = new Map<Job, Held>()
+  const stored = new Map<Job, CopyState>()
   for (const [at, root] of roots.entries()) {
-    if (root.state !== 'missing') held.set(lacking[at] as Job, 'incomplete')
+    if (root.state !== 'missing') stored.set(lacking[at] as Job, 'incomplete')
   }
   for (const [at, copy] of copies.entries()) {
     const job = batch[at] as Job
     if (copy.state === 'missing') continue
 
-    if (copy.state === 'damaged') held.set(job, 'incomplete')
-    else held.set(job, copy.checkedMs === 0 ? 'unchecked' : 'verified')
+    if (copy.state === 'damaged') stored.set(job, 'incomplete')
+    else stored.set(job, copy.checkedMs === 0 ? 'unchecked' : 'verified')
   }
-  return held
+  return stored
 }

@@ -10,11 +10,11 @@ import type { CID } from 'multiformats/cid'
 import type { CopyEvent } from '../machine/transitions.ts'
 import type { Task } from '../store/copy-store.ts'
 import { Batches } from './batches.ts'
+import type { ContentLocator } from './content-locator.ts'
 import { BATCH_ROWS, completed, type Job, type JobContext, MISS, postponed, type Results, toFailure } from './jobs.ts'
-import type { Sources } from './sources.ts'
 import { waitForUnpins } from './wanted-roots.ts'
 
-type WriterContext = JobContext & { readonly sources: Sources }
+type WriterContext = JobContext & { readonly locator: ContentLocator }
 
 const WEAKEN_AGAIN_MS = 1_000
 /** An unpin that waits for pins pauses for this share of its age, within these limits. */
@@ -115,10 +115,10 @@ export class NodeWriter {
 
   /** Returns the pins whose content the node may store, and passes the others on to their next step. */
   async #selectStored(batch: readonly Job[], signal: AbortSignal): Promise<readonly Job[]> {
-    const { jobs, quotas, sources } = this.#context
+    const { jobs, quotas, locator } = this.#context
     const tasks = batch.map(({ task }) => task)
     const areLimited = await jobs.guard(tasks, signal, () => quotas.areLimited(batch.map(({ record }) => record)))
-    const hints = sources.suggest(batch, this.#batches)
+    const hints = locator.suggest(batch, this.#batches)
 
     const stored: Job[] = []
     const passed = new Map<Job, CopyEvent>()

@@ -4,18 +4,18 @@ import { Worker, type WorkerInit } from '@pinset/resources'
 
 import type { Step } from '../machine/copy-row.ts'
 import type { Attempts } from './attempts.ts'
+import type { ContentLocator } from './content-locator.ts'
 import type { RowContext } from './cursor.ts'
 import { handOver } from './hand-over.ts'
 import type { NodeWriter } from './node-writer.ts'
 import type { Reconciler } from './reconciler.ts'
 import type { Reports } from './reports.ts'
 import { scrubIfDue } from './scrubber.ts'
-import type { Sources } from './sources.ts'
 import type { Verifier } from './verifier.ts'
 
 export interface TrackerParts extends RowContext {
   readonly writer: NodeWriter
-  readonly sources: Sources
+  readonly locator: ContentLocator
   readonly attempts: Attempts
   readonly reconciler: Reconciler
   readonly ownReports: Reports
@@ -34,7 +34,7 @@ const REPORT_SHARE = 0.5
 const SCRUB_RETRY_MS = 5_000
 
 export function createSteps(parts: TrackerParts): Steps {
-  const { attempts, jobs, logger, quotas, reconciler, settings, sources, store, watch, writer } = parts
+  const { attempts, jobs, logger, quotas, reconciler, settings, locator, store, watch, writer } = parts
 
   /** A worker that runs while the IPFS node works, and a row is due for its step. */
   const whenDue = (
@@ -48,8 +48,8 @@ export function createSteps(parts: TrackerParts): Steps {
 
   const forRows = [
     writer,
-    whenDue('locate', (signal) => sources.locate(signal), { task: 'ask the members for content' }),
-    whenDue('ask-again', (signal) => sources.askAgain(signal), {
+    whenDue('locate', (signal) => locator.locate(signal), { task: 'ask the members for content' }),
+    whenDue('ask-again', (signal) => locator.askAgain(signal), {
       task: 'ask for content again',
       share: () => ASK_AGAIN_SHARE,
     }),
@@ -71,8 +71,8 @@ export function createSteps(parts: TrackerParts): Steps {
   const { scrub } = settings
   const all = [
     ...forRows,
-    new Worker({ task: 'watch the members for content', logger }, (signal) => sources.watchMembers(signal)),
-    new Worker({ task: 'watch the origins for content', logger }, (signal) => sources.watchOrigins(signal)),
+    new Worker({ task: 'watch the members for content', logger }, (signal) => locator.watchMembers(signal)),
+    new Worker({ task: 'watch the origins for content', logger }, (signal) => locator.watchOrigins(signal)),
     ...(scrub === null
       ? []
       : [new Worker({ task: 'scrub', logger, retryMs: SCRUB_RETRY_MS }, (signal) => scrubIfDue(parts, scrub, signal))]),

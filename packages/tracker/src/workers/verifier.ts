@@ -91,7 +91,7 @@ export class Verifier {
       const sinceMs = askedMs - check.maxAgeMs
       if (copy.state !== 'complete') {
         losses.push({ cid: check.cid, state: copy.state })
-      } else if ((!copy.isInDoubt && isCheckedSince(copy, sinceMs)) || this.#passed.get(checkKey(check)) === true) {
+      } else if ((!copy.needsRecheck && isCheckedSince(copy, sinceMs)) || this.#passed.get(checkKey(check)) === true) {
         passed.add(check)
       } else {
         running.set(
@@ -118,7 +118,7 @@ export class Verifier {
     const sum = { blocks: 0, repaired: 0, missing: 0 }
     const lost = new Map<string, CID>()
     const options = { sinceMs: Date.now(), signal: AbortSignal.any([signal, this.#context.stopping]) }
-    for await (const pin of this.#held(cids, options.signal)) {
+    for await (const pin of this.#assignedPins(cids, options.signal)) {
       const result = await this.verify(pin, {
         ...options,
         repairTimeoutMs: lost.size === 0 ? REPAIR_MS : REPAIR_AFTER_LOSS_MS,
@@ -241,7 +241,7 @@ export class Verifier {
   }
 
   /** The pins of which this peer has a copy, or had one until it was damaged. */
-  async *#held(only: readonly CID[], signal: AbortSignal): AsyncGenerator<Pin> {
+  async *#assignedPins(only: readonly CID[], signal: AbortSignal): AsyncGenerator<Pin> {
     const { consensus, cursor } = this.#context
     const pages: AsyncIterable<FoundPins> | readonly FoundPins[] =
       only.length > 0

@@ -170,11 +170,11 @@ export class PinsetRoots implements WantedRoots {
 
     const pinned = new Set<Pin>()
     const ask = async (holder: PeerId): Promise<void> => {
-      const held = pins.filter((pin) => holdersOf(pin).includes(holder))
-      const cids = held.map(({ cid }) => cid)
+      const ofHolder = pins.filter((pin) => holdersOf(pin).includes(holder))
+      const cids = ofHolder.map(({ cid }) => cid)
       const { results, error } = await askStatus(this.#context.rpc, holder, cids, { signal: this.#signal })
       if (error !== undefined) this.#silent.add(holder)
-      for (const pin of held.filter((_, at) => results[at]?.status === 'pinned')) pinned.add(pin)
+      for (const pin of ofHolder.filter((_, at) => results[at]?.status === 'pinned')) pinned.add(pin)
     }
 
     const holders = new Set(pins.flatMap(holdersOf).filter((id) => id !== jobs.peerId && !this.#silent.has(id)))

@@ -125,12 +125,12 @@ export class ConnectionManager {
     if (open === undefined) return () => undefined
 
     open.busy++
-    let held = true
+    let isActive = true
     return () => {
-      if (!held) return
+      if (!isActive) return
       open.busy--
       open.releasedMs = performance.now()
-      held = false
+      isActive = false
     }
   }
 

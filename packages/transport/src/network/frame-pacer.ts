@@ -9,7 +9,7 @@
  */
 import { CorruptError } from '@pinset/interface'
 
-import { type Line, MIN_WRITE_BYTES, SendWindow } from './send-window.ts'
+import { type SendWindowGroup, MIN_WRITE_BYTES, SendWindow } from './send-window.ts'
 
 const KIND = { ping: 0, pong: 1, part: 2, lastPart: 3 } as const
 export const PING_FRAME = Uint8Array.of(KIND.ping)
@@ -52,11 +52,11 @@ export class FramePacer {
   #parts: Uint8Array[] = []
   #partsBytes = 0
 
-  constructor(line: Line, write: (frame: Uint8Array) => void) {
-    this.#window = new SendWindow(line, {
-      targetDelayMs: TARGET_DELAY * line.electionTimeoutMs,
+  constructor(windowGroup: SendWindowGroup, write: (frame: Uint8Array) => void) {
+    this.#window = new SendWindow(windowGroup, {
+      targetDelayMs: TARGET_DELAY * windowGroup.electionTimeoutMs,
       growthBytes: GROWTH_BYTES,
-      isLate: line.sending.size > 0,
+      isLate: windowGroup.sending.size > 0,
     })
     this.#write = write
   }

@@ -11,7 +11,7 @@ import { Uint8ArrayList } from 'uint8arraylist'
 
 import { type FrameOrder, FramePacer, PING_FRAME } from './frame-pacer.ts'
 import type { ByteStream } from './network.ts'
-import type { Line } from './send-window.ts'
+import type { SendWindowGroup } from './send-window.ts'
 import type { ProtocolTraffic } from './traffic.ts'
 
 export interface FrameStreamInit {
@@ -120,8 +120,8 @@ export class FrameStream {
   }
 
   /** From now on, frames leave no faster than the line carries them. The other side must call this too. */
-  pace(line: Line): void {
-    this.#pacer = new FramePacer(line, (frame) => this.#write(frame))
+  pace(windowGroup: SendWindowGroup): void {
+    this.#pacer = new FramePacer(windowGroup, (frame) => this.#write(frame))
   }
 
   /** Changes the limit for received frames. */

@@ -16,14 +16,17 @@ export const MAX_WINDOW_BYTES = 8 << 20
 export const MIN_WRITE_BYTES = 4 << 10
 
 /** What the windows of one peer share, because they send on the same line. */
-export interface Line {
+export interface SendWindowGroup {
   readonly electionTimeoutMs: number
   /** The windows that have bytes in flight. */
   readonly sending: Set<SendWindow>
   readonly nowMs: () => number
 }
 
-export function createLine(electionTimeoutMs: number, nowMs = (): number => performance.now()): Line {
+export function createSendWindowGroup(
+  electionTimeoutMs: number,
+  nowMs = (): number => performance.now(),
+): SendWindowGroup {
   return { electionTimeoutMs, sending: new Set(), nowMs }
 }
 
@@ -36,7 +39,7 @@ interface SendWindowInit {
 }
 
 export class SendWindow {
-  readonly #line: Line
+  readonly #windowGroup: SendWindowGroup
   readonly #init: SendWindowInit
   #isLate: boolean
   #bytesInFlight = 0
@@ -46,8 +49,8 @@ export class SendWindow {
   /** When bytes were sent while no others were in flight. */
   #probeAtMs: number | undefined
 
-  constructor(line: Line, init: SendWindowInit) {
-    this.#line = line
+  constructor(windowGroup: SendWindowGroup, init: SendWindowInit) {
+    this.#windowGroup = windowGroup
     this.#init = init
     this.#isLate = init.isLate ?? false
     this.#baseDelayMs = MAX_BASE_DELAYS * init.targetDelayMs
@@ -59,37 +62,37 @@ export class SendWindow {
 
   /** How many bytes may be in flight now. */
   get sizeBytes(): number {
-    const senders = Math.max(1, this.#line.sending.size)
+    const senders = Math.max(1, this.#windowGroup.sending.size)
     const bytes = Math.max(MIN_WINDOWS_BYTES / senders, this.#init.growthBytes / senders + this.#recentBytes())
     return Math.min(MAX_WINDOW_BYTES, Math.ceil(bytes))
   }
 
   sent(bytes: number): void {
-    if (this.#bytesInFlight === 0) this.#probeAtMs = this.#line.nowMs()
-    if (this.#line.sending.size === 0) this.#isLate = false
+    if (this.#bytesInFlight === 0) this.#probeAtMs = this.#windowGroup.nowMs()
+    if (this.#windowGroup.sending.size === 0) this.#isLate = false
 
     this.#bytesInFlight += bytes
-    this.#line.sending.add(this)
+    this.#windowGroup.sending.add(this)
   }
 
   acknowledged(bytes: number): void {
-    const nowMs = this.#line.nowMs()
+    const nowMs = this.#windowGroup.nowMs()
     this.#baseDelayMs = Math.min(this.#baseDelayMs, nowMs - (this.#probeAtMs ?? -Infinity))
     this.#probeAtMs = undefined
 
     this.#recent = { bytes: this.#recentBytes() + bytes, atMs: nowMs }
     this.#bytesInFlight -= bytes
-    if (this.#bytesInFlight === 0) this.#line.sending.delete(this)
+    if (this.#bytesInFlight === 0) this.#windowGroup.sending.delete(this)
   }
 
   close(): void {
-    this.#line.sending.delete(this)
+    this.#windowGroup.sending.delete(this)
   }
 
   #recentBytes(): number {
     const { bytes, atMs } = this.#recent
     const { targetDelayMs } = this.#init
     const spanMs = this.#isLate ? Math.max(this.#baseDelayMs, targetDelayMs) : this.#baseDelayMs + targetDelayMs
-    return bytes * Math.exp((atMs - this.#line.nowMs()) / spanMs)
+    return bytes * Math.exp((atMs - this.#windowGroup.nowMs()) / spanMs)
   }
 }

@@ -46,7 +46,7 @@ export class Leg {
   constructor(socket: Writable, uplink: Uplink) {
     this.#socket = socket
     this.#uplink = uplink
-    this.#window = new SendWindow(uplink.line, WINDOW)
+    this.#window = new SendWindow(uplink.windowGroup, WINDOW)
     socket.once('close', () => {
       this.#window.close()
       for (const { onSent } of this.#queue.splice(0)) onSent()
@@ -54,7 +54,7 @@ export class Leg {
   }
 
   /** Whether the target of `receive` still uses the memory of received bytes. */
-  get holdsBytes(): boolean {
+  get hasQueuedBytes(): boolean {
     return this.#bufferedBytes > 0
   }
 

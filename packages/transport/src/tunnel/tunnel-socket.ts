@@ -81,7 +81,7 @@ export class TunnelSocket {
 
     this.#leg.receive(bytes, target.#send)
     // A leg reads on, into the rest of the buffer.
-    if (this.#leg.holdsBytes && bytes !== this.#early) this.#buffer = this.#buffer.subarray(bytes.length)
+    if (this.#leg.hasQueuedBytes && bytes !== this.#early) this.#buffer = this.#buffer.subarray(bytes.length)
     return true
   }
 

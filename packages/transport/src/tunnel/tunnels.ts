@@ -89,7 +89,7 @@ export class Tunnels {
     this.#context = context
     this.#transport = transport
     this.#self = context.localPeer
-    this.#uplink = { line: context.line, limit: context.limits.upload, traffic: context.traffic.tunnel }
+    this.#uplink = { windowGroup: context.windowGroup, limit: context.limits.upload, traffic: context.traffic.tunnel }
 
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old connection may be dead without a sign, and then so are its tunnels.

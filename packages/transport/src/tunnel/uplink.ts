@@ -1,10 +1,10 @@
-import type { Line } from '../network/send-window.ts'
+import type { SendWindowGroup } from '../network/send-window.ts'
 import type { ProtocolTraffic } from '../network/traffic.ts'
 import type { UploadLimit } from '../upload-limit.ts'
 
 /** What the legs of all tunnels of this peer share. */
 export interface Uplink {
-  readonly line: Line
+  readonly windowGroup: SendWindowGroup
   readonly limit: UploadLimit | undefined
   readonly traffic: ProtocolTraffic
 }

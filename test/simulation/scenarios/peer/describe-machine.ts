@@ -13,7 +13,7 @@ import { TOTALS } from '../../../../packages/consensus/src/machine/totals.ts'
 import type { DecodedEntry } from '../../../../packages/replica/src/codec/entry-codec.ts'
 import { membershipOf } from '../../../../packages/replica/src/codec/membership-codec.ts'
 import type { AppliedEntry, CommandResult } from '../../../../packages/replica/src/state/apply-entry.ts'
-import { ORIGINS } from '../../../../packages/replica/src/state/origins.ts'
+import { SUBMITTERS } from '../../../../packages/replica/src/state/submitters.ts'
 import { DOMAIN_EXTENSION, DOMAINS } from '../../../../packages/sharing/src/domains/domain-table.ts'
 import { describeTime, nameOfCid, nameOfKey, short, START_MS } from './names.ts'
 
@@ -92,7 +92,7 @@ export function describeRow({ table, key, value }: Row): string {
     case 'name':
       return `name ${Buffer.from(key).toString('hex')} modified=${NAMES.decode(value, key).modifiedIndex}`
     case 'origin': {
-      const { lowWater, offsets } = ORIGINS.decode(value, key)
+      const { lowWater, offsets } = SUBMITTERS.decode(value, key)
       const serials = describeNumbers(offsets.map((offset) => lowWater + offset))
       return `origin ${textOf(key).replace('\0', '@')} low=${lowWater} applied=(${serials})`
     }

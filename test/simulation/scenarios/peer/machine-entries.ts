@@ -58,7 +58,7 @@ export function readMember(word: string): Member {
 function readRequestId(command: Command, low = 0): RequestId {
   const by = command.option('by') ?? 'a/1'
   const match = /^(\w+)(?:@(\w+))?\/(\d+)$/.exec(by)
-  if (match === null) throw command.mistake(`by=${by} is not an origin and a serial, such as a/1`)
+  if (match === null) throw command.mistake(`by=${by} is not a submitter and a serial, such as a/1`)
   const [, peerId = '', storageId = 's1', serial] = match
   return { peerId, storageId, startedMs: 0, serial: Number(serial), lowWater: command.integer('low') ?? low }
 }

@@ -63,7 +63,7 @@ export function withRoomFor(rounds: readonly RoundPlan[], swarm: Swarm): Swarm {
     ...swarm.limits,
     leaderWaitMs: 15 * electionTimeoutMs,
     revisionWaitMs: 30 * electionTimeoutMs,
-    snapshotHoldMs: 600 * electionTimeoutMs,
+    snapshotResumeMs: 600 * electionTimeoutMs,
   }
   const { maxInflightMessages = 0, maxInflightBytes = 0 } = swarm.raft
   const raft = {

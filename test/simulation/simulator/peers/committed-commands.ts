@@ -38,17 +38,17 @@ export class CommittedCommands<Command> {
     const { timeMs } = content
     return content.groups.flatMap(({ peerId, storageId, lowWater, serials, commands }) => {
       if (!this.membership.members.some((each) => each.peerId === peerId && each.storageId === storageId)) return []
-      const origin = `${peerId} ${storageId}`
-      this.#lowWater.set(origin, Math.max(this.#lowWater.get(origin) ?? 0, lowWater))
-      const fresh = commands.filter((_, at) => this.#isNew(origin, serials[at] as number))
+      const submitter = `${peerId} ${storageId}`
+      this.#lowWater.set(submitter, Math.max(this.#lowWater.get(submitter) ?? 0, lowWater))
+      const fresh = commands.filter((_, at) => this.#isNew(submitter, serials[at] as number))
       return fresh.map((command) => ({ ...command, peerId, timeMs }))
     })
   }
 
-  #isNew(origin: string, serial: number): boolean {
-    const request = `${origin} ${serial}`
+  #isNew(submitter: string, serial: number): boolean {
+    const request = `${submitter} ${serial}`
     if (this.#seen.has(request)) this.#count('command in the log twice')
-    if (this.#seen.has(request) || serial <= (this.#lowWater.get(origin) as number)) return false
+    if (this.#seen.has(request) || serial <= (this.#lowWater.get(submitter) as number)) return false
     this.#seen.add(request)
     return true
   }

@@ -273,6 +273,6 @@ function consensusLimits(random: Random): Partial<ReplicaLimits> {
     maxQueuedOperations: random.pick([4, 64, 32_768]),
     compactAfterEntries,
     trailingEntries: random.pick([0, 1, 10, 100]),
-    snapshotHoldMs: random.pick([500, 5_000, 600_000]),
+    snapshotResumeMs: random.pick([500, 5_000, 600_000]),
   }
 }

@@ -7,7 +7,7 @@
 import type { StreamedMessage } from '@pinset/transport'
 
 import { FramePacer } from '../../../../packages/transport/src/network/frame-pacer.ts'
-import { createLine, type Line } from '../../../../packages/transport/src/network/send-window.ts'
+import { createSendWindowGroup, type SendWindowGroup } from '../../../../packages/transport/src/network/send-window.ts'
 import { orderOf } from '../../../../packages/transport/src/raft/message-order.ts'
 import type { Process } from './process.ts'
 import { millisecond, second } from './swarm.ts'
@@ -23,7 +23,7 @@ const firstByte = 8
 export class Uplink {
   readonly #world: World
   readonly #bytesPerSecond: number
-  readonly #line: Line
+  readonly #windowGroup: SendWindowGroup
   readonly #streams = new Map<string, FramePacer>()
   /** By the number in their frames. */
   readonly #parcels: Parcel[] = []
@@ -33,7 +33,7 @@ export class Uplink {
   constructor(world: World, bytesPerSecond: number) {
     this.#world = world
     this.#bytesPerSecond = bytesPerSecond
-    this.#line = createLine(world.swarm.electionTimeoutMs, () => world.now / millisecond)
+    this.#windowGroup = createSendWindowGroup(world.swarm.electionTimeoutMs, () => world.now / millisecond)
   }
 
   send(process: Process, content: Content, parcel: Parcel): void {
@@ -50,7 +50,7 @@ export class Uplink {
   #open(process: Process, to: string): FramePacer {
     const world = this.#world
 
-    const receiver = new FramePacer(this.#line, (pong) => {
+    const receiver = new FramePacer(this.#windowGroup, (pong) => {
       const back = world.uplinks.get(to)
       const queueTime = back === undefined ? 0 : back.#enqueue(headerBytes)
       world.schedule(queueTime + world.network.delay(), () => sender.receive(pong, Infinity))
@@ -66,7 +66,7 @@ export class Uplink {
     }
 
     // What an ended process has not written takes no time, because it is lost.
-    const sender: FramePacer = new FramePacer(this.#line, (written) => {
+    const sender: FramePacer = new FramePacer(this.#windowGroup, (written) => {
       world.schedule(this.#enqueue(process.alive ? written.length : 0), () => arrive(written))
     })
     return sender

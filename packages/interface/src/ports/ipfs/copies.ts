@@ -67,7 +67,7 @@ export interface ExpectedSize {
 /** The options for `NodeBatch.fetches`. */
 export interface FetchOptions extends AbortOptions {
   /** The ids of members' IPFS nodes that have just reported the root blocks of these pins. The node asks them first. */
-  readonly sources?: readonly string[] | undefined
+  readonly holderNodes?: readonly string[] | undefined
   /** Called while blocks arrive, with the totals of the call so far. */
   readonly onProgress?: (progress: PinProgress) => void
   /**
@@ -114,8 +114,8 @@ export interface ApplyOptions extends FetchOptions {
    */
   readonly isThorough?: boolean | undefined
   /**
-   * Makes the fetch speculative: the `sources` may not have the content. The node accepts up to this many bytes that
-   * they send at once, and asks nobody else. A Kubo cannot do that, so it pins only what it stores.
+   * Makes the fetch speculative: the `holderNodes` may not have the content. The node accepts up to this many bytes
+   * that they send at once, and asks nobody else. A Kubo cannot do that, so it pins only what it stores.
    */
   readonly speculativeBytes?: number | undefined
 }
@@ -170,11 +170,11 @@ export interface NodePolicy {
  *
  * Only a pin that this cluster has made counts. Other users of a Kubo may remove their pins at any time.
  *
- * `isInDoubt`: the Kubo may have restarted since the check, or has found damage in a shared block. Verify such a copy
- * again before another copy or version is removed because of it.
+ * `needsRecheck`: the Kubo may have restarted since the check, or has found damage in a shared block. Verify such a
+ * copy again before another copy or version is removed because of it.
  */
 export type IpfsCopy =
-  | ({ readonly state: 'complete'; readonly isInDoubt?: true } & CompleteCopy)
+  | ({ readonly state: 'complete'; readonly needsRecheck?: true } & CompleteCopy)
   | { readonly state: 'damaged' }
   | { readonly state: 'missing' }
 

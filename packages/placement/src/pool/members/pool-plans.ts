@@ -15,7 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Candidate } from '../../allocator/allocate.ts'
 import type { Allocator } from '../../allocator/allocator.ts'
-import { chooseShardBytes, type Demand, findMaxBytes, listRuns, works } from '../../allocator/plan.ts'
+import { chooseShardBytes, type Demand, findMaxBytes, isHealthy, listRuns } from '../../allocator/plan.ts'
 import { sum } from '../../allocator/sum.ts'
 import { RESERVATION_MS } from '../../allocator/upload-reservations.ts'
 import { PLAN, type Plan, type PlanRequest, RENEW } from '../calls.ts'
@@ -170,7 +170,7 @@ export class PoolPlans implements Startable {
 
     const roomOf = ({ problem, freeBytes }: Candidate): number => (problem === null ? (freeBytes ?? 0) : -1)
     const writers = candidates.filter(({ peerId, isUnwritable }) => isUnwritable !== true && !avoided.includes(peerId))
-    const unused = candidates.filter(works).flatMap(({ unusedBytes }) => unusedBytes ?? [])
+    const unused = candidates.filter(isHealthy).flatMap(({ unusedBytes }) => unusedBytes ?? [])
     const common = {
       peers: decision.kind === 'placed' ? decision.peers : [],
       runs: sender === undefined || demand.kind === 'shards' ? [] : listRuns(decision, demand.unit, candidates, sender),

@@ -174,7 +174,7 @@ async function leaseShards(
   const isForeign = await hasForeignTop(privateContent, cut, options)
   // A member may get each list twice: for its shard, and for the top.
   const listBytes = 2 * top.bytes
-  const holds = Array.from(
+  const protections = Array.from(
     Map.groupBy(shards, ({ holders }) => holders[0]),
     async ([peerId, own]) => {
       if (peerId === undefined) return
@@ -189,8 +189,8 @@ async function leaseShards(
     },
   )
   // After a failure, no call may go on and protect blocks beyond the end of the upload.
-  await Promise.allSettled(holds)
-  await Promise.all(holds)
+  await Promise.allSettled(protections)
+  await Promise.all(protections)
 
   const peers = new Map(units.map(({ cid }, at) => [cid, plan.peers[at]]))
   return {

@@ -91,7 +91,7 @@ export async function* streamUntilLate(
     for (;;) {
       const next = chunks.next()
       const cid = frames.isBetween ? cids[frames.count] : undefined
-      if (cid !== undefined && (await isHeldByDisk(next, () => waitsForDisk(cid)))) {
+      if (cid !== undefined && (await isBlockedByDisk(next, () => waitsForDisk(cid)))) {
         abandoned.abort()
         return cids.slice(frames.count)
       }
@@ -108,7 +108,7 @@ export async function* streamUntilLate(
 }
 
 /** Waits until the read ends, or until the disk is the reason why it is late. */
-async function isHeldByDisk(read: Promise<unknown>, waitsForDisk: () => Promise<boolean>): Promise<boolean> {
+async function isBlockedByDisk(read: Promise<unknown>, waitsForDisk: () => Promise<boolean>): Promise<boolean> {
   while (!(await waitBriefly(read, LATE_MS))) {
     if (await waitsForDisk()) return true
   }

@@ -465,8 +465,8 @@ export class PooledUpload implements UploadRoute {
 
       const plan = await this.#plan(policy, stream)
       const isSmall = !beginsHere && expectedBytes <= smallBytes
-      const goesOnUnplanned = plan.kind === 'lacks-peers' || (plan.kind === 'lacks-room' && isSmall)
-      if (!goesOnUnplanned) yield* this.#toSegments(plan, stream)
+      const continuesWithoutPlan = plan.kind === 'lacks-peers' || (plan.kind === 'lacks-room' && isSmall)
+      if (!continuesWithoutPlan) yield* this.#toSegments(plan, stream)
       this.isSpread ||= wantsShards(policy) || fallback !== self
     }
 
@@ -530,11 +530,13 @@ export class PooledUpload implements UploadRoute {
   #listWorkingNamed({ userAllocations }: PlacementPolicy): readonly PeerId[] {
     const { content, members, reports } = this.#context
     const failed = members.plans.has(this.#uploadId) ? members.plans.failedMembers(this.#uploadId) : undefined
-    const works = (peerId: PeerId): boolean => {
+    const isHealthy = (peerId: PeerId): boolean => {
       const { response } = reports.get(peerId)
       return failed?.has(peerId) !== true && (response === null || canKeepCopies(response))
     }
-    return [members.self, ...content.listReachable()].filter((peerId) => userAllocations.includes(peerId)).filter(works)
+    return [members.self, ...content.listReachable()]
+      .filter((peerId) => userAllocations.includes(peerId))
+      .filter(isHealthy)
   }
 
   /** The root is not known yet. Each request of a name must still get the same holders. */

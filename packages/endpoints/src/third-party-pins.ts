@@ -3,7 +3,7 @@
  * no pin.
  */
 import { InvalidRequestError, PIN_LIMITS } from '@pinset/interface'
-import { findForeignKeys, readForeignDate } from '@pinset/model'
+import { findThirdPartyKeys, readThirdPartyDate } from '@pinset/model'
 
 import { OPTION_FIELDS, REQUEST_FIELDS } from './formats.ts'
 
@@ -42,29 +42,29 @@ export function translateJson(json: PinFields, isOrigin: (text: string) => boole
   const isStatus = 'peer_map' in json || 'requestid' in json || ('pin' in json && !('cid' in json))
   if (isStatus) return translateStatus(json, isOrigin)
 
-  return isForeign(json) ? translateForeign(json) : json
+  return isThirdPartyRecord(json) ? translateThirdPartyRecord(json) : json
 }
 
 /** An unknown key alone is not enough, because it may be a misspelled option, such as `visibilty`. */
-function isForeign(json: PinFields): boolean {
+function isThirdPartyRecord(json: PinFields): boolean {
   if (OPTION_KEYS.some((key) => key in json)) return false
 
   const keys = Object.keys(json).filter((key) => !SHARED_KEYS.has(key))
   if (keys.length === 0) return false
 
-  return 'id' in json || 'size' in json || Object.values(findForeignKeys(keys)).some((key) => key !== undefined)
+  return 'id' in json || 'size' in json || Object.values(findThirdPartyKeys(keys)).some((key) => key !== undefined)
 }
 
-function translateForeign(json: PinFields): PinFields | null {
+function translateThirdPartyRecord(json: PinFields): PinFields | null {
   // Pinata also lists what its user has deleted.
   if (json['date_unpinned']) return null
 
-  const keys = findForeignKeys(Object.keys(json))
+  const keys = findThirdPartyKeys(Object.keys(json))
   const [cid, ownName, date] = [keys.cid, keys.name, keys.date].map((key) => key && json[key])
   const innerNames = [json['metadata'], json['pin']].map((inner) => (Object(inner) as PinFields)['name'])
   const name = [ownName, ...innerNames].find((each) => typeof each === 'string' && each !== '')
 
-  return { cid, name: toPrintable(name), timestamp: readForeignDate(date) }
+  return { cid, name: toPrintable(name), timestamp: readThirdPartyDate(date) }
 }
 
 /** The status of a pin, from the Pinning Service API or from IPFS Cluster. */

@@ -13,7 +13,7 @@ import { askStat, SMALL_PIN_BYTES } from '@pinset/members'
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
-import { type Failure, hadCopy, NO_TIMER_MS, type Source } from '../machine/copy-row.ts'
+import { type Failure, hadCopy, NO_TIMER_MS, type FetchSource } from '../machine/copy-row.ts'
 import type { CopyEvent } from '../machine/transitions.ts'
 import { nothingCame } from '../pin-info.ts'
 import type { RowEvent } from '../store/copy-store.ts'
@@ -22,10 +22,10 @@ import type { Attempts } from './attempts.ts'
 import { needsGateway, postponeForFirstHolder } from './first-holder.ts'
 import { BATCH_ROWS, type Job, type JobContext, MISS, type Results } from './jobs.ts'
 
-type SourcesContext = JobContext & { readonly attempts: Attempts }
+type LocatorContext = JobContext & { readonly attempts: Attempts }
 
 /** Somebody has the first block. Without `member`, it is an origin, or this peer has a part. */
-interface Finding {
+interface FoundContent {
   readonly member?: { readonly peerId: PeerId; readonly node: string }
   /** An estimate. */
   readonly bytes?: number | undefined
@@ -35,7 +35,7 @@ interface Finding {
 type Subject = Omit<Job, 'task'>
 
 /** The members and origins that get a question about waiting pins. */
-interface Asked {
+interface Recipients {
   readonly members: readonly PeerId[]
   readonly asksOrigins: boolean
 }
@@ -44,7 +44,7 @@ const NOBODY_HAS_IT: Failure = {
   code: 'ERR_NOT_ARRIVED',
   text: nothingCame('no peer of the cluster has the content, and no other IPFS node can be asked'),
 }
-const ELSEWHERE: Finding = {}
+const ELSEWHERE: FoundContent = {}
 /** A guess allows this many bytes for a pin without a size. For larger pins, a request costs little in comparison. */
 const GUESSED_BYTES = 16 << 10
 /** A member that returns shortens all retry pauses, at most once in this part of `maxRetryDelayMs`. */
@@ -64,12 +64,12 @@ const ORIGINS_PER_ROUND = 64
 /** A round asks an origin about this many of its newest pins, and about as many of the others. */
 const SAMPLE_ROWS = 10
 
-export class Sources {
+export class ContentLocator {
   /** The IPFS nodes that completed no pin of a batch that was cut, until their members respond to a question. */
   readonly doubted = new Set<string>()
   /** The IPFS node of a member that had pins of the last question. It often has the next ones too. */
   #lastSource: string | undefined
-  readonly #context: SourcesContext
+  readonly #context: LocatorContext
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
   /** Nobody had any pin of the last question, and these were many. So the next list begins with the question. */
@@ -88,7 +88,7 @@ export class Sources {
   /** Each `originsId` whose origins had content at the last question. */
   #returned: ReadonlySet<number> = new Set()
 
-  constructor(context: SourcesContext) {
+  constructor(context: LocatorContext) {
     this.#context = context
   }
 
@@ -196,18 +196,18 @@ export class Sources {
     const { settings, store } = this.#context
     const cids = batch.map(({ pin }) => pin.cid)
     const { findings, isCertain } = await this.#askMembers(this.#others(), cids, signal)
-    const sources = await this.#toSources(batch, await this.#addOwnNode(cids, findings, signal), signal)
-    this.#lastSource = sources.find((source) => source?.kind === 'batch')?.node
-    this.#isInAbsentList = batch.length >= LIST_PINS && sources.every((source) => source === undefined)
+    const locator = await this.#toSources(batch, await this.#addOwnNode(cids, findings, signal), signal)
+    this.#lastSource = locator.find((source) => source?.kind === 'batch')?.node
+    this.#isInAbsentList = batch.length >= LIST_PINS && locator.every((source) => source === undefined)
 
-    const hopeless = new Set(batch.filter(({ pin }, at) => sources[at] === undefined && !this.#mayFindOutside(pin)))
+    const hopeless = new Set(batch.filter(({ pin }, at) => locator[at] === undefined && !this.#mayFindOutside(pin)))
     const waiting = hopeless.size === 0 ? 0 : hopeless.size + (await store.countDue('search', settings.concurrency))
     const failure = isCertain && waiting > settings.concurrency ? NOBODY_HAS_IT : undefined
 
     const absent = { kind: 'failed', reason: 'absent', isCertain, maySearch: true } as const
     const failed = { ...absent, maySearch: false, failure }
     return batch.map((job, at) => {
-      if (sources[at] !== undefined) return foundAt(sources[at])
+      if (locator[at] !== undefined) return foundAt(locator[at])
       return hopeless.has(job) ? failed : absent
     })
   }
@@ -307,7 +307,7 @@ export class Sources {
    */
   async #askAbout(
     rows: readonly StoredRow[],
-    { members, asksOrigins }: Asked,
+    { members, asksOrigins }: Recipients,
     signal: AbortSignal,
   ): Promise<readonly Subject[]> {
     if (rows.length === 0) return []
@@ -331,10 +331,10 @@ export class Sources {
     const outside = batch.map(({ pin }, at) => findings[at] ?? (atOrigins.has(pin) ? ELSEWHERE : undefined))
     const found = members.includes(jobs.peerId) ? await this.#addOwnNode(cids, outside, signal) : outside
 
-    const sources = await this.#toSources(batch, found, signal)
+    const locator = await this.#toSources(batch, found, signal)
     const absent = { kind: 'failed', reason: 'absent', isCertain, maySearch: true } as const
     const events = batch.flatMap(({ pin: { cid }, row: readRow }, at): RowEvent | [] => {
-      if (sources[at] !== undefined) return { cid, readRow, event: foundAt(sources[at]) }
+      if (locator[at] !== undefined) return { cid, readRow, event: foundAt(locator[at]) }
       // A sweep must not read each dormant row twice.
       return readRow.askMs === NO_TIMER_MS && readRow.absence !== 'new' ? [] : { cid, readRow, event: absent }
     })
@@ -343,7 +343,7 @@ export class Sources {
       ...events,
       ...removed.map(({ cid, row }) => ({ cid, readRow: row, event: jobs.begin(undefined) })),
     ])
-    return batch.filter((_, at) => sources[at] !== undefined)
+    return batch.filter((_, at) => locator[at] !== undefined)
   }
 
   /** A question costs a gateway as many requests as the fetch, which is about to come. */
@@ -354,9 +354,9 @@ export class Sources {
   /** Uses the node of this peer for each CID that has no source yet, if this node has its first block. */
   async #addOwnNode(
     cids: readonly CID[],
-    findings: readonly (Finding | undefined)[],
+    findings: readonly (FoundContent | undefined)[],
     signal: AbortSignal,
-  ): Promise<readonly (Finding | undefined)[]> {
+  ): Promise<readonly (FoundContent | undefined)[]> {
     const lacking = cids.filter((_, at) => findings[at] === undefined)
     if (lacking.length === 0) return findings
 
@@ -365,23 +365,23 @@ export class Sources {
     const node = (await watch.health()).identity?.id
     if (node !== undefined) this.doubted.delete(node)
 
-    const toFinding = (stat: DagStat | undefined): Finding | undefined => {
+    const toFoundContent = (stat: DagStat | undefined): FoundContent | undefined => {
       if (stat === undefined || stat.has === 'nothing') return undefined
       if (stat.has !== 'all' || node === undefined) return ELSEWHERE
       return { member: { peerId: jobs.peerId, node }, bytes: stat.estimatedBytes }
     }
-    return findings.map((finding) => finding ?? toFinding(stats.next().value))
+    return findings.map((finding) => finding ?? toFoundContent(stats.next().value))
   }
 
   /** A small pin that a member has goes into a batch. With a quota and no size, the member has to measure it first. */
   async #toSources(
     batch: readonly Subject[],
-    findings: readonly (Finding | undefined)[],
+    findings: readonly (FoundContent | undefined)[],
     signal: AbortSignal,
-  ): Promise<readonly (Source | undefined)[]> {
+  ): Promise<readonly (FetchSource | undefined)[]> {
     const { quotas, rpc } = this.#context
-    const sources = findings.map(
-      (each): Source | undefined => each && { kind: 'single', node: each.member?.node, bytes: each.bytes },
+    const locator = findings.map(
+      (each): FetchSource | undefined => each && { kind: 'single', node: each.member?.node, bytes: each.bytes },
     )
     const small = batch.flatMap(({ record, row }, at) => {
       const { member, bytes = Infinity } = findings[at] ?? ELSEWHERE
@@ -390,7 +390,7 @@ export class Sources {
 
     const areLimited = await quotas.areLimited(small.map(({ record }) => record))
     for (const { at, member, bytes } of small.filter((_, index) => areLimited[index] === false)) {
-      sources[at] = { kind: 'batch', node: member.node, bytes }
+      locator[at] = { kind: 'batch', node: member.node, bytes }
     }
 
     // `measuredBytes` would be too much for a direct pin.
@@ -401,10 +401,10 @@ export class Sources {
 
       for (const [index, { at, member, bytes }] of group.entries()) {
         const measuredBytes = results[index]?.bytes ?? Infinity
-        if (measuredBytes <= SMALL_PIN_BYTES) sources[at] = { kind: 'batch', node: member.node, bytes, measuredBytes }
+        if (measuredBytes <= SMALL_PIN_BYTES) locator[at] = { kind: 'batch', node: member.node, bytes, measuredBytes }
       }
     }
-    return sources
+    return locator
   }
 
   /** Returns as soon as each CID has a source. `isCertain`: all members have responded. */
@@ -412,8 +412,8 @@ export class Sources {
     members: readonly PeerId[],
     cids: readonly CID[],
     signal: AbortSignal,
-  ): Promise<{ readonly findings: readonly (Finding | undefined)[]; readonly isCertain: boolean }> {
-    const findings: (Finding | undefined)[] = cids.map(() => undefined)
+  ): Promise<{ readonly findings: readonly (FoundContent | undefined)[]; readonly isCertain: boolean }> {
+    const findings: (FoundContent | undefined)[] = cids.map(() => undefined)
     const allFound = Promise.withResolvers<null>()
     const ask = async (peerId: PeerId): Promise<boolean> => {
       const { node, results, error } = await askStat(this.#context.rpc, peerId, cids, { signal })
@@ -458,6 +458,6 @@ export class Sources {
   }
 }
 
-function foundAt(source: Source): CopyEvent {
+function foundAt(source: FetchSource): CopyEvent {
   return { kind: 'woken', reason: 'source', source }
 }

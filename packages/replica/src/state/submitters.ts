@@ -1,9 +1,9 @@
 /**
- * Makes sure that a command is applied at most once, however often its origin sends it. An origin is a peer with its
- * database; it received the command from its caller, and gave it a serial.
+ * Makes sure that a command is applied at most once, however often its submitter sends it. A submitter is a peer with
+ * its database; it received the command from its caller, and gave it a serial.
  *
- * The state keeps each applied serial until the origin needs no response any more: the low-water mark that comes with
- * later commands says so. A command at or below the mark is not applied. The mark never goes back.
+ * The state keeps each applied serial until the submitter needs no response any more: the low-water mark that comes
+ * with later commands says so. A command at or below the mark is not applied. The mark never goes back.
  *
  * The rows of former members stay: the same database may be added again, and then the peer repeats its open requests.
  */
@@ -15,27 +15,32 @@ import { LOG_LIMITS } from '../codec/limits.ts'
 import type { Rows, Table } from '../state-machine.ts'
 
 const { maxOpenRequests } = LOG_LIMITS
-const originRow = createCodec(
-  'origin row',
-  pb.OriginRow,
+const submitterRow = createCodec(
+  'submitter row',
+  pb.SubmitterRow,
   z.object({
     lowWater: field.int(),
     /** The applied serials above the mark, as distances from it. Small numbers need fewer bytes. */
     offsets: field.list(field.int({ min: 1, max: maxOpenRequests }), maxOpenRequests),
   }),
 )
-type OriginRow = ValueOf<typeof originRow>
+type SubmitterRow = ValueOf<typeof submitterRow>
 
-export const ORIGINS: Table<OriginRow> = { name: 'origin', encodeLater: true, survivesRollback: true, ...originRow }
+export const SUBMITTERS: Table<SubmitterRow> = {
+  name: 'origin',
+  encodeLater: true,
+  survivesRollback: true,
+  ...submitterRow,
+}
 
-export function originKey({ peerId, storageId }: Pick<CommandGroup<unknown>, 'peerId' | 'storageId'>): string {
+export function submitterKey({ peerId, storageId }: Pick<CommandGroup<unknown>, 'peerId' | 'storageId'>): string {
   return `${peerId}\0${storageId}`
 }
 
 /** Records the serials of a group. Returns for each one whether it is new. */
 export function claimSerials(rows: Rows, group: CommandGroup<unknown>): readonly boolean[] {
-  const key = originKey(group)
-  const before = rows.get(ORIGINS, key) ?? { lowWater: 0, offsets: [] }
+  const key = submitterKey(group)
+  const before = rows.get(SUBMITTERS, key) ?? { lowWater: 0, offsets: [] }
 
   // Move the mark, and forget the serials that it passes.
   const lowWater = Math.max(before.lowWater, group.lowWater)
@@ -52,11 +57,11 @@ export function claimSerials(rows: Rows, group: CommandGroup<unknown>): readonly
     return true
   })
 
-  rows.set(ORIGINS, key, { lowWater, offsets })
+  rows.set(SUBMITTERS, key, { lowWater, offsets })
   return areNew
 }
 
-/** The highest serial that the row of an origin contains. 0 when there is no row. */
-export function highestSerial(row: OriginRow | undefined): number {
+/** The highest serial that the row of a submitter contains. 0 when there is no row. */
+export function highestSerial(row: SubmitterRow | undefined): number {
   return row === undefined ? 0 : row.lowWater + Math.max(0, ...row.offsets)
 }

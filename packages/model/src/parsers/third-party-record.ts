@@ -13,7 +13,7 @@ const ISO_DATE = /^\d{4}-\d\d-\d\d/u
 const MIN_UNIX_MS = 1e11
 
 /** Returns the key or the column that has each field, or undefined if the record lacks the field. */
-export function findForeignKeys(keys: readonly string[]): Record<keyof typeof SPELLINGS, string | undefined> {
+export function findThirdPartyKeys(keys: readonly string[]): Record<keyof typeof SPELLINGS, string | undefined> {
   const bySpelling = new Map(keys.map((key) => [key.toLowerCase().replaceAll(/[\s_]/gu, ''), key]))
   const find = (spellings: readonly string[]): string | undefined =>
     spellings.map((spelling) => bySpelling.get(spelling)).find((key) => key !== undefined)
@@ -22,7 +22,7 @@ export function findForeignKeys(keys: readonly string[]): Record<keyof typeof SP
 }
 
 /** Converts an ISO date or a Unix time to an ISO text. Undefined for any other value, which must not cost the pin. */
-export function readForeignDate(value: unknown): string | undefined {
+export function readThirdPartyDate(value: unknown): string | undefined {
   if (typeof value === 'string') return ISO_DATE.test(value) && Date.parse(value) > 0 ? value : undefined
   if (typeof value !== 'number') return undefined
 
