@@ -48,7 +48,7 @@ describe('a small pin whose peer has the content', async () => {
 
     expect(fetch).toHaveBeenCalledExactlyOnceWith(
       [expect.anything()],
-      expect.objectContaining({ sources: [expect.any(String)] }),
+      expect.objectContaining({ holderNodes: [expect.any(String)] }),
     )
   })
 

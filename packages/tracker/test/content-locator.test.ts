@@ -74,7 +74,7 @@ describe('PinTracker: what somebody has comes first', () => {
       const fetch = vi.spyOn(ipfs, 'fetch')
       await consensus.put(pin)
       await becomes(pin, 'pinned')
-      expect(fetch.mock.calls).toMatchObject([[[{ cid: pin.cid }], { sources: ['node of bob'] }]])
+      expect(fetch.mock.calls).toMatchObject([[[{ cid: pin.cid }], { holderNodes: ['node of bob'] }]])
     },
   )
 

@@ -130,7 +130,7 @@ export class Pins {
 
   /**
    * Fetches missing and damaged blocks, then pins. Give one pin of any size, or many small ones. The small pins that
-   * `holderNodes` have share their requests, their write and their sync. Each other pin looks for its blocks by itself.
+   * `holderNodes` have share their requests, their write and their sync. Each other pin searches by itself.
    *
    * @param options.stallMs - the open pins fail when no block has come for this time. Default: two minutes.
    * @returns a result for each pin.
@@ -350,7 +350,7 @@ export class Pins {
   }
 
   /**
-   * Without given sources, lets Bitswap find a node with the root. Then checks the size. Nothing is deleted for the
+   * Without `holderNodes`, lets Bitswap find a node with the root. Then checks the size. Nothing is deleted for the
    * blocks that this needs.
    *
    * @throws {NoSpaceError} when the DAG does not fit.
@@ -398,7 +398,7 @@ export class Pins {
   }
 
   /**
-   * Fetches from the given sources, or from the nodes that have the root. If only non-members have the root, the
+   * Fetches from the `holderNodes`, or from the nodes that have the root. If only non-members have the root, the
    * members are not asked. Then a gateway with the root sends the rest.
    */
   async #pull(root: CID, fetch: Fetch): Promise<void> {
